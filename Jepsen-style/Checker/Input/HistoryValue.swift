@@ -12,7 +12,9 @@ package enum HistoryValue: Sendable {
     case map([HistoryValue: HistoryValue])
 }
 
+// Both functions are recursive. Inlining them into every dictionary operation multiplies the compile time.
 extension HistoryValue: Hashable {
+    @inline(never)
     package static func == (one: HistoryValue, other: HistoryValue) -> Bool {
         switch (one, other) {
         case (.null, .null): true
@@ -26,6 +28,7 @@ extension HistoryValue: Hashable {
         }
     }
 
+    @inline(never)
     package func hash(into hasher: inout Hasher) {
         switch self {
         case .null: hasher.combine(0)

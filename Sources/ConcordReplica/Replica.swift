@@ -22,7 +22,8 @@ package struct Replica: Sendable {
     var formation: Formation?
     /// The only cluster this member may belong to; `nil` allows any.
     package internal(set) var expectedCluster: ClusterID?
-    let start: ReplicaStart
+    /// Its snapshot and entries are dropped once Raft has started.
+    var start: ReplicaStart
 
     var now: UInt64
     var wallMilliseconds: UInt64 = 0

@@ -91,7 +91,7 @@ package struct ReplicaReply: Sendable {
         case outcome(Outcome)
         case answer(QueryResult)
         case cluster(ClusterView)
-        case backup(BackupSource)
+        indirect case backup(BackupSource)
         /// One starting point per watch, in request order.
         case watch([WatchStart])
         /// One result per lease, in request order.

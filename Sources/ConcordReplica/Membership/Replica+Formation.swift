@@ -13,6 +13,8 @@ extension Replica {
         let restored = RestoredLog(
             hardState: start.hardState, base: base, released: start.released, entries: start.entries)
         raft = Raft(id: record.id, settings: start.raft, restored: restored, seed: start.seed, now: now)
+        start.snapshot = nil
+        start.entries = []
         if state.members.wasMember(record.id.rawValue) { handleRemoval(at: appliedIndex) }
     }
 

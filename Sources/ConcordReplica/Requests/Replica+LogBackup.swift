@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordState
@@ -5,7 +6,7 @@ import ConcordStorage
 
 /// A backup in progress that replays the whole local log onto a copy of the state.
 struct LogBackup: Sendable {
-    var replay: LogReplay
+    @Indirect var replay: LogReplay
     /// The requests waiting for this backup.
     var reads: [PendingRead]
 }

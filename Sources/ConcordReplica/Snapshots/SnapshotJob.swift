@@ -1,3 +1,4 @@
+package import ConcordBytes
 package import ConcordRaft
 package import ConcordState
 package import ConcordStorage
@@ -6,7 +7,7 @@ package import ConcordStorage
 /// jobs.
 package enum SnapshotJob: Sendable {
     /// Writes a snapshot of this state. Only one may be in progress at a time.
-    case write(SnapshotHeader, StateMachine)
+    indirect case write(SnapshotHeader, StateMachine)
     /// Reads a chunk of a snapshot file to send to a member.
     case read(SnapshotIdentity, offset: UInt64, count: Int, for: MemberID)
     /// Appends bytes to the snapshot being received. A different identity starts a new file.
@@ -37,7 +38,7 @@ package enum SnapshotResult: Sendable {
     /// The bytes up to this offset are written but not yet durable.
     case received(SnapshotIdentity, upTo: UInt64)
     /// The snapshot was received, verified and made durable. Carries the restored state.
-    case installed(StoredSnapshot, StateMachine)
+    indirect case installed(StoredSnapshot, StateMachine)
     /// The fully received snapshot was invalid and has been deleted.
     case refused(SnapshotIdentity)
     /// The received snapshot needs a newer build and has been deleted. The level is `nil` if this build cannot read the
@@ -77,7 +78,7 @@ package struct SnapshotSettings: Equatable, Sendable {
 /// The snapshot loaded at startup.
 package struct RestoredSnapshot: Sendable {
     package var snapshot: StoredSnapshot
-    package var state: StateMachine
+    @Indirect package var state: StateMachine
     /// The previous snapshot, kept as a fallback.
     package var older: StoredSnapshot?
 

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 package import ConcordRaft
 import ConcordState
@@ -70,7 +71,7 @@ struct StateConsistencyCheck: Sendable {
     /// Set once a disagreement is final or has lasted too long.
     var isReadOnly = false
     var reportDueAt: UInt64
-    var scrub: StateScrub?
+    @Indirect var scrub: StateScrub?
     var scrubDueAt: UInt64
     /// The number of scrub passes that found no corruption.
     var passesCount: UInt64 = 0

@@ -25,15 +25,19 @@ func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict)
 }
 
+/// Tests need no debug information, because a failed `#expect` names its own line. Emitting their module separately
+/// would expand every macro twice.
+let testFlags = ["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"]
+
 /// Tests are compiled without optimization, against the optimized product: optimizing the code that `#expect` expands
 /// to takes longer than running it.
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [.unsafeFlags(["-Onone"])])
+    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [.unsafeFlags(testFlags + ["-Onone"])])
 }
 
 /// Tests whose own generators and models compute so much that optimizing them pays off.
 func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict)
+    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [.unsafeFlags(testFlags)])
 }
 
 let socketsOnly: TargetDependencyCondition? = .when(traits: ["SocketTransport"])

@@ -89,9 +89,9 @@ import Testing
         #expect(findings("// TODO: later") == 1)
         #expect(findings("/// FIXME") == 1)
         #expect(findings("swiftSettings: [.unsafeFlags([\"-O\"])]", in: "Package.swift") == 1)
-        let allowed = #".testTarget(name: name, swiftSettings: [.unsafeFlags(["-Onone"])])"#
-        let otherTarget = #".target(name: name, swiftSettings: [.unsafeFlags(["-Onone"])])"#
-        let otherFlag = #".testTarget(name: name, swiftSettings: [.unsafeFlags(["-Onone", "-g"])])"#
+        let allowed = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone"])])"#
+        let otherTarget = #".target(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone"])])"#
+        let otherFlag = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Ounchecked"])])"#
         #expect(findings(allowed, in: "Package.swift") == 0)
         #expect(findings(allowed) == 1)
         #expect(findings(allowed + allowed, in: "Package.swift") == 1)
@@ -154,9 +154,9 @@ import Testing
         }
     }
 
-    /// Removes the only allowed use of `unsafeFlags`: test targets may turn off optimisation to compile faster.
+    /// Removes the only allowed use of `unsafeFlags`: test targets may set flags to compile faster.
     private static func withoutAllowedFlag(_ line: String) -> String {
-        guard line.mentions(".testTarget("), let flag = line.firstRange(of: #".unsafeFlags(["-Onone"])"#) else {
+        guard line.mentions(".testTarget("), let flag = line.firstRange(of: ".unsafeFlags(testFlags") else {
             return line
         }
         return String(line[..<flag.lowerBound]) + String(line[flag.upperBound...])

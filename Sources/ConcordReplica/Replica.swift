@@ -34,6 +34,8 @@ package struct Replica: Sendable {
 
     // Writes.
     var writes = WriteTable()
+    /// Only the simulator lowers this limit.
+    package var pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
     /// The first sequence not yet sent to the leader of `dispatchTerm`.
     var nextToSend: UInt64 = 1
     var dispatchTerm = Term.zero

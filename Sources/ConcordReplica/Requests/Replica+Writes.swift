@@ -23,7 +23,7 @@ extension Replica {
         guard command.formatFeatureLevel <= state.featureLevel else {
             return reply(request, .outcome(unsupportedOutcome))
         }
-        guard writes.bytes + command.waitingBytes <= ReplicaLimits.waitingBytesMax,
+        guard writes.bytes + command.waitingBytes <= pendingWriteBytesMax,
             writes.span < ReplicaLimits.writesSpanMax
         else {
             return reply(request, .failed(.overloaded))

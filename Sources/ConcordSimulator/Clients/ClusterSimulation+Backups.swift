@@ -39,6 +39,7 @@ extension ClusterSimulation {
         let position = source.header.base.position
         traceEvent("\(member.name) hands out a backup up to \(position.index.rawValue)")
         invariants.checkSnapshotPosition(position, at: member.position)
+        checkConfiguration(of: source.header.base, by: member)
         if position.index < committed {
             problem(
                 "\(member.name) hands out a backup up to \(position.index.rawValue), and \(committed.rawValue) was "

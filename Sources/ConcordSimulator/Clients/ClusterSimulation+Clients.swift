@@ -114,6 +114,8 @@ extension ClusterSimulation {
         checkNotDiverged(in: reply, of: member)
         checkDeadline(of: reply.id, at: member)
         if case .failed(.noSpace) = reply.result { checkRefusalForSpace(by: member) }
+        if case .failed(.overloaded) = reply.result { checkOverload(of: member) }
+        checkMetadata(of: reply, from: member)
         member.deadlines[reply.id] = nil
         guard let number = member.waiting.removeValue(forKey: reply.id) else { return }
         switch number {

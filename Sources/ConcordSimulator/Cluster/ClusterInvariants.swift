@@ -56,6 +56,7 @@ package struct ClusterInvariants {
     func isLeader(_ member: Int, of term: Term) -> Bool { leaderPositions[term] == member }
 
     var committedCount: Int { committed.count }
+    var lastCommittedTerm: Term? { committed.last }
 
     /// Whether every other voter in the member's configuration has persisted more of the member's log than it has.
     func othersHavePersistedMore(than member: Int) -> Bool {

@@ -37,8 +37,13 @@ extension ClusterSimulation {
         var newest = Revision.zero
         var operations: [CommittedOperation] = []
         var model = CoordinationModel()
+        var nodesCount: UInt64 = 0
         forEachCommittedCommand { agreed, state in
             model.apply(agreed, state)
+            if state.nodesCount > max(nodesCount, state.setting(.stateNodesMax)) {
+                problem("entry \(agreed.index.rawValue) grows the state to \(state.nodesCount) nodes, beyond its limit")
+            }
+            nodesCount = state.nodesCount
             guard agreed.outcome.revision > newest, !agreed.outcome.replayed else { return }
             newest = agreed.outcome.revision
             guard let recorded = agreed.command.operation.recorded, !recorded.key.isHidden else { return }

@@ -88,6 +88,7 @@ extension ClusterSimulation {
         let (quorum, includesAll) =
             plan.classes.contains(.membership) ? drawChangingQuorum(&random) : (drawQuorum(&random), false)
         healing = Healing(quorum: quorum, includesAll: includesAll)
+        for member in members { setWriteLimit(of: member) }
         traceEvent("healed: \(quorum.sorted().map { members[$0].name }.joined(separator: ", "))")
         if members.contains(where: { $0.running?.replica.isLeader == true && !quorum.contains($0.position) }) {
             coverage.reached(.leaderOutsideQuorum)
@@ -215,6 +216,8 @@ extension ClusterSimulation {
         }
         checkChanges(at: quorum)
         checkFeatureLevels()
+        checkResources()
+        checkLeaderURLs()
         let first = members[quorum[0]].running
         for member in quorum.map({ members[$0] }) {
             guard let running = member.running else { return problem("\(member.name) is down at the end") }

@@ -42,6 +42,10 @@ extension ClusterSimulation {
         invariants.recordStart(
             member.position, hardState: data.recovered.hardState, snapshot: data.snapshot?.header.base.position,
             released: data.recovered.released, entries: data.recovered.entries)
+        checkNoTemporaryFiles(of: member)
+        if let index = data.snapshot?.identity.index, index == data.recovered.released.index {
+            member.rot.recordLogGap(upTo: index)
+        }
         member.runningBuild = member.build
         let restored = try restoredSnapshot(of: member, data)
         guard restored != nil || data.snapshot == nil else { return }
@@ -63,6 +67,7 @@ extension ClusterSimulation {
         member.hasBitRot = replica.hasPossibleLogLoss
         member.targets = Set(replica.targets)
         member.running = RunningReplica(replica)
+        setWriteLimit(of: member)
         member.knownID = data.member.record.id
         member.highestAnnouncedLevel = max(member.highestAnnouncedLevel, replica.advertisedFeatureLevel)
         checkDivergenceMark(member)
@@ -113,6 +118,9 @@ extension ClusterSimulation {
         case .disk(let cause), .full(let cause): handleDiskError(member, cause)
         case .damaged, .newerFormat, .unreadableRecord, .bothVoteSlotsBad, .memberRecordMissing:
             guard member.hasBitRot else { return problem("\(member.name) cannot open its data: \(error)") }
+            guard member.rot.explains(error, snapshots: member.disk.snapshotIndices) else {
+                return problem("\(member.name) refuses to start, and its bit rot does not explain why: \(error)")
+            }
             coverage.reached(.damageRefused)
             markLost(member, "its directory is damaged")
         }

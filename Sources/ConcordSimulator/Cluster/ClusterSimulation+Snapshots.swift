@@ -33,9 +33,13 @@ extension ClusterSimulation {
     }
 
     func takeSnapshotEffects(_ effects: ReplicaEffects, of member: SimulatedMember) {
-        if let index = effects.releasedLog { member.releaseQueued = index }
+        if let index = effects.releasedLog {
+            checkRelease(upTo: index, by: member)
+            member.releaseQueued = index
+        }
         for job in effects.snapshotJobs {
             if case .write(let header, let state) = job { checkNewSnapshot(header, state, by: member) }
+            if case .receive(let identity, _, _) = job { member.rot.recordLogGap(upTo: identity.index) }
             // From here on, the divergence mark may or may not survive a crash.
             if case .keepOnly = job { member.hasDivergenceMark = false }
             member.snapshots?.add(job)
@@ -86,6 +90,7 @@ extension ClusterSimulation {
     private func checkNewSnapshot(_ header: SnapshotHeader, _ state: StateMachine, by member: SimulatedMember) {
         let position = header.base.position
         invariants.checkSnapshotPosition(position, at: member.position)
+        checkConfiguration(of: header.base, by: member)
         if let hash = hashes[position.index], hash != state.stateHash, member.damage?.isConsistent != true {
             problem("\(member.name) writes a snapshot with the wrong state for \(position.index.rawValue)")
         }

@@ -147,7 +147,8 @@ package final class ClusterSimulation {
         storage.run()
         mixIntoEventHash(storage.hash)
         var retries = RetryTrial(seed: plan.seed)
-        for what in storage.problems + retries.run() { problem(what) }
+        var limits = LimitTrial(seed: plan.seed)
+        for what in storage.problems + retries.run() + limits.run() { problem(what) }
         mixIntoEventHash(UInt64(truncatingIfNeeded: retries.stateHash))
     }
 

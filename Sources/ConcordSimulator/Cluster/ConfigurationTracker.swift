@@ -54,6 +54,11 @@ struct ConfigurationTracker {
         chains[member].last?.configuration ?? initial
     }
 
+    /// The configuration in effect at `index` of a member's log.
+    func configuration(of member: Int, at index: UInt64) -> Configuration? {
+        chains[member].last { $0.index <= index }?.configuration ?? initial
+    }
+
     /// Returns the positions of the other voters in the member's latest configuration, or `nil` if there are none or
     /// one is unknown.
     func votersExcept(_ member: Int) -> [Int]? {

@@ -81,6 +81,7 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case segmentWithoutSpace = "a member kept running without space for the next segment"
     case fullLeaderTransfers = "a leader with a full disk began a leadership transfer"
     case noQuorumWithSpace = "a write was refused because no quorum had disk space"
+    case overloadedMember = "a member refused a request because too many were pending"
     case wrongStateOfLeader = "a leader's state was corrupted"
     case outvoted = "a member was outvoted by the others' hashes"
     case stateReplaced = "a diverged state was replaced"

@@ -117,6 +117,7 @@ final class SimulatedMember {
     var wasWritingItsLog = false
     /// Set by bit rot. Cleared once the member finds that nothing was lost or regains the lost entries.
     var hasBitRot = false
+    var rot = BitRotRecord()
     /// Whether the member has sent a formation announcement since its directory was last empty.
     var hasAnnounced = false
     /// Whether the member was wiped after a formation announcement. The cluster may have formed with its old ID.
@@ -167,6 +168,8 @@ final class SimulatedMember {
 
     /// Discards the state that does not survive a crash.
     func resetProcess() {
+        // A snapshot may include entries that were applied before they were durable here.
+        if !unfinishedWrites.isEmpty { rot.recordLogGap(upTo: checkedIndex) }
         process += 1
         running = nil
         data = nil

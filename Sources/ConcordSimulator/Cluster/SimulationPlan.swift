@@ -25,6 +25,8 @@ package struct SimulationPlan: Sendable {
     package var raft: RaftSettings
     /// A low limit makes the applied index lag behind the commit index.
     package let appliedCommandsPerTurn: Int
+    /// A low limit makes members refuse writes as overload during the fault phase.
+    let pendingWriteBytesMax: Int
     /// The snapshot threshold, and the chunk and window sizes for transfers.
     package var snapshots: SnapshotSettings
 
@@ -53,6 +55,8 @@ package struct SimulationPlan: Sendable {
         var turns = SeededRandom(seed: seed ^ 0x5455_524E)
         appliedCommandsPerTurn =
             turns.chance(percent: 70) ? ReplicaLimits.appliedCommandsPerTurn : 1 + Int(turns.below(5))
+        var limits = SeededRandom(seed: seed ^ 0x5045_4E44)
+        pendingWriteBytesMax = limits.chance(percent: 6) ? 400 << Int(limits.below(4)) : ReplicaLimits.waitingBytesMax
         let chunkBytes = [100, 700, 5000, 256 << 10][Int(random.below(4))]
         snapshots = SnapshotSettings(
             logBytes: [300, 2000, 10_000, 40_000, 64 << 20][Int(random.below(5))], chunkBytes: chunkBytes,

@@ -111,6 +111,17 @@ package final class SimulatedDisk: Disk {
 
     // MARK: Direct access to files
 
+    /// The names of all files, in no particular order.
+    var names: [String] { Array(visibleNames.keys) }
+
+    /// The name under which each open handle was opened.
+    var openFiles: [String] { handles.values.map(\.name).sorted() }
+
+    /// The open files that have been removed or replaced. On a real disk, they would still take up space.
+    var removedOpenFiles: [String] {
+        handles.values.filter { handle in !visibleNames.values.contains { $0 === handle.file } }.map(\.name).sorted()
+    }
+
     /// Returns the durable contents of every file whose name is durable.
     package func durableSnapshot() -> [String: [UInt8]] {
         durableNames.mapValues(\.durable)

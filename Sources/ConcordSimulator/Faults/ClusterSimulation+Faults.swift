@@ -243,6 +243,7 @@ extension ClusterSimulation {
         coverage.count(.rottenBits)
         traceEvent("\(member.name): bit rot in \(place.file) at \(place.offset)")
         member.hasBitRot = true
+        member.rot.recordRot(in: place.file)
     }
 
     // MARK: Processes and clocks

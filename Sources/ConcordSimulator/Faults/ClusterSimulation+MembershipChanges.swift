@@ -80,6 +80,8 @@ extension ClusterSimulation {
 
     /// Sometimes isolates a leader that has just appended a configuration, so that the entry replicates late or never.
     func appendedConfiguration(_ leader: SimulatedMember) {
+        // Snapshots are rarely due just when the latest configuration is uncommitted, so check what one would name.
+        if let base = leader.running?.withReplica({ $0.snapshotMetadata }) { checkConfiguration(of: base, by: leader) }
         guard healing == nil, faultRandom.chance(percent: 15) else { return }
         let others = members.indices.filter { $0 != leader.position }
         let links = others.map { (from: leader.position, to: $0) } + others.map { (from: $0, to: leader.position) }

@@ -44,7 +44,7 @@ package struct StoredSnapshot: Equatable, Sendable {
 }
 
 /// The names of snapshots: `snapshot-`, the index in 16 hexadecimal digits, `-`, the term in 16 hexadecimal digits.
-enum SnapshotName {
+package enum SnapshotName {
     private static let prefix = "snapshot-"
     /// The temporary name of a snapshot that is being received and has not been verified yet.
     static let incoming = prefix + "incoming" + temporarySuffix
@@ -54,7 +54,7 @@ enum SnapshotName {
     }
 
     /// Parses the index and term from a file name, or returns `nil` if it is not a snapshot name.
-    static func position(of name: String) -> (index: LogIndex, term: Term)? {
+    package static func position(of name: String) -> (index: LogIndex, term: Term)? {
         guard name.hasPrefix(prefix) else { return nil }
         let parts = name.dropFirst(prefix.count).split(separator: "-", omittingEmptySubsequences: false)
         guard parts.count == 2, let index = UInt64(parts[0], radix: 16), let term = UInt64(parts[1], radix: 16),

@@ -1,0 +1,49 @@
+import ConcordModel
+package import ConcordRaft
+import ConcordState
+
+// Read-only views of a replica's tables, with which the simulator looks for leaks. They take linear time.
+
+extension Replica {
+    /// The bytes counted towards `pendingWriteBytesMax`.
+    package var pendingWriteBytes: Int { writes.bytes }
+
+    /// The metadata that a snapshot of the current state would have.
+    package var snapshotMetadata: SnapshotMetadata? { raft?.base(at: appliedIndex) }
+
+    /// The requests that some table refers to, in no particular order.
+    package var heldRequests: [RequestID] {
+        var reads = reads
+        var held: [RequestID] = reads.remove { _ in true }.map(\.request)
+        held += (writes.first..<writes.end).compactMap { writes[$0]?.request }
+        held += positionReads.values.map(\.read.request)
+        held += transfers.pending.map(\.request)
+        held += keepAlives.pending.values.map(\.request)
+        held += lockWaits.values.joined().map(\.request)
+        held += awaitedClaims.keys
+        held += polls.waiting(for: nil)
+        return held
+    }
+
+    /// What the tables hold or count beyond the work in progress. Any size other than zero is a leak.
+    package var leftovers: [(name: String, size: Int)] {
+        var (reads, state) = (reads, state)
+        _ = reads.remove { _ in true }
+        let pending: [Int] = (writes.first..<writes.end).compactMap { writes[$0]?.command.waitingBytes }
+        var sizes: [(name: String, size: Int)] = []
+        sizes.append(("finished writes", writes.count - pending.count))
+        sizes.append(("bytes of finished writes", pending.reduce(writes.bytes, -)))
+        sizes.append(("finished reads", reads.count))
+        sizes.append(("sent messages", messagesAwaitingDisk.count { $0.after <= durable }))
+        sizes.append(("changed locks", state.takeChangedLocks().count))
+        sizes.append(("settled lock claims", state.takeSettledClaims().count))
+        if pending.isEmpty { sizes.append(("slots of finished writes", writes.span)) }
+        if forwarded.isEmpty { sizes.append(("bytes of forwarded writes", forwardedBytes)) }
+        if backlogHead == backlog.count { sizes.append(("applied entries", backlog.count)) }
+        if raft?.raftStatus.role == .leader, leaseTerm == raftTerm, appliedIndex == lastIndex, state.leasesCount == 0 {
+            sizes.append(("expired leases", expiringLeases.count))
+            sizes.append(("deadlines of ended leases", leaseDeadlines.count))
+        }
+        return sizes
+    }
+}

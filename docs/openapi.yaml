@@ -27,7 +27,9 @@ info:
     **Conditions** use HTTP conditional headers. A node's `ETag` is its revision in quotation marks. On writes,
     `If-Match: "17", "18"` requires the node to be at one of these revisions (at most 64), `If-Match: *` requires it to
     exist, and `If-None-Match: *` requires it to be absent. Weak tags and listing tags never match on a write. On reads,
-    `If-None-Match: "17"` returns 304 while the node is at that revision.
+    `If-None-Match: "17"` returns 304 while the node has that tag. If a child was created or deleted after the node's
+    last write, the tag of the JSON form also has the child revision, as in `"17-c20"`. `If-Match` accepts both forms
+    and compares only the node's revision.
 
     **Retries.** A write with an `Idempotency-Key` (1 to 128 visible ASCII characters of your choice) takes effect once,
     however often it is sent and whichever member receives it. A retry returns the original outcome and
@@ -118,7 +120,7 @@ paths:
             Concord-Leader: {$ref: "#/components/headers/Leader"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             ETag:
-              description: The node's revision or, for a listing of children, `c` followed by the child revision.
+              description: The node's tag (see Conditions) or, for a listing of children, `c` followed by the child revision.
               schema: {type: string}
               example: '"17"'
           content:
@@ -191,7 +193,7 @@ paths:
             `raw` was requested and the node has no value. As in every raw response, the node's metadata is in the
             headers `Concord-Modify-Revision`, `Concord-Create-Revision`, `Concord-Version`, `Concord-Child-Revision`,
             `Concord-Children-Count`, `Concord-Kind` and, for an ephemeral node, `Concord-Lease`.
-        "304": {description: The node is at one of the revisions in `If-None-Match`.}
+        "304": {description: The node has one of the tags in `If-None-Match`.}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -207,7 +209,7 @@ paths:
       parameters: *reading
       responses:
         "200": {description: The node exists.}
-        "304": {description: The node is at one of the revisions in `If-None-Match`.}
+        "304": {description: The node has one of the tags in `If-None-Match`.}
         "404": {description: There is no such node.}
         "503": {description: The member cannot serve the read right now.}
     put:
@@ -1814,7 +1816,7 @@ components:
     ifNoneMatch:
       name: If-None-Match
       in: header
-      description: Return 304 if the node is at one of these revisions. Listings are always sent.
+      description: Return 304 if the node has one of these tags. Listings are always sent.
       schema: {type: string}
       example: '"17"'
     ifNoneMatchAny:

@@ -159,4 +159,15 @@ import Testing
         #expect(api.answer("GET /v1/kv/a?children", when: .answer(.node(EndpointFixture.node())))?.status == 500)
         #expect(api.answer("PUT /v1/kv/a", body: "v", when: .answer(.node(EndpointFixture.node())))?.status == 500)
     }
+
+    @Test(arguments: [
+        ("", "17", 200, "17-c20"), ("", "17-c19", 200, "17-c20"), ("", "16-c20", 200, "17-c20"),
+        ("", "17-c20", 304, "17-c20"), ("?raw", "17", 304, "17"),
+    ])
+    func `only the JSON form's tag changes with the children`(query: String, sent: String, status: Int, tag: String) {
+        let node = EndpointFixture.node(childRevision: 20)
+        let answer = api.answer("GET /v1/kv/a\(query)", ["If-None-Match: \"\(sent)\""], when: .answer(.node(node)))
+        #expect(answer?.status == status)
+        #expect(answer?.header("etag") == "\"\(tag)\"")
+    }
 }

@@ -7,14 +7,13 @@ import ConcordModel
 enum EntityTags: Equatable, Sendable {
     /// The wildcard `*`.
     case any
-    /// The listed revisions. Valid tags that are not node revisions (a listing's tag, for example) can never match and
-    /// are dropped.
-    case revisions([Revision])
+    /// Valid tags that do not belong to a node (a listing's tag, for example) can never match and are dropped.
+    case tags([NodeTag])
 
-    func contains(_ revision: Revision) -> Bool {
+    func contains(_ tag: NodeTag) -> Bool {
         switch self {
         case .any: true
-        case .revisions(let revisions): revisions.contains(revision)
+        case .tags(let tags): tags.contains(tag)
         }
     }
 
@@ -27,19 +26,19 @@ enum EntityTags: Equatable, Sendable {
             self = .any
             return
         }
-        var revisions: [Revision] = []
+        var tags: [NodeTag] = []
         for line in lines == 1 ? [first] : headers.all(name) {
             var reader = EntityTagReader(rest: line)
             while let tag = try reader.next(name) {
-                guard !tag.isWeak || weakly, let revision = EntityTags.revision(tag.opaque) else { continue }
-                revisions.append(revision)
+                guard !tag.isWeak || weakly, let nodeTag = NodeTag(tag.opaque) else { continue }
+                tags.append(nodeTag)
             }
         }
-        guard revisions.count <= ModelLimits.conditionRevisionsMax else {
+        guard tags.count <= ModelLimits.conditionRevisionsMax else {
             throw Problem(
                 .invalidRequest, "\(name) names more than \(ModelLimits.conditionRevisionsMax) revisions; send fewer")
         }
-        self = .revisions(revisions)
+        self = .tags(tags)
     }
 
     /// Returns the raw tags in `If-None-Match`, for resources whose tag is not a revision. A wildcard is returned as
@@ -53,8 +52,31 @@ enum EntityTags: Equatable, Sendable {
         }
         return tags
     }
+}
 
-    /// Parses a node's entity tag, which is a decimal revision without leading zeros.
+/// A node's entity tag: `17`, or `17-c20` for the JSON form of a node whose children changed after its last write.
+struct NodeTag: Equatable, Sendable {
+    let revision: Revision
+    let childRevision: Revision?
+
+    /// The JSON form also shows the child revision and the number of children (RFC 9110 §8.8.1). The node's revision
+    /// determines both until a child is created or deleted.
+    init(_ node: Node, raw: Bool) {
+        revision = node.modifyRevision
+        childRevision = !raw && node.childRevision > node.modifyRevision ? node.childRevision : nil
+    }
+
+    init?(_ opaque: ArraySlice<UInt8>) {
+        let end = opaque.firstIndex(of: UInt8(ascii: "-")) ?? opaque.endIndex
+        let suffix = opaque[end...]
+        childRevision = suffix.starts(with: "-c") ? NodeTag.revision(suffix.dropFirst(2)) : nil
+        guard let revision = NodeTag.revision(opaque[..<end]), suffix.isEmpty || childRevision != nil else {
+            return nil
+        }
+        self.revision = revision
+    }
+
+    /// Parses a decimal revision without leading zeros.
     private static func revision(_ opaque: ArraySlice<UInt8>) -> Revision? {
         guard opaque.first != UInt8(ascii: "0"), let number = DecimalText.number(opaque), number < DecimalText.limit
         else { return nil }

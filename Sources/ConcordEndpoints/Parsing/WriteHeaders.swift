@@ -31,9 +31,9 @@ extension Condition {
         switch (match, noneMatch) {
         case (nil, nil): self = .none
         case (.any, nil): self = .exists
-        case (.revisions(let revisions), nil): self = .modifiedAt(revisions)
+        case (.tags(let tags), nil): self = .modifiedAt(tags.map { $0.revision })
         case (nil, .any): self = .absent
-        case (nil, .revisions):
+        case (nil, .tags):
             throw Problem(
                 .invalidRequest, "a write takes If-None-Match: * (create only); use If-Match for a revision")
         case (.some, .some):

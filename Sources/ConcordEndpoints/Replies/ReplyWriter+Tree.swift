@@ -95,15 +95,16 @@ extension ReplyWriter {
     func write(_ answer: QueryResult, for pending: PendingReply, into writer: inout ByteWriter) {
         switch (answer, pending.kind) {
         case (.node(let node), .node(let raw, let tags)):
-            if let tags, tags.contains(node.modifyRevision) {
+            let tag = NodeTag(node, raw: raw)
+            if let tags, tags.contains(tag) {
                 begin(304, into: &writer)
-                writeEntityTag(node.modifyRevision, into: &writer)
+                writeEntityTag(tag.revision, children: tag.childRevision, into: &writer)
                 writer.writeNoBody()
             } else if raw {
                 writeRaw(node, into: &writer)
             } else {
                 begin(200, into: &writer)
-                writeEntityTag(node.modifyRevision, into: &writer)
+                writeEntityTag(tag.revision, children: tag.childRevision, into: &writer)
                 finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: true) }
             }
         case (.page(let page), .list(let shape)):

@@ -127,10 +127,14 @@ struct ReplyWriter {
         writer.endBody(mark, keepingBody: !isHead)
     }
 
-    /// Writes a header such as `ETag: "17"`.
-    func writeEntityTag(_ revision: Revision, into writer: inout ByteWriter) {
+    /// Writes a header such as `ETag: "17"` or `ETag: "17-c20"`.
+    func writeEntityTag(_ revision: Revision, children: Revision? = nil, into writer: inout ByteWriter) {
         writer.writeRaw("ETag: \"")
         writer.writeDecimal(revision.rawValue)
+        if let children {
+            writer.writeRaw("-c")
+            writer.writeDecimal(children.rawValue)
+        }
         writer.writeRaw("\"\r\n")
     }
 }

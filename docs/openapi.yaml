@@ -22,7 +22,7 @@ info:
     `250ms`, `2s`, `1m`. The tree parameters `kind`, `ttl` and `history` are rejected as `unsupported`.
 
     **JSON** must conform strictly to RFC 8259: UTF-8, at most 64 levels deep, no unknown or duplicate fields, and
-    integers below 2^53.
+    integers below 2^53. JSON responses end with a newline.
 
     **Conditions** use HTTP conditional headers. A node's `ETag` is its revision in quotation marks. On writes,
     `If-Match: "17", "18"` requires the node to be at one of these revisions (at most 64), `If-Match: *` requires it to

@@ -15,13 +15,14 @@ package struct LocalMember: Sendable {
     package private(set) var readiness: Readiness
     /// Whether the limit of concurrent backups has been reached.
     package var isAtBackupLimit = false
-    /// The pre-encoded `Concord-Member`, `Concord-Leader` and `Cache-Control` headers for every response.
+    /// The pre-encoded `Date`, `Concord-Member`, `Concord-Leader` and `Cache-Control` headers for every response.
     private(set) var headerLines: [UInt8] = []
+    private var wallSeconds: UInt64?
 
     package init(status: StatusView, readiness: Readiness) {
         self.status = status
         self.readiness = readiness
-        headerLines = LocalMember.headerLines(status)
+        encodeHeaders()
     }
 
     /// Updates the status, and re-encodes the cached headers if they have changed.
@@ -29,16 +30,22 @@ package struct LocalMember: Sendable {
         let isOther = status.name != self.status.name || status.leaderClientURL != self.status.leaderClientURL
         self.status = status
         self.readiness = readiness
-        if isOther { headerLines = LocalMember.headerLines(status) }
+        if isOther { encodeHeaders() }
     }
-}
 
-extension LocalMember {
-    private static func headerLines(_ status: StatusView) -> [UInt8] {
+    /// Sets the time for the `Date` header, which is encoded at most once a second.
+    package mutating func setClock(wallMilliseconds: UInt64) {
+        guard wallMilliseconds / 1000 != wallSeconds else { return }
+        wallSeconds = wallMilliseconds / 1000
+        encodeHeaders()
+    }
+
+    private mutating func encodeHeaders() {
         var writer = ByteWriter()
+        if let wallSeconds { writer.writeDateHeader(secondsSince1970: wallSeconds) }
         writer.writeHeader("Concord-Member", [UInt8](status.name.utf8))
         if let leader = status.leaderClientURL { writer.writeHeader("Concord-Leader", [UInt8](leader.utf8)) }
         writer.writeHeader("Cache-Control", "no-store")
-        return writer.bytes
+        headerLines = writer.bytes
     }
 }

@@ -114,4 +114,25 @@ import Testing
         let answer = api.answer("GET /v1/kv/a", ["Connection: close"], when: .answer(.node(EndpointFixture.node())))
         #expect(answer?.keepAlive == false)
     }
+
+    @Test func `the Date header follows the wall clock`() {
+        var api = EndpointFixture()
+        let times: [(UInt64, String)] = [
+            (784_111_777_000, "Sun, 06 Nov 1994 08:49:37 GMT"), (1_709_251_199_999, "Thu, 29 Feb 2024 23:59:59 GMT"),
+            (1_709_251_200_000, "Fri, 01 Mar 2024 00:00:00 GMT"), (0, "Thu, 01 Jan 1970 00:00:00 GMT"),
+        ]
+        for (milliseconds, text) in times {
+            api.localMember.setClock(wallMilliseconds: milliseconds)
+            #expect(api.answer("GET /livez")?.header("date") == text)
+        }
+    }
+
+    @Test func `a JSON body ends with a newline and a raw value does not`() {
+        let api = EndpointFixture()
+        let node = ReplicaReply.Result.answer(.node(EndpointFixture.node()))
+        for answer in [api.answer("GET /livez"), api.answer("GET /nowhere"), api.answer("GET /v1/kv/a", when: node)] {
+            #expect(answer?.body.last == UInt8(ascii: "\n"))
+        }
+        #expect(api.answer("GET /v1/kv/a?raw", when: node)?.body.count == 1)
+    }
 }

@@ -55,7 +55,7 @@ extension ReplyWriter {
             problem: problem, holder: refusal.holder.map { LockHolderDocument($0) }, place: refusal.number)
         begin(problem.status, into: &writer)
         writer.writeHeader("Content-Type", "application/problem+json")
-        finish(JSONDocument.encode(document), into: &writer)
+        finishLine(JSONDocument.encode(document), into: &writer)
     }
 
     // MARK: Keep-alives

@@ -101,7 +101,7 @@ struct ReplyWriter {
 
     func write(json document: [UInt8], into writer: inout ByteWriter) {
         writer.writeHeader("Content-Type", "application/json")
-        finish(document, into: &writer)
+        finishLine(document, into: &writer)
     }
 
     func write(_ problem: Problem, into writer: inout ByteWriter) {
@@ -109,7 +109,7 @@ struct ReplyWriter {
         if let allow { writer.writeHeader("Allow", allow) }
         if problem.status == 415 { writer.writeHeader("Accept-Encoding", "identity") }
         writer.writeHeader("Content-Type", "application/problem+json")
-        finish(JSONDocument.encode(problem), into: &writer)
+        finishLine(JSONDocument.encode(problem), into: &writer)
     }
 
     /// Writes `Content-Length` and, unless the request was HEAD, the body.
@@ -118,12 +118,21 @@ struct ReplyWriter {
         if !isHead { writer.writeRaw(body) }
     }
 
-    /// Calls `write` to append a JSON body, then fills in its length.
+    /// Like `finish`, but adds a newline, so that a shell prompt after the response starts on its own line.
+    func finishLine(_ document: [UInt8], into writer: inout ByteWriter) {
+        writer.writeBodyLength(document.count + 1)
+        guard !isHead else { return }
+        writer.writeRaw(document)
+        writer.write(UInt8(ascii: "\n"))
+    }
+
+    /// Calls `write` to append a JSON body, adds a newline, then fills in its length.
     @inline(__always)
     func finishJSON(into writer: inout ByteWriter, _ write: (inout ByteWriter) -> Void) {
         writer.writeHeader("Content-Type", "application/json")
         let mark = writer.beginBody()
         write(&writer)
+        writer.write(UInt8(ascii: "\n"))
         writer.endBody(mark, keepingBody: !isHead)
     }
 

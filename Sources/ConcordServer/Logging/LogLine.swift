@@ -1,3 +1,5 @@
+internal import ConcordHTTP
+
 /// The severity of a log line.
 package enum LogLevel: UInt8, Comparable, Sendable {
     case debug
@@ -99,20 +101,12 @@ package enum LogLine {
     /// Appends an RFC 3339 time such as `2026-01-31T23:59:59.999Z`, in the proleptic Gregorian calendar.
     private static func appendTime(_ wallMilliseconds: UInt64, to line: inout [UInt8]) {
         let (days, inDay) = (Int(wallMilliseconds / 86_400_000), Int(wallMilliseconds % 86_400_000))
-        // Count days from 1 March of year 0, so that the leap day is the last day of a year.
-        let shifted = days + 719_468
-        let (era, dayOfEra) = (shifted / 146_097, shifted % 146_097)
-        let yearOfEra = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let monthFromMarch = (5 * dayOfYear + 2) / 153
-        let day = dayOfYear - (153 * monthFromMarch + 2) / 5 + 1
-        let month = monthFromMarch < 10 ? monthFromMarch + 3 : monthFromMarch - 9
-        let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
-        appendDigits(year, count: 4, to: &line)
+        let date = CalendarDay(daysSince1970: days)
+        appendDigits(date.year, count: 4, to: &line)
         line.append(UInt8(ascii: "-"))
-        appendDigits(month, count: 2, to: &line)
+        appendDigits(date.month, count: 2, to: &line)
         line.append(UInt8(ascii: "-"))
-        appendDigits(day, count: 2, to: &line)
+        appendDigits(date.day, count: 2, to: &line)
         line.append(UInt8(ascii: "T"))
         appendDigits(inDay / 3_600_000, count: 2, to: &line)
         line.append(UInt8(ascii: ":"))

@@ -89,7 +89,9 @@ final class ServerLoop {
         let start = SystemClock.monotonicNanoseconds()
         now = start / 1_000_000
         replica.trackChanges(clients.isWatched)
-        replica.step(.tick(now: now, wallMilliseconds: SystemClock.wallMilliseconds()))
+        let wallMilliseconds = SystemClock.wallMilliseconds()
+        clients.localMember.setClock(wallMilliseconds: wallMilliseconds)
+        replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
         takeCompletions()
         takeTimers()
         let end = start + ServerLimits.turnNanoseconds

@@ -13,7 +13,8 @@ struct ParsedResponse {
     var body: [UInt8]
     var keepAlive: Bool
 
-    var text: String { String(decoding: body, as: UTF8.self) }
+    /// The body without its final newline.
+    var text: String { String(decoding: body.dropLast(body.last == 0x0A ? 1 : 0), as: UTF8.self) }
     var problem: Problem? { JSONDocument.decodeReply(Problem.self, from: body) }
 
     func header(_ name: StaticString) -> String? {

@@ -44,6 +44,7 @@ private final class SingleMember {
         #expect(put.status == 201)
         #expect(put.headers["concord-revision"] == "1")
         #expect(try client.request("GET", "/v1/kv/greeting?raw").body == "hello")
+        #expect(try client.request("GET", "/livez").headers["date"] != nil)
         single.server?.process.killAndWait()
         try single.start()
         #expect(try single.client().request("GET", "/v1/kv/greeting?raw").body == "hello")

@@ -11,4 +11,6 @@ package enum ExitCode: Int32, Sendable {
     case unavailable = 4
     /// The cluster's disks are full, or it has reached its storage quota.
     case noSpace = 5
+    /// Standard output cannot be written, or the local disk is full.
+    case outputFailed = 6
 }

@@ -23,10 +23,10 @@ package enum Program {
     }
 
     /// Reports a failed write to standard output. Every program passes its exit code through this function.
-    /// - Returns: `code`, or the failure code if the program would otherwise succeed with incomplete output.
+    /// - Returns: `code`, or `outputFailed` if the program would otherwise succeed with incomplete output.
     package static func finish(_ name: String, code: Int32) -> Int32 {
         guard let reason = StandardStream.outputFailure else { return code }
         StandardStream.error.write("\(name): standard output cannot be written: \(reason)\n")
-        return code == ExitCode.success.rawValue ? ExitCode.failure.rawValue : code
+        return code == ExitCode.success.rawValue ? ExitCode.outputFailed.rawValue : code
     }
 }

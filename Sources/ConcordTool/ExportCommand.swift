@@ -15,7 +15,7 @@ extension Tool {
             page = try await client.listPage(root, ListOptions(recursive: true), cursor: cursor)
             paths += page.nodes.map(\.path)
         }
-        if let problem = Tool.prepare(directory) { return fail(problem) }
+        if let failure = prepare(directory) { return failure }
 
         let transfer = Transfer("exported", parsed, console)
         let export = Export(root: root, directory: directory, revision: revision, nodePaths: Set(paths))
@@ -117,14 +117,15 @@ extension Tool {
     }
 
     /// Creates the directory or checks that it is empty, so that no existing symlink can redirect a write.
-    /// - Returns: an error message, or `nil` on success.
-    private static func prepare(_ directory: String) -> String? {
+    /// - Returns: the exit code of the reported error, or `nil` on success.
+    private func prepare(_ directory: String) -> ExitCode? {
         do {
             try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
             let isEmpty = try FileManager.default.contentsOfDirectory(atPath: directory).isEmpty
-            return isEmpty ? nil : "\(directory) is not empty"
+            return isEmpty ? nil : fail("\(directory) is not empty")
         } catch {
-            return "\(directory) cannot be created: \(reason(error))"
+            let code: ExitCode = (error as? CocoaError)?.code == .fileWriteOutOfSpace ? .outputFailed : .failure
+            return fail("\(directory) cannot be created: \(Tool.reason(error))", code: code)
         }
     }
 }

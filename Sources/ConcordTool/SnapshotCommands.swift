@@ -75,14 +75,14 @@ extension Tool {
         do throws(SnapshotFileWriter.Failure) {
             output = try SnapshotFileWriter(file, replacing: isReplacing, showsProgress: console.errorIsTerminal)
         } catch {
-            return fail(error.message)
+            return fail(error.message, code: error.code)
         }
         let facts: SnapshotFacts
         do throws(ConcordError) {
             facts = try await client.snapshot(consistency: consistency) { output.take($0) }
         } catch {
             let failure = output.discard()
-            if let failure { return fail(failure.message) }
+            if let failure { return fail(failure.message, code: failure.code) }
             throw error
         }
         do throws(SnapshotFileWriter.Failure) {
@@ -92,7 +92,7 @@ extension Tool {
             return .success
         } catch {
             _ = output.discard()
-            return fail(error.message)
+            return fail(error.message, code: error.code)
         }
     }
 
@@ -104,7 +104,7 @@ extension Tool {
         do throws(ConcordError) {
             facts = try await client.snapshot(consistency: consistency) { output.take($0) }
         } catch {
-            if console.hasOutputFailed() { return .failure }
+            if console.hasOutputFailed() { return .outputFailed }
             guard let failure = output.failure else { throw error }
             return fail(failure.message, code: failure.code)
         }

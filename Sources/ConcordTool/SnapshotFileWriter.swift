@@ -7,6 +7,7 @@ import Synchronization
 final class SnapshotFileWriter: Sendable {
     struct Failure: Error {
         var message: String
+        var code = ExitCode.failure
     }
 
     private struct State {
@@ -44,7 +45,7 @@ final class SnapshotFileWriter: Sendable {
             throw Failure(
                 message:
                     "a file next to \(Tool.sanitized(name)) cannot be created (\(error)): does its directory exist, "
-                    + "and is it writable?")
+                    + "and is it writable?", code: error.exitCode)
         }
         state = Mutex(State(line: ProgressLine(isShown: showsProgress)))
     }
@@ -69,7 +70,9 @@ final class SnapshotFileWriter: Sendable {
             } catch let fault as BackupError {
                 state.failure = Failure(message: "the downloaded data \(fault)")
             } catch {
-                state.failure = Failure(message: "\(Tool.sanitized(file.part)) cannot be written: \(error)")
+                state.failure = Failure(
+                    message: "\(Tool.sanitized(file.part)) cannot be written: \(error)",
+                    code: (error as? AtomicFile.Failure)?.exitCode ?? .failure)
             }
             return false
         }
@@ -94,7 +97,7 @@ final class SnapshotFileWriter: Sendable {
             do throws(AtomicFile.Failure) {
                 try file.place(replacing: isReplacing)
             } catch {
-                throw Failure(message: "\(Tool.sanitized(name)) cannot be written: \(error)")
+                throw Failure(message: "\(Tool.sanitized(name)) cannot be written: \(error)", code: error.exitCode)
             }
             return summary
         }

@@ -63,8 +63,8 @@ package enum ToolDeclaration {
         summary: "The command-line client for a Concord cluster.",
         discussion: """
             Exit codes: 0 success; 1 not found, or another failure; 2 usage error; 3 partial success, with the \
-            skipped items listed on standard error; 4 cluster unavailable; 5 cluster out of space. \
-            Automatic retries do not apply a write twice.
+            skipped items listed on standard error; 4 cluster unavailable; 5 cluster out of space; 6 output \
+            cannot be written. Automatic retries do not apply a write twice.
             """,
         version: "0.1.0",
         flags: [endpoints, timeout, json],

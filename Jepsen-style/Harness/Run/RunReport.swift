@@ -45,7 +45,7 @@ struct RunReport {
         switch code {
         case .success: text += "verdict     valid\n"
         case .failure: text += "verdict     VIOLATED\n"
-        case .usage, .partial, .unavailable, .noSpace: text += "verdict     unknown\n"
+        case .usage, .partial, .unavailable, .noSpace, .outputFailed: text += "verdict     unknown\n"
         }
         return text + explanation
     }

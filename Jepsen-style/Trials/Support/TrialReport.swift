@@ -30,7 +30,7 @@ struct TrialReport {
             switch code {
             case .success: "held"
             case .failure: "BROKEN"
-            case .usage, .partial, .unavailable, .noSpace: "unknown"
+            case .usage, .partial, .unavailable, .noSpace, .outputFailed: "unknown"
             }
         let all =
             lines + violations.map { ("broken", $0) } + inconclusiveReasons.map { ("unclear", $0) } + [

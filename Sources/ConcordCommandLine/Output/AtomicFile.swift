@@ -15,9 +15,11 @@ package struct AtomicFile: Sendable {
     /// A failed system call, described by `strerror`.
     package struct Failure: Error, CustomStringConvertible {
         package let description: String
+        package let exitCode: ExitCode
 
         fileprivate init(_ code: Int32) {
             description = errorText(code)
+            exitCode = [ENOSPC, EDQUOT, EFBIG].contains(code) ? .outputFailed : .failure
         }
     }
 

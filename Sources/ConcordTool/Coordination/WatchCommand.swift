@@ -46,7 +46,7 @@ extension Tool {
                 known = revision
             case .changes(let changes, let revision):
                 for change in changes { show(change, revision) }
-                if console.hasOutputFailed() { return .failure }
+                if console.hasOutputFailed() { return .outputFailed }
                 known = revision
             }
         }

@@ -10,14 +10,16 @@ import Testing
 
     @Test func `every program fails if its output cannot be written`() throws {
         let commands: [(String, Int32)] = [
-            ("concord put /k v", 1), ("concord get /k", 1), ("concord watch /k --after 0", 1),
-            ("concord service watch web", 1), ("concord snapshot save -", 1), ("concord-bench --help", 1),
-            ("concord-jepsen --help", 1), ("concord-sim --help", 1), ("concordd --help", 74),
+            ("concord put /k v", 6), ("concord get /k", 6), ("concord watch /k --after 0", 6),
+            ("concord service watch web", 6), ("concord snapshot save -", 6), ("concord-bench --help", 6),
+            ("concord-jepsen --help", 6), ("concord-sim --help", 6), ("concordd --help", 74),
         ]
         for (command, code) in commands {
             let run = try scripts.run("exec \(command) 2>&1 >/dev/full")
             #expect(run.code == code && run.output.contains("standard output cannot be written"), "\(command)")
         }
+        // A file size limit stands in for a full disk.
+        #expect(try scripts.run("trap '' XFSZ; ulimit -f 0; exec concord snapshot save backup").code == 6)
     }
 
     @Test func `errors are explained in terms of the command line`() throws {

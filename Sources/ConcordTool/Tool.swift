@@ -9,6 +9,7 @@ package struct Tool: Sendable {
     let console: Console
     /// The locks inherited from enclosing `concord lock` commands.
     let locks: LockEnvironment
+    let options: ConcordClient.Options
 
     /// Runs one command line.
     /// - Parameters:
@@ -66,6 +67,12 @@ package struct Tool: Sendable {
             }
         options.timeout = parsed[ToolDeclaration.timeout] ?? .seconds(defaultSeconds)
         let endpoints = parsed[ToolDeclaration.endpoints].map(\.description)
+        // One frozen member must not use up a short timeout. A leader move that times out is not retried, so it keeps
+        // the full time.
+        if endpoints.count > 1, parsed.command != ["leader", "move"] {
+            options.attemptTimeout = min(options.attemptTimeout, max(.milliseconds(1), options.timeout / 3))
+        }
+        self.options = options
         locks = try LockEnvironment(environment, for: parsed)
         let base: any ConcordTransport
         if let transport {

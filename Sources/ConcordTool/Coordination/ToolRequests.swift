@@ -15,7 +15,7 @@ extension Tool {
     /// Like `request`, but returns the successful reply without decoding it.
     func send(_ request: TransportRequest) async throws(ConcordError) -> TransportReply {
         let clock = ContinuousClock()
-        let deadline = clock.now + (parsed[ToolDeclaration.timeout] ?? .seconds(10))
+        let deadline = clock.now + options.timeout
         var failure = ConcordError(.timeout, detail: "no member answered in time")
         var turn = 0
         while clock.now < deadline, !Task.isCancelled {
@@ -24,7 +24,7 @@ extension Tool {
             var reply: TransportReply?
             do throws(TransportFailure) {
                 reply = try await transport.send(
-                    request, to: endpoint, timeout: min(.seconds(3), deadline - clock.now))
+                    request, to: endpoint, timeout: min(options.attemptTimeout, deadline - clock.now))
             } catch {
                 failure = ConcordError(.unreachable, detail: "\(endpoint): \(error.reason)")
             }

@@ -117,4 +117,23 @@ import Testing
         let transport = MemoryTransport { _, _ in .success(TransportReply(status: error.status, body: body)) }
         #expect(await ToolRun.run(["rm", "/a"], on: transport).code.rawValue == code)
     }
+
+    @Test(arguments: [["get", "/a"], ["put", "/a", "v"], ["lease", "list"], ["snapshot", "save", "-"]])
+    func `a frozen first endpoint does not use up a short timeout`(words: [String]) async {
+        let run = await ToolRun.run(["-e", "http://a:1,http://b:2", "--timeout", "3s"] + words, on: FirstIsFrozen())
+        #expect(run.errorOutput.contains("the second answered"), "\(run.errorOutput)")
+    }
+}
+
+/// Times out at once on port 1, and checks how long the caller would have waited.
+private struct FirstIsFrozen: ConcordTransport {
+    func send(
+        _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration
+    ) async throws(TransportFailure) -> TransportReply {
+        #expect(timeout < .seconds(2))
+        if endpoint.port == 1 { throw .timedOut }
+        return TransportReply(status: 400, body: JSONDocument.encode(Problem(.invalidRequest, "the second answered")))
+    }
+
+    func close() {}
 }

@@ -9,7 +9,7 @@ private let verbose = Switch("verbose", short: "v", environment: "CONCORD_VERBOS
 private let raw = Switch("raw", short: "r", help: "Only the value.")
 private let key = Argument("PATH", .text, help: "The node.")
 private let value = OptionalArgument("VALUE", .anyText, help: "Its value.")
-private let directory = Flag(required: "data", .path("DIR"), help: "Where data is kept.")
+private let directory = Flag(required: "data", environment: "CONCORD_DATA", .path("DIR"), help: "Where data is kept.")
 
 private let tool = CommandDeclaration(
     "tool", summary: "Does things.", version: "1.0", flags: [endpoints, verbose],
@@ -121,6 +121,24 @@ private func refusal(_ line: String, _ environment: [String: String] = [:]) -> U
                 Run 'tool put --help' for help.
 
                 """)
+    }
+
+    @Test(arguments: ["http://b:2,http://c:3\r", " http://b:2 , http://c:3 ", "\u{FEFF}http://b:2\r\nhttp://c:3\n\n"])
+    func `spaces and line ends around a variable's values are ignored`(text: String) throws {
+        let result = try parsed("put /x", ["CONCORD_ENDPOINTS": text, "CONCORD_VERBOSE": " true\r"])
+        #expect(result[endpoints].map(\.address.port) == [2, 3])
+        #expect(result[verbose])
+    }
+
+    @Test(arguments: [
+        ("\u{FEFF}CONCORD_DATA", "d", #"'\u{FEFF}CONCORD_DATA' (with a byte-order mark)"#),
+        ("\u{FFFD}\u{FFFD}CONCORD_DATA", "d", "UTF-16"), ("CONCORD_DATA ", "d", "NAME=VALUE"),
+        ("CONCORD_DATA", "d\r", #"'d\r' (with a Windows line end)"#), ("CONCORD_DATA", "d ", "no spaces"),
+        ("CONCORD_DATA", "\r", "is required"),
+    ])
+    func `a garbled variable is refused with the cause`(name: String, text: String, cause: String) throws {
+        let reason = try #require(refusal("serve", [name: text]))
+        #expect(UsageError(command: "", reason).message.contains(cause))
     }
 }
 

@@ -69,7 +69,7 @@ import Testing
     @Test func `a list rejects empty elements`() {
         let parser = ValueParser<[Int]>.list(of: .integer(in: 0...10))
         #expect(parser.parse("1,2,10") == [1, 2, 10])
-        for wrong in ["", "1,", ",1", "1,,2", "11", "1, 2"] {
+        for wrong in ["", "1,", ",1", "1,,2", "11", "1, ", "1 2"] {
             #expect(parser.parse(wrong) == nil, "\(wrong)")
         }
     }

@@ -159,6 +159,7 @@ struct ArgumentParser {
         guard command.subcommands.isEmpty else {
             throw .refuse(.missingCommand(command.subcommands.map(\.name)))
         }
+        try checkVariableNames()
         var values: [String: any Sendable] = [:]
         var sources: [String: ParsedArguments.Source] = [:]
         for flag in flags {
@@ -183,13 +184,7 @@ struct ArgumentParser {
                 throw .refuse(.invalidValue(text, of: "'--\(flag.name)'", expectation: expectation))
             }
         }
-        if let variable = flag.environment, let text = environment[variable], !text.isEmpty {
-            switch flag.read(text) {
-            case .value(let value): return (value, .environment)
-            case .invalid(let expectation):
-                throw .refuse(.invalidVariable(text, variable: variable, expectation: expectation))
-            }
-        }
+        if let value = try environmentValue(of: flag) { return (value, .environment) }
         if let text = flag.defaultText, case .value(let value) = flag.read(text) {
             return (value, .byDefault)
         }
@@ -197,6 +192,31 @@ struct ArgumentParser {
             throw .refuse(.missingFlag("--\(flag.name)", expectation: flag.expectation))
         }
         return nil
+    }
+
+    /// Reads the flag's variable, ignoring the spaces and line ends that an environment file may leave around a value.
+    private func environmentValue(of flag: FlagDeclaration) throws(Stop) -> (any Sendable)? {
+        guard let variable = flag.environment, let text = environment[variable] else { return nil }
+        let trimmed = text.withoutPadding
+        if trimmed.isEmpty { return nil }
+        // Padding can be part of a file name, and a wrong guess would start a member in an empty directory.
+        if trimmed != text, case .value(let value) = flag.read(text), value as? String == text {
+            let expectation = "no spaces or line ends around it; if they are intended, use --\(flag.name)"
+            throw .refuse(.invalidVariable(text, variable: variable, expectation: expectation))
+        }
+        switch flag.read(trimmed) {
+        case .value(let value): return value
+        case .invalid(let expectation):
+            throw .refuse(.invalidVariable(trimmed, variable: variable, expectation: expectation))
+        }
+    }
+
+    /// Refuses a variable that would be silently ignored because of a byte-order mark or spaces around its name.
+    private func checkVariableNames() throws(Stop) {
+        for name in environment.keys {
+            let intended = name.drop { $0 == "\u{FFFD}" }.withoutPadding
+            if intended != name, intended.hasPrefix("CONCORD_") { throw .refuse(.garbledVariable(name)) }
+        }
     }
 
     private func finishArguments() throws(Stop) -> [String: any Sendable] {

@@ -7,6 +7,7 @@ package struct UsageError: Error, Equatable, Sendable {
         case missingValue(flag: String, expectation: String)
         case invalidValue(String, of: String, expectation: String)
         case invalidVariable(String, variable: String, expectation: String)
+        case garbledVariable(String)
         case unexpectedValue(flag: String)
         case duplicateFlag(flag: String)
         case missingFlag(String, expectation: String)
@@ -29,17 +30,20 @@ package struct UsageError: Error, Equatable, Sendable {
     package var message: String {
         switch reason {
         case .unknownFlag(let flag, let nearest):
-            "unknown flag '\(flag)'" + (nearest.map { "; did you mean '\($0)'?" } ?? "")
+            "unknown flag \(flag.quotedForMessage)" + (nearest.map { "; did you mean '\($0)'?" } ?? "")
         case .unknownCommand(let name, let nearest):
-            "unknown command '\(name)'" + (nearest.map { "; did you mean '\($0)'?" } ?? "")
+            "unknown command \(name.quotedForMessage)" + (nearest.map { "; did you mean '\($0)'?" } ?? "")
         case .missingCommand(let names):
             "a command is missing: one of \(names.joined(separator: ", "))"
         case .missingValue(let flag, let expectation):
             "'\(flag)' needs a value: \(expectation)"
         case .invalidValue(let text, let name, let expectation):
-            "'\(text)' is not a valid value for \(name): expected \(expectation)"
+            "\(text.quotedForMessage) is not a valid value for \(name): expected \(expectation)"
         case .invalidVariable(let text, let variable, let expectation):
-            "'\(text)' is not a valid value for the environment variable \(variable): expected \(expectation)"
+            "\(text.quotedForMessage) is not a valid value for the environment variable \(variable): expected \(expectation)"
+        case .garbledVariable(let name):
+            "the environment variable \(name.quotedForMessage) has extra characters in its name: write NAME=VALUE, "
+                + "and save the file as UTF-8 without a byte-order mark"
         case .unexpectedValue(let flag):
             "'\(flag)' takes no value"
         case .duplicateFlag(let flag):
@@ -49,7 +53,7 @@ package struct UsageError: Error, Equatable, Sendable {
         case .missingArgument(let name):
             "\(name) is missing"
         case .unexpectedArgument(let text):
-            "unexpected argument '\(text)'"
+            "unexpected argument \(text.quotedForMessage)"
         case .rule(let sentence):
             sentence
         }

@@ -125,7 +125,8 @@ extension ValueParser where Value == EndpointURL {
 }
 
 extension ValueParser {
-    /// One or more values, given as a comma-separated list or by repeating the flag.
+    /// One or more values, separated by commas or line ends, or given by repeating the flag. Spaces around a value
+    /// are ignored.
     package static func list<Element>(of element: ValueParser<Element>) -> ValueParser<[Element]>
     where Value == [Element] {
         ValueParser<[Element]>(
@@ -135,8 +136,10 @@ extension ValueParser {
         ) { text in
             var elements: [Element] = []
             for part in text.split(separator: ",", omittingEmptySubsequences: false) {
-                guard let value = element.parse(String(part)) else { return nil }
-                elements.append(value)
+                let lines = part.split(whereSeparator: \.isNewline).map(\.withoutPadding).filter { !$0.isEmpty }
+                let values = lines.compactMap(element.parse)
+                guard !lines.isEmpty, values.count == lines.count else { return nil }
+                elements += values
             }
             return elements
         }

@@ -259,10 +259,10 @@ package enum ServerFlags {
 }
 
 extension ServerFlags {
-    /// The environment variables that can be used instead of flags.
+    /// All environment variables, so that the parser also sees a name that begins with a byte-order mark.
     package static var environment: [String: String] {
         Dictionary(
-            ProcessEnvironment.variables(prefix: "CONCORD_").map { ($0.name, $0.value) }, uniquingKeysWith: { $1 })
+            ProcessEnvironment.variables(prefix: "").map { ($0.name, $0.value) }, uniquingKeysWith: { $1 })
     }
 
     /// Runs the selected subcommand.

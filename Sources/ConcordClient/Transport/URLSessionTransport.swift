@@ -1,4 +1,5 @@
 #if URLSessionTransport || !SocketTransport
+    import ConcordAPI
     import Foundation
     import Synchronization
 
@@ -11,6 +12,8 @@
         private let session: URLSession
         /// Prevents creating a task on an invalidated session, which would make Foundation crash the process.
         let isClosed = Mutex(false)
+        /// The endpoints that have responded, to which the session may hold idle connections.
+        private let reached = Mutex<Set<ConcordEndpoint>>([])
 
         /// Creates a transport with its own session, without a cache or cookies.
         /// - Parameter connectionsPerEndpoint: the connection limit per member. Further requests wait.
@@ -37,11 +40,12 @@
             }
         }
 
-        /// Sends one request. This method never retries, although `URLSession` itself might.
+        /// Sends one request. This method never retries, although `URLSession` itself might. If a write fails
+        /// to connect and that may have been such a retry, the failure is `.interrupted` instead of `.notSent`.
         public func send(
             _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration
         ) async throws(TransportFailure) -> TransportReply {
-            try await race(URLSessionTransport.urlRequest(request, to: endpoint), timeout).get()
+            try await race(URLSessionTransport.urlRequest(request, to: endpoint), to: endpoint, timeout).get()
         }
 
         static func urlRequest(
@@ -66,12 +70,13 @@
 
         /// Races the exchange against a timer. The session's own timeout only measures the time since the last byte,
         /// and on Linux it does not fire if nothing arrives at all.
-        private func race(_ request: URLRequest, _ timeout: Duration) async -> Result<TransportReply, TransportFailure>
-        {
+        private func race(
+            _ request: URLRequest, to endpoint: ConcordEndpoint, _ timeout: Duration
+        ) async -> Result<TransportReply, TransportFailure> {
             await withTaskGroup(of: Result<TransportReply, TransportFailure>?.self) { group in
                 group.addTask {
                     do throws(TransportFailure) {
-                        return .success(try await self.exchange(request))
+                        return .success(try await self.exchange(request, with: endpoint))
                     } catch {
                         return .failure(error)
                     }
@@ -93,14 +98,18 @@
             }
         }
 
-        private func exchange(_ request: URLRequest) async throws(TransportFailure) -> TransportReply {
+        private func exchange(
+            _ request: URLRequest, with endpoint: ConcordEndpoint
+        ) async throws(TransportFailure) -> TransportReply {
             let call = URLSessionCall()
             let result = await withTaskCancellationHandler {
                 await withCheckedContinuation { continuation in
                     let isOpen = isClosed.withLock { isClosed in
                         guard !isClosed else { return false }
                         let task = session.dataTask(with: request) { data, response, error in
-                            continuation.resume(returning: URLSessionTransport.result(data, response, error))
+                            if response != nil { self.reached.withLock { _ = $0.insert(endpoint) } }
+                            let failure = error.map { self.failure($0, of: request, at: endpoint) }
+                            continuation.resume(returning: URLSessionTransport.result(data, response, failure))
                         }
                         task.resume()
                         call.begin(task)
@@ -116,13 +125,25 @@
         }
 
         private static func result(
-            _ data: Data?, _ response: URLResponse?, _ error: (any Error)?
+            _ data: Data?, _ response: URLResponse?, _ failure: TransportFailure?
         ) -> Result<TransportReply, TransportFailure> {
-            if let error { return .failure(failure(error)) }
+            if let failure { return .failure(failure) }
             guard let response = response as? HTTPURLResponse else {
                 return .failure(.interrupted("the reply is not valid HTTP"))
             }
             return .success(TransportReply(response, body: [UInt8](data ?? Data())))
+        }
+
+        /// The session reports only its last attempt. Before that, it may have sent the request to another address of
+        /// the host name, or on a reused connection that then broke.
+        private func failure(
+            _ error: any Error, of request: URLRequest, at endpoint: ConcordEndpoint
+        ) -> TransportFailure {
+            let failure = URLSessionTransport.failure(error)
+            guard case .notSent(let reason) = failure, request.httpMethod != "GET" else { return failure }
+            if reached.withLock({ $0.contains(endpoint) }) { return .interrupted(reason) }
+            let isLiteral = endpoint.host.contains(":") || AddressLiteral.isVersion4(ArraySlice(endpoint.host.utf8))
+            return !isLiteral && (error as? URLError)?.code == .cannotConnectToHost ? .interrupted(reason) : failure
         }
 
         static func failure(_ error: any Error) -> TransportFailure {

@@ -242,4 +242,23 @@ enum TransportKind: String, CaseIterable, Sendable {
         #expect(well.seen.count == 2)
         client.shutdown()
     }
+
+    @Test func `URLSession reports a refused write as not sent only if it cannot have been a retry`() async throws {
+        let member = try FakeMember { _, _ in .lastReply(status: 200, body: "") }
+        let (literal, named) = (try endpoint(member), try #require(ConcordEndpoint("localhost:\(member.port)")))
+        let (used, fresh) = (URLSessionTransport(), URLSessionTransport())
+        func isNotSent(_ transport: URLSessionTransport, _ method: String, _ target: ConcordEndpoint) async -> Bool {
+            let result = await failure(transport, TransportRequest(method: method, target: "/"), target)
+            if case .notSent = result { return true }
+            return false
+        }
+        _ = await isNotSent(used, "GET", literal)
+        member.stop()
+        // The listener closes asynchronously.
+        while await !isNotSent(used, "GET", literal) { try Task.checkCancellation() }
+        let results = await [
+            isNotSent(fresh, "DELETE", literal), isNotSent(fresh, "DELETE", named), isNotSent(used, "DELETE", literal),
+        ]
+        #expect(results == [true, false, false])
+    }
 }

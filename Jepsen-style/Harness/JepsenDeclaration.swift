@@ -4,7 +4,8 @@ package import ConcordCommandLine
 /// The command line of `concord-jepsen`.
 package enum JepsenDeclaration {
     static let history = OptionalArgument(
-        "HISTORY", .path("HISTORY"), help: "JSON lines or a JSON array, EDN of Jepsen, or lines of Jepsen's log.")
+        "HISTORY", .pathOrStream,
+        help: "JSON lines or a JSON array, EDN of Jepsen, or lines of Jepsen's log; '-' for standard input.")
     static let model = OptionalFlag(
         "model", short: "m", .choice(of: Model.allCases.map(\.rawValue)),
         help: "The model to check against; by default inferred from the history.")

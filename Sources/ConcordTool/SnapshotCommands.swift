@@ -5,7 +5,7 @@ import Foundation
 
 extension ToolDeclaration {
     static let snapshotFile = Argument(
-        "FILE", .path("FILE"), help: "The snapshot file, or '-' for standard output (save) or input (inspect).")
+        "FILE", .pathOrStream, help: "The snapshot file, or '-' for standard output (save) or input (inspect).")
     static let force = Switch("force", short: "f", help: "Replace FILE if it exists and is a regular file.")
 
     static let snapshot = CommandDeclaration(

@@ -17,10 +17,7 @@ package enum ToolDeclaration {
         "VALUE", .anyText,
         help: "The value, '-' for standard input, or '@FILE' for a file. Omit it to create a node without a value.")
     static let rootedPath = OptionalArgument("PATH", .text, help: "The node to list. Defaults to /.")
-    static let directory = Argument("DIR", directoryName, help: "The local directory.")
-    private static let directoryName = ValueParser<String>(
-        placeholder: "DIR", expectation: "a directory, not a standard stream; write ./- for a directory named '-'"
-    ) { $0.isEmpty || $0 == "-" ? nil : $0 }
+    static let directory = Argument("DIR", .path("DIR"), help: "The local directory.")
 
     static let raw = Switch("raw", short: "r", help: "Print the value's exact bytes, even on a terminal.")
     static let showRevision = Switch("revision", help: "Print the node's revision instead of its value.")

@@ -12,6 +12,9 @@ struct OneSeed {
         self.seed = seed
     }
 
+    /// The report moves to standard error if the history takes standard output.
+    private var report: StandardStream { parsed[SimulatorFlags.history] == "-" ? .error : .output }
+
     func run() -> ExitCode {
         guard let reduction else { return refuse("--faults takes comma-separated numbers, or none") }
         let whole = SimulationPlan(seed: seed)
@@ -22,17 +25,17 @@ struct OneSeed {
         let simulation = ClusterSimulation(plan: plan)
         if parsed[SimulatorFlags.trace] {
             printDetails(plan)
-            simulation.trace = { StandardStream.output.write($0 + "\n") }
+            simulation.trace = { report.write($0 + "\n") }
         }
         simulation.run()
         if parsed[SimulatorFlags.trace] {
-            for line in simulation.committedLog { StandardStream.output.write("log \(line)\n") }
+            for line in simulation.committedLog { report.write("log \(line)\n") }
         }
         if let path = parsed[SimulatorFlags.history], !write(simulation, to: path) { return .failure }
-        StandardStream.output.write(
+        report.write(
             "seed \(seed): \(simulation.eventsCount) events in \(simulation.now / 1000) virtual ms, "
                 + "\(simulation.seen.operations.count) operations, hash \(String(simulation.eventHash, radix: 16))\n")
-        for problem in simulation.problems { StandardStream.output.write("FAILED \(problem)\n") }
+        for problem in simulation.problems { report.write("FAILED \(problem)\n") }
         return simulation.problems.isEmpty ? .success : .failure
     }
 
@@ -51,15 +54,19 @@ struct OneSeed {
 
     private func printDetails(_ plan: SimulationPlan) {
         let classes = plan.classes.sorted().map(\.rawValue).joined(separator: ", ")
-        StandardStream.output.write(
+        report.write(
             "\(plan.members) members, \(plan.workload.clients) clients, faults for \(plan.faultyMicroseconds / 1000) ms: "
                 + "\(classes.isEmpty ? "none" : classes)\n")
         for (number, fault) in plan.faults.enumerated() {
-            StandardStream.output.write("fault \(number + 1): \(fault.faultClass) at \(fault.time) µs\n")
+            report.write("fault \(number + 1): \(fault.faultClass) at \(fault.time) µs\n")
         }
     }
 
     private func write(_ simulation: ClusterSimulation, to path: String) -> Bool {
+        if path == "-" {
+            StandardStream.output.write(simulation.historyLines)
+            return true
+        }
         do {
             try Data(simulation.historyLines.utf8).write(to: URL(fileURLWithPath: path))
             return true

@@ -8,7 +8,7 @@ enum SimulatorFlags {
 
     static let trace = Switch("trace", help: "With --seed: prints what happens, one event per line.")
     static let history = OptionalFlag(
-        "history", .path(), help: "With --seed: writes what the clients saw, for concord-jepsen check.")
+        "history", .pathOrStream, help: "With --seed: writes what the clients saw, for concord-jepsen check.")
     static let faults = OptionalFlag(
         "faults", .anyText, help: "With --seed: keeps only the planned faults with these numbers, or none.")
     static let without = OptionalFlag(
@@ -19,7 +19,7 @@ enum SimulatorFlags {
     static let faulty = OptionalFlag("faulty", .duration(), help: "With --seed: limits the fault phase to this.")
 
     static let jobs = Flag("jobs", short: "j", .integer(in: 1...64), default: "2", help: "Seeds to run in parallel.")
-    static let append = OptionalFlag("append", .path(), help: "Appends the totals to this CSV file.")
+    static let append = OptionalFlag("append", .pathOrStream, help: "Appends the totals to this CSV file.")
     static let stop = Switch("stop-at-first", help: "Stops at the first seed that fails, and does not shrink it.")
 
     static let program = CommandDeclaration(

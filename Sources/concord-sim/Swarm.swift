@@ -20,9 +20,12 @@ struct Swarm {
         self.seeds = seeds
     }
 
+    /// Whether the CSV table takes standard output, which moves the report to standard error.
+    private var printsTable: Bool { parsed[SimulatorFlags.append] == "-" }
+
     func run() -> ExitCode {
         var table: FileHandle?
-        if let path = parsed[SimulatorFlags.append] {
+        if let path = parsed[SimulatorFlags.append], !printsTable {
             table = openTable(path)
             if table == nil {
                 return refuse("cannot append to \(path): check that the directory exists and is writable")
@@ -33,7 +36,9 @@ struct Swarm {
         let usage = Usage.now.since(began)
         for result in summary.failed.prefix(5) { printDetails(result) }
         print(summary, usage)
-        let isWritten = table.map { append(summary, usage, to: $0) } ?? true
+        let row = tableRow(summary, usage)
+        if printsTable { StandardStream.output.write(Swarm.tableHead + row) }
+        let isWritten = table.map { append(row, to: $0) } ?? true
         let gaps = printCoverageGaps(summary)
         return summary.failed.isEmpty && !gaps && isWritten ? .success : .failure
     }
@@ -101,11 +106,15 @@ struct Swarm {
         return !summary.coverage.gaps.isEmpty
     }
 
-    private func append(_ summary: SwarmSummary, _ usage: Usage, to file: FileHandle) -> Bool {
-        let line =
-            "\(seeds.lowerBound),\(seeds.upperBound),\(summary.seeds),\(summary.failed.count),"
+    private static let tableHead = "first,last,seeds,failed,virtual_hours,processor_seconds,events,operations\n"
+
+    private func tableRow(_ summary: SwarmSummary, _ usage: Usage) -> String {
+        "\(seeds.lowerBound),\(seeds.upperBound),\(summary.seeds),\(summary.failed.count),"
             + "\(hundredths(summary.virtualHours)),\(hundredths(usage.processor)),\(summary.eventsCount),"
             + "\(summary.operationsCount)\n"
+    }
+
+    private func append(_ line: String, to file: FileHandle) -> Bool {
         do {
             // Seek again, so that lines appended by concurrent runs are not overwritten.
             try file.seekToEnd()
@@ -124,8 +133,7 @@ struct Swarm {
             let file = FileHandle(forWritingAtPath: path)
         else { return nil }
         guard let end = try? file.seekToEnd(), end == 0 else { return file }
-        let head = "first,last,seeds,failed,virtual_hours,processor_seconds,events,operations\n"
-        return (try? file.write(contentsOf: Data(head.utf8))) == nil ? nil : file
+        return (try? file.write(contentsOf: Data(Swarm.tableHead.utf8))) == nil ? nil : file
     }
 
     private func hundredths(_ number: Double) -> String {
@@ -134,7 +142,7 @@ struct Swarm {
     }
 
     private func print(_ text: String) {
-        StandardStream.output.write(text + "\n")
+        (printsTable ? StandardStream.error : .output).write(text + "\n")
     }
 }
 

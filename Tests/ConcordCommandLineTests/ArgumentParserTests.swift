@@ -107,7 +107,9 @@ private func refusal(_ line: String, _ environment: [String: String] = [:]) -> U
         #expect(refusal("") == .missingCommand(["put", "serve"]))
         #expect(refusal("put") == .missingArgument("PATH"))
         #expect(refusal("put /x y z") == .unexpectedArgument("z"))
-        #expect(refusal("serve") == .missingFlag("--data", expectation: "the name of a file or directory"))
+        let name = "the name of a file or directory (./- for one named '-')"
+        #expect(refusal("serve") == .missingFlag("--data", expectation: name))
+        #expect(refusal("serve --data -") == .invalidValue("-", of: "'--data'", expectation: name))
         #expect(refusal("serve --data a --data b") == .duplicateFlag(flag: "--data"))
         #expect(refusal("put -r=1 /x") == .unexpectedValue(flag: "-r"))
         #expect(refusal("put --raw=maybe /x") != nil)

@@ -16,6 +16,7 @@ struct CheckResult {
 
     /// Larger files are rejected because the whole history is held in memory.
     static let fileBytesMax = 4 << 30
+    private static let tooLarge = CheckError(message: "larger than \(fileBytesMax >> 30) GiB")
 
     init(file: String, model chosen: Model?, initial: HistoryValue?, seconds: Int) throws(CheckError) {
         let start = ContinuousClock.now
@@ -55,14 +56,15 @@ struct CheckResult {
 
     static func bytes(of file: String) throws(CheckError) -> [UInt8] {
         do {
+            if file == "-" { return try bytes(of: .standardInput, expecting: 0) }
             let attributes = try FileManager.default.attributesOfItem(atPath: realPath(file))
             guard attributes[.type] as? FileAttributeType == .typeRegular else {
                 throw CheckError(message: "not a regular file")
             }
-            guard let size = attributes[.size] as? Int, size <= fileBytesMax else {
-                throw CheckError(message: "larger than \(fileBytesMax >> 30) GiB")
-            }
-            return try bytes(of: FileHandle(forReadingFrom: URL(fileURLWithPath: file)), expecting: size)
+            guard let size = attributes[.size] as? Int, size <= fileBytesMax else { throw tooLarge }
+            let handle = try FileHandle(forReadingFrom: URL(fileURLWithPath: file))
+            defer { try? handle.close() }
+            return try bytes(of: handle, expecting: size)
         } catch let error as CheckError {
             throw error
         } catch {
@@ -72,10 +74,12 @@ struct CheckResult {
 
     /// Reads in chunks, so that a multi-gigabyte history is not held in memory twice.
     private static func bytes(of file: FileHandle, expecting size: Int) throws -> [UInt8] {
-        defer { try? file.close() }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(size)
-        while let piece = try file.read(upToCount: 1 << 20), !piece.isEmpty { bytes.append(contentsOf: piece) }
+        while let piece = try file.read(upToCount: 1 << 20), !piece.isEmpty {
+            guard bytes.count + piece.count <= fileBytesMax else { throw tooLarge }
+            bytes.append(contentsOf: piece)
+        }
         return bytes
     }
 

@@ -36,9 +36,16 @@ extension ValueParser where Value == String {
         ValueParser(placeholder: "TEXT", expectation: "a string") { $0 }
     }
 
-    /// The name of a file or directory.
+    /// The name of a file or directory. `-` is refused, because it always stands for a standard stream.
     package static func path(_ placeholder: String = "FILE") -> ValueParser<String> {
-        ValueParser(placeholder: placeholder, expectation: "the name of a file or directory") { $0.isEmpty ? nil : $0 }
+        ValueParser(placeholder: placeholder, expectation: "the name of a file or directory (./- for one named '-')") {
+            $0.isEmpty || $0 == "-" ? nil : $0
+        }
+    }
+
+    /// The name of a file, or `-` for standard input or output.
+    package static var pathOrStream: ValueParser<String> {
+        ValueParser(placeholder: "FILE", expectation: "the name of a file, or '-'") { $0.isEmpty ? nil : $0 }
     }
 
     /// One of a fixed set of strings.

@@ -6,7 +6,7 @@ internal import ConcordLinux
 
 extension ServerFlags {
     static let from = Flag(
-        required: "from", .path(),
+        required: "from", .pathOrStream,
         help:
             "the backup: a file written by 'concord snapshot save', '-' for standard input, or the data directory of "
             + "a stopped member")

@@ -44,4 +44,11 @@ import Testing
         #expect(run.code == 0 && run.output.replacing(" ", with: "").contains(#""deleted_count":5"#))
         #expect(try scripts.run("concord get /a").code == 1)
     }
+
+    @Test func `a history can be piped from the simulator to the checker`() throws {
+        let run = try scripts.run(
+            "concord-sim --seed 1 --faults none --clients 1 --faulty 100ms --history - | concord-jepsen check -")
+        #expect(run.output.hasPrefix("-: valid"))
+        #expect(!scripts.hasFile("-"))
+    }
 }

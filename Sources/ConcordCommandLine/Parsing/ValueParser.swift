@@ -36,9 +36,16 @@ extension ValueParser where Value == String {
         ValueParser(placeholder: "TEXT", expectation: "a string") { $0 }
     }
 
-    /// The name of a file or directory.
+    /// The name of a file or directory. `-` is refused, because it always stands for a standard stream.
     package static func path(_ placeholder: String = "FILE") -> ValueParser<String> {
-        ValueParser(placeholder: placeholder, expectation: "the name of a file or directory") { $0.isEmpty ? nil : $0 }
+        ValueParser(placeholder: placeholder, expectation: "the name of a file or directory (./- for one named '-')") {
+            $0.isEmpty || $0 == "-" ? nil : $0
+        }
+    }
+
+    /// The name of a file, or `-` for standard input or output.
+    package static var pathOrStream: ValueParser<String> {
+        ValueParser(placeholder: "FILE", expectation: "the name of a file, or '-'") { $0.isEmpty ? nil : $0 }
     }
 
     /// One of a fixed set of strings.
@@ -125,7 +132,8 @@ extension ValueParser where Value == EndpointURL {
 }
 
 extension ValueParser {
-    /// One or more values, given as a comma-separated list or by repeating the flag.
+    /// One or more values, separated by commas or line ends, or given by repeating the flag. Spaces around a value
+    /// are ignored.
     package static func list<Element>(of element: ValueParser<Element>) -> ValueParser<[Element]>
     where Value == [Element] {
         ValueParser<[Element]>(
@@ -135,8 +143,10 @@ extension ValueParser {
         ) { text in
             var elements: [Element] = []
             for part in text.split(separator: ",", omittingEmptySubsequences: false) {
-                guard let value = element.parse(String(part)) else { return nil }
-                elements.append(value)
+                let lines = part.split(whereSeparator: \.isNewline).map(\.withoutPadding).filter { !$0.isEmpty }
+                let values = lines.compactMap(element.parse)
+                guard !lines.isEmpty, values.count == lines.count else { return nil }
+                elements += values
             }
             return elements
         }

@@ -235,6 +235,7 @@ package struct Replica: Sendable {
         self.now = max(self.now, now)
         self.wallMilliseconds = wallMilliseconds
         leaseDeadlines.advance(to: self.now)
+        raft?.allowForStall(now: self.now)
         raft?.tick(now: self.now)
         if self.now >= nextRequestCheck {
             nextRequestCheck = self.now + 50

@@ -6,6 +6,8 @@ import ConcordBytes
 struct ElectionTimer: Sendable {
     /// The interval between attempts in a fast election.
     static let fastRetryMilliseconds: UInt64 = 10
+    /// A timer that fires later than this indicates a stall rather than ordinary scheduling delay.
+    private static let stallMilliseconds: UInt64 = 10
 
     /// When the next pre-vote starts, unless a leader is heard from first.
     private(set) var deadline: UInt64 = 0
@@ -14,6 +16,7 @@ struct ElectionTimer: Sendable {
     private var fastUntil: UInt64 = 0
     private var fastCandidacies: UInt64 = 0
     private var hasYielded = false
+    private var mayAllowForStall = false
     private var quietUntil: UInt64 = 0
     private var random: SeededRandom
     private let timeout: UInt64
@@ -44,8 +47,16 @@ struct ElectionTimer: Sendable {
     /// Records a message from the leader.
     mutating func heardLeader(now: UInt64) {
         fastUntil = 0
+        mayAllowForStall = true
         leaderActiveUntil = now + timeout
         restart(now: now)
+    }
+
+    /// Postpones a deadline that passed during a stall, because the leader's messages may be waiting to be read.
+    mutating func allowForStall(now: UInt64) {
+        guard mayAllowForStall, now > deadline + ElectionTimer.stallMilliseconds else { return }
+        mayAllowForStall = false
+        set(now + randomDelay(from: timeout / 2, to: timeout))
     }
 
     /// Restarts the timer after granting a vote, so that the candidate has time to win.

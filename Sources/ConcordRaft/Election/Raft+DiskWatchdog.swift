@@ -31,6 +31,8 @@ extension Raft {
     /// Steps down if the disk hangs. As usual, later leaders commit or overwrite the uncommitted entries.
     mutating func giveUpIfDiskHangs() {
         guard isHeldUpByItsDisk, let oldest = persistence.pending.first else { return }
+        // After a stall, the write's completion may be waiting to be read.
+        guard !awaitsQuorumAfterStall else { return }
         output.hungWriteMilliseconds = now - oldest.issuedAt
         hungWrite = oldest.sequence
         giveUpLeadership()

@@ -11,6 +11,8 @@ struct LeaderState: Sendable {
     private(set) var uncommittedBytes = 0
     var barriers = LeaderBarriers()
     var transfer: LeadershipTransfer?
+    /// When this leader last resumed from a stall; 0 if it has not stalled.
+    var resumedAt: UInt64 = 0
     private var roundClock = RoundClock()
     private var clockAtStart: UInt64 = 0
     private var startedAt: UInt64 = 0

@@ -50,13 +50,18 @@ extension Raft {
     }
 
     /// When this leader must step down unless more responses arrive: one election timeout after the *start* of the
-    /// latest round that a quorum answered (CheckQuorum, dissertation §6.2).
+    /// latest round that a quorum answered (CheckQuorum, dissertation §6.2), or after its own stall.
     var quorumContactEnd: UInt64 {
-        let contact = log.configuration.quorumValue { member in
+        let contact = quorumContact.map { max($0, leaderState.resumedAt) }
+        return (contact ?? 0) + settings.electionTimeoutMilliseconds
+    }
+
+    /// The start of the latest round that a quorum answered.
+    var quorumContact: UInt64? {
+        log.configuration.quorumValue { member in
             if member == id { return now }
             return leaderState.position(of: member).map { leaderState.peers[$0].confirmedRoundBeganAt }
         }
-        return (contact ?? 0) + settings.electionTimeoutMilliseconds
     }
 
     /// Steps down without changing the term, and notifies the peers so that they can skip their election timeout.

@@ -1,0 +1,35 @@
+import ConcordRaft
+import ConcordReplica
+import Testing
+
+/// Members whose process stands still. T is the election timeout, 250 ms.
+@Suite struct StallTests {
+    private func statuses(_ cluster: MemberHarness) -> [RaftStatus] {
+        cluster.replicas.map { $0.status.raftStatus }
+    }
+
+    @Test func `stalls of the whole cluster cause no election`() {
+        var cluster = MemberHarness(members: 3)
+        _ = cluster.elect()
+        let before = statuses(cluster)
+        for milliseconds: UInt64 in [600, 60_000, 600] {
+            cluster.now += milliseconds
+            cluster.pass(milliseconds: 300)
+            #expect(statuses(cluster) == before)
+        }
+    }
+
+    @Test func `isolated members give up their leader within T of resuming, even if they stall again`() {
+        var cluster = MemberHarness(members: 3)
+        _ = cluster.elect()
+        let before = statuses(cluster)
+        cluster.unreachable = [0, 1, 2]
+        cluster.now += 600
+        cluster.pass(milliseconds: 1)
+        #expect(statuses(cluster) == before)
+        cluster.now += 249
+        cluster.pass(milliseconds: 1)
+        let leaders = statuses(cluster).compactMap(\.leader)
+        #expect(leaders.isEmpty)
+    }
+}

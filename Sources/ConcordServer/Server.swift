@@ -31,7 +31,7 @@ package enum Server {
     ) -> ServerExit {
         do throws(StartFailure) {
             raiseDescriptorLimit(log)
-            checkSecret(configuration.secret, log: log)
+            checkSecrets(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             let components = try makeComponents(configuration, lock: lock, log: log)
             return try run(components, signals: signals)
@@ -68,12 +68,21 @@ package enum Server {
         }
     }
 
-    private static func checkSecret(_ secret: [UInt8], log: Logger) {
+    private static func checkSecrets(_ configuration: ServerConfiguration, log: Logger) {
+        checkSecret(configuration.secret, named: "current", log: log)
+        guard let previous = configuration.previousSecret else { return }
+        checkSecret(previous, named: "previous", log: log)
+        log.warning(
+            "previous_secret_accepted",
+            [("advice", "once every member has the new secret, restart without --previous-cluster-secret-file")])
+    }
+
+    private static func checkSecret(_ secret: [UInt8], named name: String, log: Logger) {
         guard let artifact = SecretArtifact.first(in: secret) else { return }
         log.warning(
             "secret_has_invisible_bytes",
             [
-                ("reason", .text(artifact.rawValue)),
+                ("secret", .text(name)), ("reason", .text(artifact.rawValue)),
                 ("advice", "these bytes are part of the secret: give every member an exact copy of the same file"),
             ])
     }
@@ -135,7 +144,8 @@ package enum Server {
                 peers: try PeerNetwork(
                     poller: poller,
                     credentials: PeerCredentials(
-                        identity: identity, secret: configuration.secret, expectedCluster: configuration.clusterID),
+                        identity: identity, secret: configuration.secret, previousSecret: configuration.previousSecret,
+                        expectedCluster: configuration.clusterID),
                     log: log, seed: SystemRandom.uint64()),
                 clients: ClientConnections(
                     poller: poller, endpoints: Endpoints(settings: settings),

@@ -22,6 +22,8 @@ package struct ServerConfiguration: Sendable {
     /// If `nil`, the address comes from `cluster`, or failing that from `peerListen`.
     package var advertisedPeerAddress: String?
     package var secret: [UInt8]
+    /// The secret that `secret` replaces, which is still accepted.
+    package var previousSecret: [UInt8]?
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     package var snapshots: SnapshotSettings
@@ -95,6 +97,9 @@ package struct ServerConfiguration: Sendable {
         if secret.isEmpty && (!peerAddress.isLoopback || !clientAddress.isLoopback) {
             return "a member that can be reached from other machines needs a cluster secret: give every member the "
                 + "same --cluster-secret-file (make one with: openssl rand -hex 32 > cluster.secret)"
+        }
+        if secret.isEmpty && previousSecret != nil {
+            return "--previous-cluster-secret-file needs the new secret in --cluster-secret-file"
         }
         if clientAddress.isWildcard && advertisedClientURL == nil {
             return "--listen \(listen) means every address of this machine, so clients must be told which one to "

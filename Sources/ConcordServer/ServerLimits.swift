@@ -17,8 +17,11 @@ package enum ServerLimits {
     static let progressRetryMilliseconds: UInt64 = 50
     /// The maximum number of events, or nodes of the initial listing, sent to one watcher per turn.
     static let watchedEventsPerTurn = 500
-    /// The maximum number of inbound peer connections that have not completed the handshake.
-    package static let unauthenticatedPeersMax = 64
+    /// The maximum number of inbound peer connections that have not completed the handshake. Beyond
+    /// `greetedPeersReserved` it covers two turns of accepts, so a hello that has arrived is read before eviction.
+    package static let unauthenticatedPeersMax = 192
+    /// How many connections that have sent a valid hello are safe from eviction by those that have not.
+    static let greetedPeersReserved = 64
     /// The maximum number of inbound peer connections. Each peer needs one, or briefly two while reconnecting.
     package static let peerConnectionsMax = 256
     package static let handshakeMilliseconds: UInt64 = 5000

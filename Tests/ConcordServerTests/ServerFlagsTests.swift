@@ -145,6 +145,10 @@ import Testing
                 try Descriptor.appending("\(path)/secret").writeAll(secret + [0x0D, 0x0A])
                 let configuration = try parse("--cluster-secret-file \(path)/secret").get()
                 #expect(configuration.secret == secret)
+                let previous = "--previous-cluster-secret-file \(path)/secret"
+                let changing = try parse("--cluster-secret-file \(path)/secret \(previous)").get()
+                #expect(changing.previousSecret == secret)
+                #expect(refusal(previous).contains("needs the new secret"))
             }
             #expect(SecretArtifact.first(in: secret) == artifact)
         }

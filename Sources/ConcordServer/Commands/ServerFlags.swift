@@ -39,6 +39,9 @@ package enum ServerFlags {
     static let secretFile = OptionalFlag(
         "cluster-secret-file", environment: "CONCORD_CLUSTER_SECRET_FILE", .path(),
         help: "a file with the secret that all members share (or the variable CONCORD_CLUSTER_SECRET)")
+    static let previousSecretFile = OptionalFlag(
+        "previous-cluster-secret-file", environment: "CONCORD_PREVIOUS_CLUSTER_SECRET_FILE", .path(),
+        help: "a file with the old secret, which is accepted too while the members change to a new one")
     static let allowUnauthenticated = Switch(
         "allow-unauthenticated", environment: "CONCORD_ALLOW_UNAUTHENTICATED",
         help: "let --listen be reached from other machines, by anyone")
@@ -81,7 +84,7 @@ package enum ServerFlags {
             """,
         flags: [
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
-            allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
+            previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, logLevel,
         ],
         examples: [
@@ -214,6 +217,7 @@ package enum ServerFlags {
             featureLevelMax: arguments[featureLevelMax].map { UInt16($0) },
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
         configuration.isNameDefault = arguments[ServerFlags.name] == nil
+        if let path = arguments[previousSecretFile] { configuration.previousSecret = try secret(inFile: path) }
         if let validationError = configuration.validationError() { throw usageError(validationError) }
         return configuration
     }
@@ -234,21 +238,23 @@ package enum ServerFlags {
     private static let secretBytes = 16...4096
 
     private static func secret(from arguments: ParsedArguments) throws(UsageError) -> [UInt8] {
-        let source: String
-        var bytes: [UInt8]
-        if let path = arguments[secretFile] {
-            source = "the secret in '\(path)'"
-            do throws(SystemError) {
-                bytes = try Descriptor.reading(path).read(count: secretBytes.upperBound + 2)
-            } catch {
-                throw usageError("the cluster secret cannot be read: \(error)")
-            }
-        } else if let value = ProcessEnvironment.variables(prefix: "CONCORD_CLUSTER_SECRET=").first?.value {
-            source = "the secret in CONCORD_CLUSTER_SECRET"
-            bytes = Array(value.utf8)
-        } else {
-            return []
+        if let path = arguments[secretFile] { return try secret(inFile: path) }
+        guard let variable = ProcessEnvironment.variables(prefix: "CONCORD_CLUSTER_SECRET=").first else { return [] }
+        return try secret(Array(variable.value.utf8), source: "the secret in CONCORD_CLUSTER_SECRET")
+    }
+
+    private static func secret(inFile path: String) throws(UsageError) -> [UInt8] {
+        let bytes: [UInt8]
+        do throws(SystemError) {
+            bytes = try Descriptor.reading(path).read(count: secretBytes.upperBound + 2)
+        } catch {
+            throw usageError("the cluster secret cannot be read: \(error)")
         }
+        return try secret(bytes, source: "the secret in '\(path)'")
+    }
+
+    private static func secret(_ content: [UInt8], source: String) throws(UsageError) -> [UInt8] {
+        var bytes = content
         while let last = bytes.last, last == 0x0A || last == 0x0D { bytes.removeLast() }
         guard secretBytes.contains(bytes.count) else {
             throw usageError(

@@ -16,7 +16,7 @@ package enum HandshakeFailure: Error, Equatable, Sendable {
     case refused(HandshakeRefusal)
 }
 
-/// The reason sent to a rejected peer before closing. It is unauthenticated, so it is used only for logging.
+/// The reason sent to a rejected peer before closing. It is unauthenticated, so it is only a hint.
 package enum HandshakeRefusal: UInt8, Sendable {
     case malformed = 1
     case otherVersion = 2
@@ -52,20 +52,25 @@ package struct Handshake: Sendable {
     private let role: PeerHello.Role
     private var own: PeerHello
     private var ownBytes: [UInt8]
-    private let secret: [UInt8]
+    private var secret: [UInt8]
+    private let previousSecret: [UInt8]?
     private let expectedCluster: ClusterID?
     private var stage = Stage.awaitingHello
+    /// The identity in the peer's hello, which is unauthenticated until the handshake is established.
+    private(set) var claimedIdentity: PeerIdentity?
 
     /// - Parameters:
+    ///   - previousSecret: a second secret that an acceptor accepts. It answers with the one that the dialer used.
     ///   - nonce: fresh random bytes.
     ///   - expectedCluster: the only cluster this member may join if it has none yet; `nil` allows any.
     ///   - output: receives the hello immediately if `role` is `.dialer`.
     package init(
-        role: PeerHello.Role, identity: PeerIdentity, secret: [UInt8], nonce: [UInt8],
+        role: PeerHello.Role, identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]? = nil, nonce: [UInt8],
         expectedCluster: ClusterID? = nil, output: inout ByteQueue
     ) {
         self.role = role
         self.secret = secret
+        self.previousSecret = previousSecret
         self.expectedCluster = expectedCluster
         own = PeerHello(role: role, nonce: nonce, identity: identity)
         ownBytes = own.encoded()
@@ -110,6 +115,7 @@ package struct Handshake: Sendable {
         case .awaitingHello:
             guard kind == .hello else { throw .malformed }
             let hello = try checkedHello(payload)
+            claimedIdentity = hello.identity
             stage = .awaitingProof(hello, theirBytes: payload)
             switch role {
             case .acceptor:
@@ -120,6 +126,9 @@ package struct Handshake: Sendable {
             return nil
         case .awaitingProof(let hello, let theirBytes):
             guard kind == .proof else { throw .malformed }
+            if let previousSecret, !HMACSHA256.equal(payload, tag(of: hello.role, theirBytes: theirBytes)) {
+                secret = previousSecret
+            }
             let expected = tag(of: hello.role, theirBytes: theirBytes)
             guard HMACSHA256.equal(payload, expected) else { throw .wrongSecret }
             stage = .finished
@@ -221,8 +230,8 @@ extension HandshakeFailure {
         case .wrongSecret, .refused(.wrongSecret):
             "the two sides have different cluster secrets: start every member with the same --cluster-secret-file"
         case .otherCluster(let theirs, let own):
-            "the peer belongs to cluster \(theirs), this member to \(own): correct the address, or restore the data "
-                + "directory that belongs here"
+            "the peer belongs to cluster \(theirs), this member to \(own): stop the one that is in the wrong "
+                + "cluster, then mount its proper data directory or let it join with an empty one"
         }
     }
 }

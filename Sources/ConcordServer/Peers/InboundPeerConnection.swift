@@ -32,6 +32,7 @@ final class InboundPeerConnection {
         deadline = now + ServerLimits.handshakeMilliseconds
         handshake = Handshake(
             role: .acceptor, identity: credentials.identity, secret: credentials.secret,
+            previousSecret: credentials.previousSecret,
             nonce: SystemRandom.bytes(count: PeerHello.nonceBytes), expectedCluster: credentials.expectedCluster,
             output: &output)
         try PeerSockets.tune(socket)
@@ -40,6 +41,9 @@ final class InboundPeerConnection {
     }
 
     var isProven: Bool { identity != nil }
+    var claimedIdentity: PeerIdentity? { handshake.claimedIdentity }
+    /// Whether a valid hello has arrived.
+    var hasGreeted: Bool { claimedIdentity != nil }
 
     /// Reads and processes up to `ServerLimits.receiveBytesPerTurn` bytes.
     /// - Returns: the reason to disconnect, or `nil` if the connection stays open.

@@ -1,7 +1,7 @@
 internal import ConcordBytes
 internal import ConcordLinux
-internal import ConcordRaft
-internal import ConcordReplica
+package import ConcordRaft
+package import ConcordReplica
 
 /// A connection dialled by this member. After the handshake, this member only sends on it.
 final class OutboundPeerConnection {
@@ -137,12 +137,21 @@ final class OutboundPeerConnection {
 }
 
 /// The identity and secret that this member uses in peer handshakes.
-struct PeerCredentials {
+package struct PeerCredentials {
     var identity: PeerIdentity
     /// Empty if there is no secret, which is allowed only when both listeners are on loopback.
     var secret: [UInt8]
+    /// The secret that is being replaced, if any.
+    var previousSecret: [UInt8]?
     /// The only cluster this member may join if it has none yet; `nil` allows any.
     var expectedCluster: ClusterID?
+
+    package init(identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]?, expectedCluster: ClusterID?) {
+        self.identity = identity
+        self.secret = secret
+        self.previousSecret = previousSecret
+        self.expectedCluster = expectedCluster
+    }
 }
 
 enum PeerSockets {

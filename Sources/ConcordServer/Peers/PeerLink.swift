@@ -12,6 +12,8 @@ final class PeerLink {
     /// When to dial next. Applies only while `outbound` is `nil` and no name lookup is pending.
     var nextDial: UInt64 = 0
     var isResolving = false
+    /// Whether to dial with the previous cluster secret, because the peer has refused the current one.
+    var usesPreviousSecret = false
     /// The peer that most recently completed a handshake at this address.
     var lastIdentity: PeerIdentity?
     /// Set while checking whether the peer has died, after its inbound connection closed.
@@ -60,6 +62,7 @@ final class PeerLink {
 
     func established(_ identity: PeerIdentity) {
         lastIdentity = identity
+        usesPreviousSecret = false
         backoff = ServerLimits.redialMillisecondsMin
     }
 }

@@ -1,19 +1,19 @@
 internal import ConcordBytes
-internal import ConcordLinux
-internal import ConcordRaft
-internal import ConcordReplica
+package import ConcordLinux
+package import ConcordRaft
+package import ConcordReplica
 
 /// Manages all peer connections. Each member dials every other member, sends on the connections it dialled, and
 /// receives on those it accepted. Each pair therefore has two connections, and simultaneous dials need no tie-break.
-final class PeerNetwork {
-    enum Event {
+package final class PeerNetwork {
+    package enum Event {
         case connected(PeerIdentity)
         case message(from: MemberID, PeerMessage)
         case lost(MemberID)
     }
 
     /// Events for the replica. The event loop drains them every turn.
-    var events: [Event] = []
+    package var events: [Event] = []
     var credentials: PeerCredentials
 
     private let poller: Poller
@@ -29,7 +29,7 @@ final class PeerNetwork {
     private var linkByToken: [UInt64: PeerLink] = [:]
     private var inboundEvents: [InboundPeerConnection.Event] = []
 
-    init(poller: Poller, credentials: PeerCredentials, log: Logger, seed: UInt64) throws(SystemError) {
+    package init(poller: Poller, credentials: PeerCredentials, log: Logger, seed: UInt64) throws(SystemError) {
         self.poller = poller
         self.credentials = credentials
         self.log = log
@@ -40,9 +40,10 @@ final class PeerNetwork {
     // MARK: Targets and sending
 
     /// Replaces the set of addresses to dial. Existing links to addresses that remain are kept.
-    func setTargets(_ addresses: [String], now: UInt64) {
+    package func setTargets(_ addresses: [String], now: UInt64) {
         var kept: [PeerLink] = []
-        for address in addresses {
+        // A member that replaces another at the same address finds that address in older configurations.
+        for address in addresses where address != credentials.identity.peerAddress {
             if let link = links.first(where: { $0.address == address }) {
                 kept.append(link)
             } else if let target = HostAndPort(address) {
@@ -76,7 +77,7 @@ final class PeerNetwork {
 
     // MARK: Timers
 
-    var nextDeadline: UInt64 {
+    package var nextDeadline: UInt64 {
         var deadline = UInt64.max
         for link in links {
             if let outbound = link.outbound {
@@ -89,7 +90,7 @@ final class PeerNetwork {
         return deadline
     }
 
-    func tick(now: UInt64) {
+    package func tick(now: UInt64) {
         takeResolved(now: now)
         for link in links {
             if let outbound = link.outbound {
@@ -128,8 +129,7 @@ final class PeerNetwork {
             return
         }
         do throws(SystemError) {
-            let timeoutMilliseconds = link.probe?.connectMilliseconds ?? ServerLimits.connectMilliseconds
-            let outbound = try openOutbound(to: address, timeoutMilliseconds: timeoutMilliseconds, now: now)
+            let outbound = try openOutbound(to: address, for: link, now: now)
             link.outbound = outbound
             linkByToken[outbound.token.rawValue] = link
         } catch {
@@ -138,8 +138,11 @@ final class PeerNetwork {
     }
 
     private func openOutbound(
-        to address: SocketAddress, timeoutMilliseconds: UInt64, now: UInt64
+        to address: SocketAddress, for link: PeerLink, now: UInt64
     ) throws(SystemError) -> OutboundPeerConnection {
+        let timeoutMilliseconds = link.probe?.connectMilliseconds ?? ServerLimits.connectMilliseconds
+        var credentials = credentials
+        if link.usesPreviousSecret, let previous = credentials.previousSecret { credentials.secret = previous }
         var failure: SystemError?
         let key = outboundConnections.reserve()
         do throws(SystemError) {
@@ -155,7 +158,7 @@ final class PeerNetwork {
         throw failure ?? .timeout("connect")
     }
 
-    func handleOutbound(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
+    package func handleOutbound(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
         let token = Token(rawValue: event.token)
         guard let outbound = outboundConnections[token.key], let link = linkByToken[token.rawValue] else { return }
         let wasEstablished = outbound.identity != nil
@@ -188,6 +191,11 @@ final class PeerNetwork {
     private func finish(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) {
         let outbound = link.outbound
         closeOutbound(of: link)
+        if end == .handshake(.refused(.wrongSecret)), credentials.previousSecret != nil {
+            // A handshake carries one proof, so the other secret needs a new connection.
+            link.usesPreviousSecret.toggle()
+            if link.usesPreviousSecret { return link.redialAtOnce(now: now) }
+        }
         let wasLongLived = outbound?.identity != nil && now >= (outbound?.establishedAt ?? now) + 1000
         report(link, end, outbound?.identity, now: now)
         if link.probe != nil, resolveProbe(link, end, now: now) { return }
@@ -218,15 +226,14 @@ final class PeerNetwork {
 
     var acceptedCount: Int { inbound.count }
 
-    func accept(_ socket: consuming StreamSocket, now: UInt64) {
+    package func accept(_ socket: consuming StreamSocket, now: UInt64) {
         guard inbound.count < ServerLimits.peerConnectionsMax else {
             complain("accepted", "peer_connections_exhausted", PeerNetwork.connectionFloodAdvice, now: now)
             return
         }
         if unauthenticated.count >= ServerLimits.unauthenticatedPeersMax {
-            // A real member authenticates within milliseconds, so evict the oldest connection.
             complain("accepted", "peer_connections_exhausted", PeerNetwork.connectionFloodAdvice, now: now)
-            finish(unauthenticated[0], .closed, now: now)
+            evictUnauthenticated(now: now)
         }
         let key = inbound.reserve()
         do throws(SystemError) {
@@ -240,7 +247,15 @@ final class PeerNetwork {
         }
     }
 
-    func handleInbound(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
+    /// Closes the oldest connection that has sent no hello. A member sends its hello at once but needs a round trip for
+    /// its proof, and any number of idle or junk connections may arrive in between.
+    private func evictUnauthenticated(now: UInt64) {
+        let evictsGreeted = unauthenticated.count(where: \.hasGreeted) > ServerLimits.greetedPeersReserved
+        guard let oldest = unauthenticated.first(where: { $0.hasGreeted == evictsGreeted }) else { return }
+        finish(oldest, .closed, now: now)
+    }
+
+    package func handleInbound(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
         guard let connection = inbound[Token(rawValue: event.token).key] else { return }
         let end = connection.receive(scratch: scratch, into: &inboundEvents)
         for event in inboundEvents {
@@ -283,7 +298,9 @@ final class PeerNetwork {
         unauthenticated.removeAll { $0 === connection }
         switch end {
         case .handshake(let failure):
-            complain("accepted", StaticString("peer_refused"), failure.advice, reason: failure.name, now: now)
+            complain(
+                "accepted", StaticString("peer_refused"), failure.advice, reason: failure.name,
+                peer: connection.claimedIdentity, now: now)
         case .malformed:
             complain(
                 connection.identity?.name ?? "accepted", "peer_sent_malformed_frame",
@@ -338,10 +355,12 @@ final class PeerNetwork {
     }
 
     private func complain(
-        _ who: String, _ event: StaticString, _ advice: String, reason: String? = nil, now: UInt64
+        _ who: String, _ event: StaticString, _ advice: String, reason: String? = nil, peer: PeerIdentity? = nil,
+        now: UInt64
     ) {
         guard let suppressed = throttle.admit("\(who) \(event) \(reason ?? "")", now: now) else { return }
         var fields: [(StaticString, LogValue)] = [("address", .text(who))]
+        if let peer { fields += [("peer", .text(peer.name)), ("peer_address", .text(peer.peerAddress))] }
         if let reason { fields.append(("reason", .text(reason))) }
         fields.append(("advice", .text(advice)))
         if suppressed > 0 { fields.append(("repeated", .number(suppressed))) }

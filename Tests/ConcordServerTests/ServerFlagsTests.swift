@@ -86,7 +86,7 @@ import Testing
         ("--cluster a=127.0.0.1", "NAME=HOST:PORT"), ("--cluster a=h:1,a=h:2", "each name and address once"),
         ("--cluster a=h:1,b=h:1", "each name and address once"), ("--log-level loud", "one of debug"),
         ("dev --members 0", "from 1 to 9"), ("--cluster a=h:1,,b=h:2", "NAME=HOST:PORT"),
-        ("--cluster \u{FFFD}\u{FFFD}a=h:1", "not UTF-16"),
+        ("--cluster \u{FFFD}\u{FFFD}a=h:1", "not UTF-16"), ("--join \u{FFFD}\u{FFFD}http://h:1", "not UTF-16"),
     ])
     func `the error for an invalid value describes the expected form`(line: String, hint: String) {
         #expect(refusal(line).contains(hint), "\(refusal(line))")
@@ -134,6 +134,12 @@ import Testing
     func `a member list may have spaces, line ends and a byte-order mark`(list: String) throws {
         let members = try parse("--name a", environment: ["CONCORD_CLUSTER": list]).get().cluster
         #expect(members == [ListedMember(name: "a", peerAddress: "h:1"), ListedMember(name: "b", peerAddress: "h:2")])
+    }
+
+    @Test(arguments: ["\u{FEFF}http://h:1 , http://h:2\r", "http://h:1\r\n\r\nhttp://h:2\r\n"])
+    func `a list of URLs to join may have spaces, line ends and a byte-order mark`(list: String) throws {
+        let targets = try parse("--name a", environment: ["CONCORD_JOIN": list]).get().join?.map(\.description)
+        #expect(targets == ["h:1", "h:2"])
     }
 
     @Test func `invisible bytes stay in the secret and are reported`() throws {

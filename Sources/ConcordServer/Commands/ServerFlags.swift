@@ -23,7 +23,7 @@ package enum ServerFlags {
             "the initial members, including this one, identical on every member; once the cluster is formed, used "
             + "only to find members whose address has changed")
     static let join = OptionalFlag(
-        "join", environment: "CONCORD_JOIN", .list(of: .url),
+        "join", environment: "CONCORD_JOIN", joinURLs,
         help: "client URLs of a running cluster to join; has no effect once this member has joined")
     static let clusterID = OptionalFlag(
         "cluster-id", environment: "CONCORD_CLUSTER_ID", clusterIdentifier,
@@ -160,10 +160,8 @@ package enum ServerFlags {
         isRepeatable: true
     ) { text in
         var members: [ListedMember] = []
-        // An empty element may be an unset variable, and skipping it would form a smaller cluster.
-        let elements = text.split(separator: ",", omittingEmptySubsequences: false).map(trimmed)
-        guard !elements.contains("") else { return nil }
-        for part in elements.flatMap({ $0.split(whereSeparator: \.isNewline) }) where !trimmed(part).isEmpty {
+        guard let parts = listElements(text) else { return nil }
+        for part in parts {
             let sides = part.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(trimmed)
             guard sides.count == 2, isName(sides[0]), let address = HostPort(sides[1]), address.port > 0,
                 !members.contains(where: { $0.name == sides[0] || $0.peerAddress == "\(address)" })
@@ -171,6 +169,22 @@ package enum ServerFlags {
             members.append(ListedMember(name: String(sides[0]), peerAddress: "\(address)"))
         }
         return members.count <= RaftLimits.membersMax ? members : nil
+    }
+
+    private static let urls = ValueParser<[EndpointURL]>.list(of: .url)
+
+    private static let joinURLs = ValueParser<[EndpointURL]>(
+        placeholder: urls.placeholder, expectation: "\(urls.expectation) (plain text, not UTF-16)", isRepeatable: true
+    ) { text in
+        listElements(text).flatMap { urls.parse($0.joined(separator: ",")) }
+    }
+
+    /// Splits a list at commas and line ends, or returns `nil` if a comma has nothing on one side. That may be an unset
+    /// variable, and skipping it would form a smaller cluster.
+    private static func listElements(_ text: String) -> [Substring]? {
+        let elements = text.split(separator: ",", omittingEmptySubsequences: false).map(trimmed)
+        guard !elements.contains("") else { return nil }
+        return elements.flatMap { $0.split(whereSeparator: \.isNewline) }.map(trimmed).filter { !$0.isEmpty }
     }
 
     /// Removes surrounding whitespace and the byte-order mark of a list that was read from a file.

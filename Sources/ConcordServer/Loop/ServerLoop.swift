@@ -217,7 +217,9 @@ final class ServerLoop {
         let isReady = status.readiness == .ready
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         wasReady = isReady
-        let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil
+        // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
+        let awaitsJoin = join != nil && status.lastIndex == .zero
+        let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil && !awaitsJoin
         guard let milliseconds = leaderless.update(isLeaderless: isLeaderless, now: now) else { return }
         log.warning(
             "no_leader",

@@ -163,13 +163,17 @@ final class JoinThread: Sendable {
             return cluster.members.contains { $0.id == id } || cluster.change?.add.contains { $0.id == id } == true
         }
 
-        /// Returns whether the rejection implies a former member's id: the cluster says that the member exists, but no
-        /// current or pending member has this id or address.
-        private func isFormer(_ problem: Problem?, at target: HostAndPort) throws(SystemError) -> Bool {
-            guard problem?.detail == MemberChangeRequest.memberExistsDetail else { return false }
+        /// Finds out why the cluster says that this member exists. Either another member has its address, or its id is
+        /// that of a former member.
+        /// - Returns: the member that has this member's address, if any.
+        private mutating func examineConflict(at target: HostAndPort) throws(SystemError) -> ClusterDocument.Member? {
             let cluster = try self.cluster(of: target)
-            return !isKnown(by: cluster) && cluster.change == nil
-                && !cluster.members.contains { $0.peerAddress == request.addition.peer }
+            let occupant = cluster.members.first { $0.peerAddress == request.addition.peer }
+            let isFormer = !isKnown(by: cluster) && cluster.change == nil && occupant == nil
+            refusals = isFormer ? refusals + 1 : 0
+            // Require two rejections: the first may have been caused by an address that was freed just afterwards.
+            if refusals == 2 { end = .formerMember }
+            return isKnown(by: cluster) ? nil : occupant
         }
 
         private mutating func requestJoin(_ target: HostAndPort) throws(SystemError) {
@@ -180,9 +184,14 @@ final class JoinThread: Sendable {
             if response.status < 500 { attempt += 1 }
             guard response.status == 200 else {
                 let problem = JSONDocument.decodeReply(Problem.self, from: response.body)
-                refusals = try isFormer(problem, at: target) ? refusals + 1 : 0
-                // Require two rejections: the first may have been caused by an address that was freed just afterwards.
-                if refusals == 2 { end = .formerMember }
+                if problem?.detail != MemberChangeRequest.memberExistsDetail {
+                    refusals = 0
+                } else if let occupant = try examineConflict(at: target) {
+                    return complain(
+                        target, "the peer address \(occupant.peerAddress) belongs to member \(occupant.name)",
+                        advice: "if that member has lost its data, run 'concord member remove \(occupant.id)', and "
+                            + "this one then joins by itself; otherwise give this one another peer address")
+                }
                 throw SystemError(operation: "join by \(target)", text: reason(response))
             }
             log.info("join_asked", [("member", .text("\(target)"))])
@@ -193,15 +202,14 @@ final class JoinThread: Sendable {
             return "status \(response.status)" + (problem.map { ": \($0.detail)" } ?? "")
         }
 
-        private mutating func complain(_ target: HostAndPort, _ reason: String) {
+        private mutating func complain(
+            _ target: HostAndPort, _ reason: String,
+            advice: String = "the join will be retried; GET /v1/cluster shows any pending membership change"
+        ) {
             let now = SystemClock.monotonicMilliseconds()
             guard throttle.admit(reason, now: now) != nil else { return }
             log.warning(
-                "join_waits",
-                [
-                    ("member", .text("\(target)")), ("reason", .text(reason)),
-                    ("advice", "the join will be retried; GET /v1/cluster shows any pending membership change"),
-                ])
+                "join_waits", [("member", .text("\(target)")), ("reason", .text(reason)), ("advice", .text(advice))])
         }
 
         /// Sends one request on a new connection and returns the response.

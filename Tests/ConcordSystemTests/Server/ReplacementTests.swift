@@ -12,6 +12,15 @@ import Testing
         return starts.last.map { log[$0.upperBound...] } ?? Substring(log)
     }
 
+    /// Waits without blocking a thread that the writers need.
+    private func waitUntilLogged(_ text: String, _ cluster: GrowingCluster, _ slot: Int) async throws {
+        for _ in 0..<3000 {
+            if try latestLog(cluster, slot).contains(text) { return }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        throw SystemError(operation: "wait for '\(text)'", text: cluster.logs)
+    }
+
     private func snapshotsWritten(_ cluster: GrowingCluster, _ slot: Int) throws -> Int {
         try cluster.server(slot)?.log().ranges(of: "snapshot_written").count ?? 0
     }
@@ -49,9 +58,10 @@ import Testing
             cluster.kill(1)
             try wipe(cluster.dataPath(1))
             try await outgrowLogs(cluster, [0, 2], client)
-            try await client.changeMembers(removing: [lost])
-            try await cluster.waitForVoters([0, 2], client)
             try cluster.start(1, through: [0, 2])
+            try await waitUntilLogged("concord member remove \(lost)", cluster, 1)
+            try await client.changeMembers(removing: [lost])
+            try await waitUntilLogged("\"event\":\"joined\"", cluster, 1)
             try await cluster.waitForVoters([0, 1, 2], client)
             writers.isStopped.store(true, ordering: .relaxed)
             try await group.waitForAll()
@@ -63,6 +73,7 @@ import Testing
         try eventually("the member installs a snapshot") {
             try latestLog(cluster, 1).contains("snapshot_installed")
         }
+        #expect(try !latestLog(cluster, 1).contains("own_id"))
         let reborn = try cluster.client([1])
         #expect(try await reborn.get("/n").node.value?.string == "\(total)")
         // With another member down, the quorum depends on the new member's vote.

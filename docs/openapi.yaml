@@ -1580,7 +1580,10 @@ paths:
                 ready: true
                 revision: 70
                 role: leader
+                state_bytes: 1480
+                state_bytes_max: 4294967296
                 state_hash: 9d5ed678fe57bcca610140957afab571
+                state_nodes_max: 10000000
                 term: 4
                 version: 0.1.0
                 waiting_requests: 0
@@ -2266,6 +2269,9 @@ components:
         cluster_clock_ms: {type: integer}
         state_hash: {type: string}
         nodes_count: {type: integer}
+        state_bytes: {type: integer, description: The size of the state.}
+        state_bytes_max: {type: integer, description: The setting that limits `state_bytes`.}
+        state_nodes_max: {type: integer, description: The setting that limits `nodes_count`.}
         waiting_requests: {type: integer}
         agreement:
           type: string

@@ -26,6 +26,12 @@ public struct MemberStatus: Hashable, Sendable {
     public let stateHash: String
     /// The number of nodes in the tree.
     public let nodesCount: UInt64
+    /// The size of the state; `nil` if the member's build does not report it.
+    public let stateBytes: UInt64?
+    /// The limit on `stateBytes`, beyond which writes fail with `no_space`.
+    public let stateBytesMax: UInt64?
+    /// The limit on `nodesCount`, beyond which writes fail with `no_space`.
+    public let stateNodesMax: UInt64?
     /// Whether the member can serve requests.
     public let isReady: Bool
     /// The reason the member is not ready; `nil` if it is ready.
@@ -48,6 +54,9 @@ public struct MemberStatus: Hashable, Sendable {
         position = ConcordPosition(revision: document.revision, epoch: document.epoch)
         stateHash = document.stateHash
         nodesCount = document.nodesCount
+        stateBytes = document.stateBytes
+        stateBytesMax = document.stateBytesMax
+        stateNodesMax = document.stateNodesMax
         isReady = document.ready
         reason = document.reason
         version = document.version

@@ -219,7 +219,8 @@ package struct Replica: Sendable {
             appliedIndex: appliedIndex, lastIndex: raft?.lastIndex ?? .zero, revision: state.revision,
             epoch: state.epoch, clusterClock: raft?.clusterClock ?? 0, stateHash: state.stateHash,
             nodesCount: state.nodesCount, waitingRequests: waitingCount, featureLevel: state.featureLevel,
-            agreement: agreement, comparedIndex: consistencyCheck.comparedIndex)
+            agreement: agreement, comparedIndex: consistencyCheck.comparedIndex, stateBytes: state.stateBytes,
+            stateBytesMax: state.setting(.stateBytesMax), stateNodesMax: state.setting(.stateNodesMax))
     }
 
     private var waitingCount: Int {

@@ -4,10 +4,13 @@ import ConcordModel
 // Applies commands for leases, locks, guards and service instances.
 
 extension StateMachine {
+    /// The bytes counted towards `stateBytesMax`.
+    package var stateBytes: UInt64 { tree.bytes + tree.leases.bytes + locks.bytes + guards.bytes }
+
     func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
         ChangeContext(
             revision: revision.rawValue + 1, wallMilliseconds: wallMilliseconds, cause: cause,
-            stateBytes: tree.bytes + tree.leases.bytes + locks.bytes + guards.bytes)
+            stateBytes: stateBytes)
     }
 
     /// Checks that a write presents the required fencing tokens. Leader operations are exempt, so lease expiry deletes

@@ -90,6 +90,7 @@ extension Tool {
             row.cluster = status.cluster
             row.role = row.role == "voter" || row.role == nil ? status.role : row.role
             row.ready = status.isReady
+            row.usage = StateUsage(status)
             row.term = status.term
             row.revision = status.position.revision
             row.epoch = status.position.epoch
@@ -117,8 +118,10 @@ extension Tool {
         }
         let level = output.featureLevel.map { ", feature level \($0)" } ?? ""
         let heading = output.cluster.map { "cluster \($0)\(level)\n" } ?? ""
+        let usage = output.members.first(where: \.leader)?.usage ?? output.members.compactMap(\.usage).first
+        let footer = usage?.line ?? ""
         // A second write could find the pipe closed by `head -n 1`.
-        console.write([UInt8]((heading + table.text(console.style)).utf8))
+        console.write([UInt8]((heading + table.text(console.style) + footer).utf8))
     }
 
     private static func number(_ value: (some BinaryInteger)?) -> String { value.map { "\($0)" } ?? "-" }

@@ -99,9 +99,10 @@ struct StatusOutput: Encodable {
         var featureLevel: Int?
         /// Why the member could not be queried or is not ready.
         var error: String?
+        var usage: StateUsage?
 
         private enum CodingKeys: String, CodingKey {
-            case id, name, url, role, cluster, leader, ready, term, revision, epoch, lag, build, error
+            case id, name, url, role, cluster, leader, ready, term, revision, epoch, lag, build, error, usage
             case featureLevel = "feature_level"
         }
     }

@@ -45,7 +45,8 @@ import Testing
                 + #""cluster_id":"000000000000000000000000000000cd","commit_index":90,"compared_index":88,"consistency":"local","epoch":4,"feature_level":1,"#
                 + #""last_index":91,"leader":"000000000000000000000000000000ab","leader_url":"http://127.0.0.1:7400","#
                 + #""member":"000000000000000000000000000000ab","name":"one","nodes_count":6,"ready":true,"revision":70,"#
-                + #""role":"leader","state_hash":"000000000000000000000000000000ef","term":5,"version":"0.1.0","waiting_requests":2}"#
+                + #""role":"leader","state_bytes":700,"state_bytes_max":900,"state_hash":"000000000000000000000000000000ef","#
+                + #""state_nodes_max":10,"term":5,"version":"0.1.0","waiting_requests":2}"#
         )
         #expect(JSONDocument.decodeReply(StatusDocument.self, from: answer.body)?.role == "leader")
     }

@@ -94,6 +94,10 @@ package struct StatusDocument: Codable, Equatable, Sendable {
     package var clusterClockMilliseconds: UInt64
     package var stateHash: String
     package var nodesCount: UInt64
+    /// The size of the state and its limits; absent in replies from older builds.
+    package var stateBytes: UInt64?
+    package var stateBytesMax: UInt64?
+    package var stateNodesMax: UInt64?
     package var waitingRequests: UInt64
     /// `unknown`, `agreed`, `undecided`, `divided` or `diverged`; absent in replies from older builds.
     package var agreement: String?
@@ -122,6 +126,9 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         case clusterClockMilliseconds = "cluster_clock_ms"
         case stateHash = "state_hash"
         case nodesCount = "nodes_count"
+        case stateBytes = "state_bytes"
+        case stateBytesMax = "state_bytes_max"
+        case stateNodesMax = "state_nodes_max"
         case waitingRequests = "waiting_requests"
     }
 
@@ -130,7 +137,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         leaderURL: String?, commitIndex: UInt64, appliedIndex: UInt64, lastIndex: UInt64, revision: UInt64,
         epoch: UInt64, clusterClockMilliseconds: UInt64, stateHash: String, nodesCount: UInt64,
         waitingRequests: UInt64, agreement: String?, comparedIndex: UInt64?, ready: Bool, reason: String?,
-        version: String, build: String, featureLevel: UInt16? = nil, consistency: String = "local"
+        version: String, build: String, featureLevel: UInt16? = nil, consistency: String = "local",
+        stateBytes: UInt64? = nil, stateBytesMax: UInt64? = nil, stateNodesMax: UInt64? = nil
     ) {
         self.member = member
         self.name = name
@@ -148,6 +156,9 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         self.clusterClockMilliseconds = clusterClockMilliseconds
         self.stateHash = stateHash
         self.nodesCount = nodesCount
+        self.stateBytes = stateBytes
+        self.stateBytesMax = stateBytesMax
+        self.stateNodesMax = stateNodesMax
         self.waitingRequests = waitingRequests
         self.agreement = agreement
         self.comparedIndex = comparedIndex

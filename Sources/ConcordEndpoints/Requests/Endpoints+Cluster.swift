@@ -64,7 +64,8 @@ extension Endpoints {
                 clusterClockMilliseconds: view.clusterClock, stateHash: HexadecimalText.text(view.stateHash),
                 nodesCount: view.nodesCount, waitingRequests: UInt64(clamping: view.waitingRequests),
                 agreement: view.agreement.rawValue, comparedIndex: view.comparedNumber, ready: reason == nil,
-                reason: reason, version: settings.version, build: settings.build, featureLevel: view.featureLevel),
+                reason: reason, version: settings.version, build: settings.build, featureLevel: view.featureLevel,
+                stateBytes: view.stateBytes, stateBytesMax: view.stateBytesMax, stateNodesMax: view.stateNodesMax),
             to: request)
     }
 

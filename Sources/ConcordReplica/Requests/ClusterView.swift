@@ -96,6 +96,10 @@ package struct StatusView: Equatable, Sendable {
     package var agreement: Agreement
     /// The last index at which a majority of voters confirmed this member's state hash; 0 if none has.
     package var comparedIndex: LogIndex
+    /// The size of the state, and the settings beyond which writes get `no_space`.
+    package var stateBytes: UInt64
+    package var stateBytesMax: UInt64
+    package var stateNodesMax: UInt64
 
     /// The result of comparing this member's state with the other members'.
     package enum Agreement: String, Equatable, Sendable {
@@ -116,7 +120,7 @@ package struct StatusView: Equatable, Sendable {
         commitIndex: LogIndex, appliedIndex: LogIndex, lastIndex: LogIndex, revision: Revision, epoch: Epoch,
         clusterClock: UInt64, stateHash: UInt128, nodesCount: UInt64, waitingRequests: Int,
         featureLevel: UInt16 = ModelLimits.initialFeatureLevel, agreement: Agreement = .unknown,
-        comparedIndex: LogIndex = .zero
+        comparedIndex: LogIndex = .zero, stateBytes: UInt64 = 0, stateBytesMax: UInt64 = 0, stateNodesMax: UInt64 = 0
     ) {
         self.id = id
         self.name = name
@@ -136,5 +140,8 @@ package struct StatusView: Equatable, Sendable {
         self.featureLevel = featureLevel
         self.agreement = agreement
         self.comparedIndex = comparedIndex
+        self.stateBytes = stateBytes
+        self.stateBytesMax = stateBytesMax
+        self.stateNodesMax = stateNodesMax
     }
 }

@@ -2,7 +2,7 @@ internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
 
-// Log messages about state divergence and backups.
+// Log messages about state divergence, state size and backups.
 
 extension ServerLoop {
     func reportState(_ notice: Notice) {
@@ -62,6 +62,24 @@ extension ServerLoop {
         case .memory: "test the memory of this machine"
         case .outvoted, .remembered: "report it: equal logs must give equal states"
         }
+    }
+
+    func warnIfNearlyFull(_ status: StatusView) {
+        if quotaAlarms.bytes.update(used: status.stateBytes, limit: status.stateBytesMax, now: now) {
+            warnNearlyFull("state_bytes_max", used: status.stateBytes, limit: status.stateBytesMax)
+        }
+        if quotaAlarms.nodes.update(used: status.nodesCount, limit: status.stateNodesMax, now: now) {
+            warnNearlyFull("state_nodes_max", used: status.nodesCount, limit: status.stateNodesMax)
+        }
+    }
+
+    private func warnNearlyFull(_ setting: String, used: UInt64, limit: UInt64) {
+        log.warning(
+            "state_nearly_full",
+            [
+                ("setting", .text(setting)), ("used", .number(used)), ("limit", .number(limit)),
+                ("advice", "at the limit, writes that grow the state get no_space: delete nodes or raise the setting"),
+            ])
     }
 
     func report(_ backup: FinishedBackup, abortReason reason: LogValue = "the client went away, or was too slow") {

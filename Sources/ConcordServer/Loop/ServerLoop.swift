@@ -34,6 +34,7 @@ final class ServerLoop {
     var exit: ServerExit?
     private var wasReady = false
     private var leaderless = LeaderlessTimer()
+    var quotaAlarms = (bytes: QuotaAlarm(), nodes: QuotaAlarm())
     private(set) var now: UInt64
 
     struct Components {
@@ -217,6 +218,7 @@ final class ServerLoop {
         let isReady = status.readiness == .ready
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         wasReady = isReady
+        if isReady { warnIfNearlyFull(status) }
         // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
         let awaitsJoin = join != nil && status.lastIndex == .zero
         let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil && !awaitsJoin

@@ -61,7 +61,7 @@ struct EndpointFixture {
             raftStatus: RaftStatus(role: .leader, term: Term(5), leader: MemberID(0xAB)), leaderClientURL: leader,
             commitIndex: LogIndex(90), appliedIndex: LogIndex(89), lastIndex: LogIndex(91), revision: Revision(70),
             epoch: Epoch(4), clusterClock: 1234, stateHash: 0xEF, nodesCount: 6, waitingRequests: 2,
-            agreement: .agreed, comparedIndex: LogIndex(88))
+            agreement: .agreed, comparedIndex: LogIndex(88), stateBytes: 700, stateBytesMax: 900, stateNodesMax: 10)
     }
 
     /// Builds a valid HTTP request from a line such as `PUT /v1/kv/a`, adding `Host` and `Content-Length`.

@@ -27,7 +27,8 @@ import Testing
             member: id, name: "b", boot: 1, clusterID: other, role: "follower", term: 7, leader: nil, leaderURL: nil,
             commitIndex: 5, appliedIndex: 5, lastIndex: 5, revision: 41, epoch: 6, clusterClockMilliseconds: 1,
             stateHash: "00", nodesCount: 1, waitingRequests: 0, agreement: "unknown", comparedIndex: 0, ready: false,
-            reason: "no leader is known", version: "0.1.0", build: "0.1.0", featureLevel: 1)
+            reason: "no leader is known", version: "0.1.0", build: "0.1.0", featureLevel: 1, stateBytes: 850,
+            stateBytesMax: 1000, stateNodesMax: 10)
     }
 
     @Test func `without a leader, status still shows the members that respond`() async throws {
@@ -41,6 +42,7 @@ import Testing
         #expect(table.code == .failure && table.errorOutput.contains("no_leader"), "\(table.errorOutput)")
         #expect(table.output.contains("no leader is known") && table.output.contains(" 41 "), "\(table.output)")
         #expect(table.output.contains("unreachable"))
+        #expect(table.output.hasSuffix("state: 850 of 1000 bytes (85%), 1 of 10 nodes (10%)\n"))
         let document = await ToolRun.run(words + ["--json"], on: transport)
         #expect(document.code == .failure)
         let members = document.json["members"] as? [[String: Any]] ?? []

@@ -222,7 +222,8 @@ package struct Replica: Sendable {
             appliedIndex: appliedIndex, lastIndex: raft?.lastIndex ?? .zero, revision: state.revision,
             epoch: state.epoch, clusterClock: raft?.clusterClock ?? 0, stateHash: state.stateHash,
             nodesCount: state.nodesCount, waitingRequests: waitingCount, featureLevel: state.featureLevel,
-            agreement: agreement, comparedIndex: consistencyCheck.comparedIndex)
+            agreement: agreement, comparedIndex: consistencyCheck.comparedIndex, stateBytes: state.stateBytes,
+            stateBytesMax: state.setting(.stateBytesMax), stateNodesMax: state.setting(.stateNodesMax))
     }
 
     private var waitingCount: Int {
@@ -238,6 +239,7 @@ package struct Replica: Sendable {
         self.now = max(self.now, now)
         self.wallMilliseconds = wallMilliseconds
         leaseDeadlines.advance(to: self.now)
+        raft?.allowForStall(now: self.now)
         raft?.tick(now: self.now)
         if self.now >= nextRequestCheck {
             nextRequestCheck = self.now + 50

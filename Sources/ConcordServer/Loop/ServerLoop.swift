@@ -34,6 +34,7 @@ final class ServerLoop {
     var exit: ServerExit?
     private var wasReady = false
     private var leaderless = LeaderlessTimer()
+    var quotaAlarms = (bytes: QuotaAlarm(), nodes: QuotaAlarm())
     private(set) var now: UInt64
 
     struct Components {
@@ -219,7 +220,10 @@ final class ServerLoop {
         let isReady = status.readiness == .ready
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         wasReady = isReady
-        let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil
+        if isReady { warnIfNearlyFull(status) }
+        // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
+        let awaitsJoin = join != nil && status.lastIndex == .zero
+        let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil && !awaitsJoin
         guard let milliseconds = leaderless.update(isLeaderless: isLeaderless, now: now) else { return }
         log.warning(
             "no_leader",

@@ -246,4 +246,13 @@ import Testing
     @Test func `the span of unanswered writes is at most half the state machine's limit`() {
         #expect(ReplicaLimits.writesSpanMax * 2 <= Int(StateLimits.originOpenMax))
     }
+
+    @Test func `all writes that were lost together are resent together`() {
+        var cluster = MemberHarness(members: 3)
+        let follower = (cluster.elect() + 1) % 3
+        for id: UInt64 in 1...40 { cluster.request(id, at: follower, timeout: 5000, cluster.put("/a", "1")) }
+        #expect(forwards(turn(&cluster, follower)).count == 40)
+        cluster.pass(milliseconds: ReplicaLimits.resendMilliseconds + 200)
+        #expect(cluster.reply(to: 40) != nil)
+    }
 }

@@ -195,9 +195,8 @@ extension Replica {
     mutating func resendUnansweredForwards() {
         guard let leader = raftStatus.leader, leader != record.id else { return }
         var sequence = writes.first
-        while sequence < nextToSend {
-            if let sentAt = writes[sequence]?.sentAt {
-                guard sentAt + ReplicaLimits.resendMilliseconds <= now else { return }
+        while sequence < writes.end {
+            if let sentAt = writes[sequence]?.sentAt, sentAt + ReplicaLimits.resendMilliseconds <= now {
                 writes[sequence]?.sentAt = nil
                 nextToSend = writes.first
             }

@@ -102,8 +102,8 @@ extension StateMachine {
             guard guards.lock(guarding: path) != nil || guards.records.count < StateLimits.guardsMax else {
                 throw RefusalError(.limitExceeded, number: StateLimits.guardsMax)
             }
-            try change.checkStateSize(
-                added: UInt64(path.bytes.count + lock.bytes.count) + StateLimits.claimBytes, settings)
+            func size(_ lock: Key) -> UInt64 { UInt64(path.bytes.count + lock.bytes.count) + StateLimits.claimBytes }
+            try change.checkStateSize(added: size(lock), removed: guards.lock(guarding: path).map(size) ?? 0, settings)
             guards.set(path, lock: lock)
         case .remove(let path):
             guard guards.remove(path) else { throw RefusalError(.notFound) }

@@ -288,4 +288,16 @@ import Testing
         #expect(machine.perform(.service(.deregister(web1, new))).code == nil)
         #expect(machine.perform(.service(.deregister(web1, new))).code == .notFound)
     }
+
+    @Test func `a full state accepts a replacement guard unless it is larger`() {
+        var machine = StateMachine.withLeases
+        let token = LockToken("/l", machine.acquire("/l", machine.grant()).revision)
+        func set(_ lock: String) -> RefusalCode? {
+            machine.perform(.pathGuard(.set(Key(text: "/g"), lock: Key(text: lock))), tokens: [token]).code
+        }
+        #expect(set("/l") == nil)
+        _ = machine.perform(.changeSettings([SettingValue(.stateBytesMax, 1)]))
+        #expect(set("/longer") == .noSpace)
+        #expect(set("/m") == nil)
+    }
 }

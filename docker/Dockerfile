@@ -1,6 +1,6 @@
 # An image with the Concord server and command-line client:
 #
-#   docker build -f docker/Dockerfile -t concord .
+#   docker build -f docker/Dockerfile --build-arg COMMIT=$(git rev-parse --short HEAD) -t concord .
 #   docker run --rm --network host concord dev --data /var/lib/concord
 #
 # The second command runs a local three-member cluster for experiments. docker/compose.yaml runs three containers.
@@ -36,6 +36,10 @@ RUN set -eu; \
     built=$(swift build $options --show-bin-path); \
     strip -o /programs/concordd "$built/concordd"; \
     strip -o /programs/concord "$built/concord"
+
+ARG COMMIT=
+COPY docker/stamp ./
+RUN bash stamp /programs/concordd "$COMMIT"
 
 
 FROM debian:bookworm-slim

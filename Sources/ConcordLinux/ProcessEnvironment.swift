@@ -35,6 +35,12 @@ package enum ProcessEnvironment {
         return count > 0 ? String(decoding: buffer[..<count], as: UTF8.self) : "/proc/self/exe"
     }
 
+    /// The commit that `docker/stamp` wrote into the executable, or an empty string.
+    package static var commit: String {
+        // Safe: the string is static, and a stamp always ends with a zero byte.
+        unsafe String(cString: concord_commit())
+    }
+
     package static var processIdentifier: Int32 { getpid() }
 
     /// Raises the soft limit on open file descriptors to the hard limit.

@@ -120,7 +120,7 @@ package enum Server {
                 ("process", .number(UInt64(ProcessEnvironment.processIdentifier))),
             ])
         let settings = EndpointSettings(
-            allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.build,
+            allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
             build: ServerConfiguration.build)
         let status = replica.status
         let helperDisk = try openDisk(configuration.dataDirectory)

@@ -68,8 +68,10 @@ package struct ServerConfiguration: Sendable {
         self.minimumLogLevel = minimumLogLevel
     }
 
-    /// The human-readable version of this build.
-    package static let build = "0.1.0"
+    static let version = "0.1.0"
+
+    /// The version, followed by the commit if the executable is stamped with one.
+    package static let build = ProcessEnvironment.commit.isEmpty ? version : "\(version)+\(ProcessEnvironment.commit)"
 
     /// The feature level that this member advertises to its peers.
     var advertisedFeatureLevel: UInt16 { min(ModelLimits.featureLevel, featureLevelMax ?? .max) }

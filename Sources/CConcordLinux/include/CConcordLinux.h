@@ -115,6 +115,8 @@ void concord_exit_now(int code);
 void concord_install_crash_handler(void);
 // Sets the calling thread's crash message, truncated to 255 bytes.
 void concord_set_crash_message(const char *message);
+// Returns the commit that was stamped into this program, or an empty string.
+const char *concord_commit(void);
 
 // Message authentication.
 int concord_hmac_sha256(const uint8_t *key, size_t key_count, const uint8_t *bytes, size_t count, uint8_t *result);

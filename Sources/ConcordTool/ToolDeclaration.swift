@@ -6,7 +6,7 @@ package enum ToolDeclaration {
     static let endpoints = Flag(
         "endpoints", short: "e", environment: "CONCORD_ENDPOINTS", .list(of: .url),
         default: "http://127.0.0.1:7400,http://127.0.0.1:7410,http://127.0.0.1:7420",
-        help: "Member URLs, tried in order until one responds.")
+        help: "Member URLs, tried in order until one responds. On a member, /etc/concord/concord.env sets the default.")
     static let timeout = OptionalFlag(
         "timeout", environment: "CONCORD_TIMEOUT", .duration(in: .milliseconds(1)...(.seconds(60))),
         help: "Time limit per request, with retries. Defaults to 10s; 30s for snapshot; 60s for import and export.")

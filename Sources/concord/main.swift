@@ -2,7 +2,7 @@ import ConcordCommandLine
 import ConcordTool
 import Foundation
 
-let environment = ProcessInfo.processInfo.environment
+let environment = MemberConfiguration.addingEndpoints(to: ProcessInfo.processInfo.environment)
 let arguments = Array(CommandLine.arguments.dropFirst())
 let code = await Tool.exitCode(of: arguments, environment: environment, console: .system(environment: environment))
 exit(Program.finish("concord", code: code))

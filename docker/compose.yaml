@@ -1,7 +1,7 @@
 # A three-member Concord cluster on one machine, with one container and one volume per member.
 #
 #   openssl rand -hex 32 >docker/cluster.secret
-#   docker compose -f docker/compose.yaml up -d --build
+#   CONCORD_COMMIT=$(git rev-parse --short HEAD) docker compose -f docker/compose.yaml up -d --build
 #   docker compose -f docker/compose.yaml exec a concord status
 #   curl -X PUT -d world 127.0.0.1:7400/v1/kv/hello; curl 127.0.0.1:7420/v1/kv/hello
 #
@@ -17,6 +17,8 @@ x-member: &member
   build:
     context: ..
     dockerfile: docker/Dockerfile
+    args:
+      COMMIT: ${CONCORD_COMMIT:-}
   # This also restarts members after a reboot. A member that was removed from the cluster exits with code 69 on every
   # start, so delete its container.
   restart: unless-stopped
@@ -43,7 +45,9 @@ x-member: &member
     start_period: 30s
 
 x-environment: &environment
-  CONCORD_CLUSTER: a=a:7401,b=b:7401,c=c:7401
+  # To restore the cluster or replace a member, set CONCORD_JOIN and an empty CONCORD_CLUSTER in docker/.env.
+  CONCORD_CLUSTER: ${CONCORD_CLUSTER-a=a:7401,b=b:7401,c=c:7401}
+  CONCORD_JOIN: ${CONCORD_JOIN:-}
   CONCORD_CLUSTER_ID: ${CONCORD_CLUSTER_ID:-}
   CONCORD_CLUSTER_SECRET_FILE: /run/secrets/cluster
   # The client port is reachable from other containers on this network and, as published below, from the host. There is

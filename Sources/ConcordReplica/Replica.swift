@@ -213,9 +213,11 @@ package struct Replica: Sendable {
 
     /// This member's current local status.
     package var status: StatusView {
-        StatusView(
+        // The server asks in every turn. Passing `clientURL` as a function value would copy the whole replica.
+        let leaderClientURL: String? = if let leader = raftStatus.leader { clientURL(leader) } else { nil }
+        return StatusView(
             id: record.id, name: record.name, boot: record.boot, clusterID: record.clusterID, raftStatus: raftStatus,
-            leaderClientURL: raftStatus.leader.flatMap(clientURL), commitIndex: raft?.commitIndex ?? .zero,
+            leaderClientURL: leaderClientURL, commitIndex: raft?.commitIndex ?? .zero,
             appliedIndex: appliedIndex, lastIndex: raft?.lastIndex ?? .zero, revision: state.revision,
             epoch: state.epoch, clusterClock: raft?.clusterClock ?? 0, stateHash: state.stateHash,
             nodesCount: state.nodesCount, waitingRequests: waitingCount, featureLevel: state.featureLevel,

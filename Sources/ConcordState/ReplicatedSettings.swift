@@ -2,6 +2,9 @@ import ConcordModel
 
 /// The settings that affect `apply`. They are changed through the log.
 struct ReplicatedSettings: Equatable, Sendable {
+    /// All settings by raw value. The state hash visits them in every turn, so they are sorted only once.
+    static let sorted = Setting.allCases.sorted { $0.rawValue < $1.rawValue }
+
     private var values: [UInt64]
 
     init() {
@@ -15,8 +18,7 @@ struct ReplicatedSettings: Equatable, Sendable {
 
     /// Returns the settings available at a feature level, sorted by raw value.
     func all(at featureLevel: UInt16) -> [SettingValue] {
-        Setting.allCases.filter { $0.featureLevel <= featureLevel }.sorted { $0.rawValue < $1.rawValue }
-            .map { SettingValue($0, self[$0]) }
+        Self.sorted.filter { $0.featureLevel <= featureLevel }.map { SettingValue($0, self[$0]) }
     }
 
     /// Updates the given settings atomically. Throws if one is out of range or listed twice.

@@ -213,9 +213,9 @@ extension StateMachine {
         stream.add(clock)
         stream.add(tree.history.floor)
         stream.add(UInt64(featureLevel))
-        for value in settings.all(at: featureLevel) {
-            stream.add(UInt64(value.setting.rawValue))
-            stream.add(value.value)
+        for setting in ReplicatedSettings.sorted where setting.featureLevel <= featureLevel {
+            stream.add(UInt64(setting.rawValue))
+            stream.add(settings[setting])
         }
         return stream.finish()
     }

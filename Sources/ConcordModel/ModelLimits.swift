@@ -22,6 +22,8 @@ package enum ModelLimits {
     /// The maximum number of leases, or of lock waits, that one command expires.
     package static let leasesPerExpiryMax = 1000
     package static let waitsPerExpiryMax = 1000
+    /// The maximum number of nested operations in one command, which bounds the size of its stored outcome.
+    package static let stepsPerCommandMax = 1000
     /// The maximum number of fencing tokens per write, one for each lock the writer holds.
     package static let tokensPerCommandMax = 64
     /// The maximum cluster size, counting learners and both halves of a joint configuration. Raft has the same limit.

@@ -6,6 +6,8 @@ package enum StateLimits {
     package static let eventBytes: UInt64 = 160
     /// The overhead per stored outcome or client counted towards `idempotencyBytesMax`, in addition to the key.
     package static let idempotencyRecordBytes: UInt64 = 128
+    /// The bytes that each step's result adds to a stored outcome, counted towards `idempotencyBytesMax`.
+    package static let stepResultBytes: UInt64 = 16
     /// A hard cap on retained events, regardless of settings, so that they fit in the history's ring buffer.
     package static let eventsMax: UInt64 = 1 << 28
     /// The number of events one command may evict, plus `eventsDroppedForEachAdded` per event it added. Without this

@@ -77,26 +77,37 @@ extension StateMachine {
     /// outcome is stored under the command's origin, including refusals, so that a refused write cannot succeed when it
     /// is resent.
     package mutating func apply(_ command: Command) -> Outcome {
+        apply(command, steps: []) { $0.perform(command) }
+    }
+
+    /// Applies a command that may have several results, with the same checks and deduplication as any other.
+    /// - Parameter steps: all operations nested in the command, including those that it may skip.
+    /// - Parameter perform: runs the command unless it is a duplicate. It returns at most one result per step after the
+    ///   command's own, and must refuse steps below feature level 3, whose images cannot hold their results.
+    package mutating func apply(
+        _ command: Command, steps: [Operation], perform: (inout StateMachine) -> Outcome
+    ) -> Outcome {
+        precondition(steps.count <= ModelLimits.stepsPerCommandMax, "a command has too many steps")
         let operation = command.operation
         if let requiredEpoch = command.requiredEpoch, requiredEpoch != epoch {
             return outcome(RefusalError(.otherTerm), of: operation)
         }
         guard let origin = command.origin else {
             let added = tree.history.next
-            let outcome = applyOnce(command)
+            let outcome = applyOnce(command, steps, perform)
             enforceRetention(added: tree.history.next - added)
             return outcome
         }
         switch idempotency.lookUp(origin) {
         case .refused(let refused): return outcome(refused, of: operation)
-        case .known(let stored): return replay(stored, of: operation)
+        case .known(let stored): return replay(stored, of: operation, steps: steps)
         case .fresh: break
         }
         if idempotency.isFull(origin) {
             return outcome(RefusalError(.superseded, number: StateLimits.originOpenMax), of: operation)
         }
         let added = tree.history.next
-        let outcome = applyOnce(command)
+        let outcome = applyOnce(command, steps, perform)
         idempotency.store(StoredOutcome(outcome), for: origin, clock: clock)
         enforceRetention(added: tree.history.next - added)
         return outcome
@@ -104,34 +115,38 @@ extension StateMachine {
 
     /// Returns the outcome stored under a command's origin, if any. A member needs this when it installs a snapshot
     /// instead of applying the command's entry.
-    package func storedOutcome(_ command: Command) -> Outcome? {
+    package func storedOutcome(_ command: Command, steps: [Operation] = []) -> Outcome? {
         guard let origin = command.origin, let stored = idempotency.stored(for: origin) else { return nil }
-        var outcome = replay(stored, of: command.operation)
+        var outcome = replay(stored, of: command.operation, steps: steps)
         outcome.replayed = stored.wasReplay
         return outcome
     }
 
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
-    private mutating func applyOnce(_ command: Command) -> Outcome {
+    private mutating func applyOnce(
+        _ command: Command, _ steps: [Operation], _ perform: (inout StateMachine) -> Outcome
+    ) -> Outcome {
         let operation = command.operation
         let lookupResult: IdempotencyTables.LookupResult
+        // The capacity check comes before the results are known, so it assumes that every step runs.
+        let needed = StateLimits.idempotencyRecordBytes + UInt64(steps.count) * StateLimits.stepResultBytes
         var hash: UInt128 = 0
         switch command.retry {
         case .none:
-            return perform(command)
+            return perform(&self)
         case .client(let call):
             hash = StateMachine.hash(of: operation)
-            lookupResult = idempotency.lookUp(call, hash: hash, clock: clock, settings)
+            lookupResult = idempotency.lookUp(call, hash: hash, outcomeBytes: needed, clock: clock, settings)
         case .key(let key):
             hash = StateMachine.hash(of: operation)
-            lookupResult = idempotency.lookUp(key, hash: hash, clock: clock, settings)
+            lookupResult = idempotency.lookUp(key, hash: hash, outcomeBytes: needed, clock: clock, settings)
         }
         switch lookupResult {
         case .refused(let refused): return outcome(refused, of: operation)
-        case .known(let stored): return replay(stored, of: operation)
+        case .known(let stored): return replay(stored, of: operation, steps: steps)
         case .fresh: break
         }
-        let outcome = perform(command)
+        let outcome = perform(&self)
         switch command.retry {
         case .none: break
         case .client(let call): idempotency.store(StoredOutcome(outcome), for: call, hash: hash, clock: clock)

@@ -26,6 +26,8 @@ package struct OperationResult: Equatable, Sendable {
     }
 
     package var status: Status
+    /// The position of the operation among its command's steps; `nil` in the command's own result.
+    package var step: UInt16?
     package var key: Key
     /// The node after the operation (or before a deletion), without its value. `nil` if the operation has no node, or
     /// if this is a replay and the node's revision has been compacted.
@@ -127,6 +129,7 @@ package struct Refusal: Equatable, Sendable {
 /// The result of applying a command.
 package struct Outcome: Equatable, Sendable {
     package enum Verdict: Equatable, Sendable {
+        /// The command's own result, followed by one for each step that it ran.
         case applied([OperationResult])
         case refused(Refusal)
     }

@@ -93,6 +93,7 @@ extension IdempotencyTables {
         var record = OutcomeRecord(key: name, outcome: outcome, operationHash: hash, storedAt: clock)
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
+        if name.first != KeyPrefix.origin { bytes += outcome.stepResultsBytes }
         outcomes.insert(record)
     }
 
@@ -101,6 +102,7 @@ extension IdempotencyTables {
             preconditionFailure("removed an outcome that was not stored")
         }
         digest &-= record.digest
+        if name.first != KeyPrefix.origin { bytes -= record.outcome.stepResultsBytes }
     }
 
     func recomputedDigest() -> UInt128 {

@@ -136,7 +136,9 @@ struct IdempotencyTables: Sendable {
     // MARK: Clients
 
     /// Looks up a client library request, registering the client or refreshing its session as needed.
-    mutating func lookUp(_ call: ClientRequestID, hash: UInt128, clock: UInt64, _ settings: ReplicatedSettings)
+    mutating func lookUp(
+        _ call: ClientRequestID, hash: UInt128, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
+    )
         -> LookupResult
     {
         let id = IdempotencyTables.bytes(call.client)
@@ -144,7 +146,7 @@ struct IdempotencyTables: Sendable {
             forget(client)
         }
         guard let location = clients.find(id) else {
-            return registerClient(call, id, clock: clock, settings)
+            return registerClient(call, id, outcomeBytes: outcomeBytes, clock: clock, settings)
         }
         var client = clients[location]
         let old = client.digest
@@ -168,14 +170,14 @@ struct IdempotencyTables: Sendable {
             return .refused(
                 RefusalError(.overloaded, number: settings[.clientOpenMax], setting: .clientOpenMax))
         }
-        if let refused = checkCapacity(StateLimits.idempotencyRecordBytes, clock: clock, settings) {
+        if let refused = checkCapacity(outcomeBytes, clock: clock, settings) {
             return .refused(refused)
         }
         return .fresh
     }
 
     private mutating func registerClient(
-        _ call: ClientRequestID, _ id: [UInt8], clock: UInt64, _ settings: ReplicatedSettings
+        _ call: ClientRequestID, _ id: [UInt8], outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
     ) -> LookupResult {
         if call.sequence <= call.done { return .refused(RefusalError(.conflict, number: call.done)) }
         guard call.sequence == 1 else { return .refused(RefusalError(.clientExpired)) }
@@ -187,7 +189,7 @@ struct IdempotencyTables: Sendable {
                 return .refused(RefusalError(.overloaded, number: settings[.clientsMax], setting: .clientsMax))
             }
         }
-        if let refused = checkCapacity(2 * StateLimits.idempotencyRecordBytes, clock: clock, settings) {
+        if let refused = checkCapacity(outcomeBytes + StateLimits.idempotencyRecordBytes, clock: clock, settings) {
             return .refused(refused)
         }
         var client = ClientRecord(key: id, done: call.done, lastSeen: clock, queuedAt: clock, openCount: 0)
@@ -217,7 +219,9 @@ struct IdempotencyTables: Sendable {
 
     // MARK: Keys
 
-    mutating func lookUp(_ key: [UInt8], hash: UInt128, clock: UInt64, _ settings: ReplicatedSettings) -> LookupResult {
+    mutating func lookUp(
+        _ key: [UInt8], hash: UInt128, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
+    ) -> LookupResult {
         if let record = outcomes.record([KeyPrefix.key] + key) {
             return record.operationHash == hash
                 ? .known(record.outcome) : .refused(RefusalError(.idempotencyConflict))
@@ -231,7 +235,7 @@ struct IdempotencyTables: Sendable {
                     RefusalError(.overloaded, number: settings[.idempotencyKeysMax], setting: .idempotencyKeysMax))
             }
         }
-        if let refused = checkCapacity(StateLimits.idempotencyRecordBytes + UInt64(key.count), clock: clock, settings) {
+        if let refused = checkCapacity(outcomeBytes + UInt64(key.count), clock: clock, settings) {
             return .refused(refused)
         }
         return .fresh

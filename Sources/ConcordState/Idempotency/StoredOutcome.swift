@@ -24,6 +24,13 @@ struct StoredOutcome: Equatable, Sendable {
         }
     }
 
+    /// The result of one of the operations nested in a command.
+    struct StepResult: Equatable, Sendable {
+        let number: Int64?
+        let status: OperationResult.Status
+        let step: UInt16
+    }
+
     let revision: UInt64
     let verdict: Verdict
     /// The numeric field of the result or refusal.
@@ -31,6 +38,10 @@ struct StoredOutcome: Equatable, Sendable {
     let setting: Setting?
     /// Whether the outcome was already a replay of a client retry when it was stored under an origin.
     let wasReplay: Bool
+    /// The results after the command's own. Most commands have none, and an empty array allocates nothing.
+    var stepResults: [StepResult] = []
+
+    var stepResultsBytes: UInt64 { UInt64(stepResults.count) * StateLimits.stepResultBytes }
 
     init(revision: UInt64, verdict: Verdict, number: UInt64?, setting: Setting?, wasReplay: Bool) {
         (self.revision, self.verdict, self.number, self.setting) = (revision, verdict, number, setting)
@@ -42,10 +53,15 @@ struct StoredOutcome: Equatable, Sendable {
         wasReplay = outcome.replayed
         switch outcome.verdict {
         case .applied(let results):
-            precondition(results.count == 1, "an operation has one result")
+            precondition(!results.isEmpty, "an applied command has no result")
             verdict = .applied(results[0].status)
             number = results[0].number.map { UInt64(bitPattern: $0) }
             setting = nil
+            guard results.count > 1 else { return }
+            stepResults = results.dropFirst().map { result in
+                guard let step = result.step else { preconditionFailure("a further result names no step") }
+                return StepResult(number: result.number, status: result.status, step: step)
+            }
         case .refused(let refusal):
             verdict = .refused(refusal.code)
             number = refusal.number
@@ -120,27 +136,38 @@ extension StateMachine {
     }
 
     /// Rebuilds the original outcome for a retry, reading its nodes from the history at the original revision.
-    func replay(_ stored: StoredOutcome, of operation: Operation) -> Outcome {
+    func replay(_ stored: StoredOutcome, of operation: Operation, steps: [Operation]) -> Outcome {
+        // All results share one budget, so that a replay never costs more than a query.
+        var budget = StepBudget()
         let revision = stored.revision
         var outcome = Outcome(revision: Revision(revision), verdict: .applied([]), replayed: true)
+        func result(_ status: OperationResult.Status, _ number: Int64?, of operation: Operation?) -> OperationResult {
+            let key = operation?.namedKey(status: status, number: number) ?? .root
+            var result = OperationResult(status: status, key: key, node: nil, number: number)
+            guard operation != nil, !status.isWithoutNode else { return result }
+            let found =
+                status == .deleted
+                ? deletedNode(key, at: revision, &budget) : node(key, at: revision, withValue: false, &budget)
+            result.node = found.node
+            if found.isOmitted { outcome.valuesOmitted = true }
+            return result
+        }
         switch stored.verdict {
         case .applied(let status):
-            let number = stored.number.map { Int64(bitPattern: $0) }
-            let key = operation.namedKey(status: status, number: number)
-            var result = OperationResult(status: status, key: key, node: nil, number: number)
-            if status.isWithoutNode {
-                outcome.verdict = .applied([result])
-                return outcome
+            var results = [result(status, stored.number.map { Int64(bitPattern: $0) }, of: operation)]
+            for stored in stored.stepResults {
+                // An image may name any step, because it does not contain the command.
+                let step = Int(stored.step) < steps.count ? steps[Int(stored.step)] : nil
+                var next = result(stored.status, stored.number, of: step)
+                next.step = stored.step
+                results.append(next)
             }
-            (result.node, outcome.valuesOmitted) =
-                status == .deleted
-                ? deletedNode(key, at: revision) : node(key, at: revision, withValue: false)
-            outcome.verdict = .applied([result])
+            outcome.verdict = .applied(results)
         case .refused(let code):
             var refusal = Refusal(
                 code, key: operation.namedKey(refusal: code), number: stored.number, setting: stored.setting)
             if code.showsNode, let key = refusal.key {
-                (refusal.node, outcome.valuesOmitted) = node(key, at: revision, withValue: true)
+                (refusal.node, outcome.valuesOmitted) = node(key, at: revision, withValue: true, &budget)
             }
             if code == .lockHeld, let lock = refusal.key { refusal.holder = lockView(lock).holder }
             outcome.verdict = .refused(refusal)
@@ -149,9 +176,10 @@ extension StateMachine {
     }
 
     /// Returns the node as of `revision`. It is omitted if that revision is compacted or too expensive to reach.
-    private func node(_ key: Key, at revision: UInt64, withValue: Bool) -> (node: Node?, isOmitted: Bool) {
+    private func node(_ key: Key, at revision: UInt64, withValue: Bool, _ budget: inout StepBudget) -> (
+        node: Node?, isOmitted: Bool
+    ) {
         guard isRetained(revision) else { return (nil, true) }
-        var budget = StepBudget()
         do throws(StepBudgetExceeded) {
             let version = try tree.version(of: key.bytes, key.bytes.count, at: revision, &budget)
             return (version?.node(key: key, withValue: withValue), false)
@@ -161,9 +189,10 @@ extension StateMachine {
     }
 
     /// Returns the node deleted at `revision`, or `nil` if a batched delete removed only its descendants.
-    private func deletedNode(_ key: Key, at revision: UInt64) -> (node: Node?, isOmitted: Bool) {
+    private func deletedNode(_ key: Key, at revision: UInt64, _ budget: inout StepBudget) -> (
+        node: Node?, isOmitted: Bool
+    ) {
         guard revision >= tree.history.floor else { return (nil, true) }
-        var budget = StepBudget()
         do throws(StepBudgetExceeded) {
             if try tree.version(of: key.bytes, key.bytes.count, at: revision, &budget) != nil { return (nil, false) }
             let version = try tree.version(of: key.bytes, key.bytes.count, at: revision - 1, &budget)

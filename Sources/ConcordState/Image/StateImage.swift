@@ -59,7 +59,8 @@ package enum StateImage {
     enum OutcomeFlag {
         static let hasNumber: UInt8 = 1
         static let wasReplay: UInt8 = 2
-        static let all: UInt8 = 3
+        static let hasStepResults: UInt8 = 4
+        static let all: UInt8 = 7
     }
 
     /// The upper bound on decoded counters, so that adding two of them cannot overflow.

@@ -57,6 +57,9 @@ package struct StateImageReader: Sendable {
             case .outcome(let outcome):
                 try enter(.outcome)
                 try checkAscending(to: outcome.key)
+                guard outcome.outcome.stepResults.isEmpty || state.featureLevel >= 3 else {
+                    throw .inconsistent("an outcome that needs a higher feature level")
+                }
                 try state.idempotency.restore(outcome, clock: state.clock)
             case .lease(let lease):
                 try enter(.lease)

@@ -276,11 +276,15 @@ extension OutcomeRecord {
         writer.write(outcome.setting?.rawValue ?? 0)
         writer.write(outcome.revision)
         let number: UInt8 = outcome.number == nil ? 0 : StateImage.OutcomeFlag.hasNumber
-        writer.write(number | (outcome.wasReplay ? StateImage.OutcomeFlag.wasReplay : 0))
+        let steps: UInt8 = outcome.stepResults.isEmpty ? 0 : StateImage.OutcomeFlag.hasStepResults
+        writer.write(number | steps | (outcome.wasReplay ? StateImage.OutcomeFlag.wasReplay : 0))
         if let number = outcome.number { writer.write(number) }
         writer.write(operationHash)
         writer.write(storedAt)
         writer.writeBytes(key)
+        guard !outcome.stepResults.isEmpty else { return }
+        writer.write(UInt32(outcome.stepResults.count))
+        for result in outcome.stepResults { result.encode(into: &writer) }
     }
 
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
@@ -294,11 +298,31 @@ extension OutcomeRecord {
         let number = flags & StateImage.OutcomeFlag.hasNumber == 0 ? nil : try reader.readUInt64()
         let (hash, storedAt) = (try reader.readUInt128(), try reader.readNumber())
         let key = try reader.readBytes(limit: 1 + ModelLimits.idempotencyKeyBytesMax)
-        self.init(
-            key: key,
-            outcome: StoredOutcome(
-                revision: revision, verdict: verdict, number: number, setting: setting,
-                wasReplay: flags & StateImage.OutcomeFlag.wasReplay != 0),
-            operationHash: hash, storedAt: storedAt)
+        var outcome = StoredOutcome(
+            revision: revision, verdict: verdict, number: number, setting: setting,
+            wasReplay: flags & StateImage.OutcomeFlag.wasReplay != 0)
+        if flags & StateImage.OutcomeFlag.hasStepResults != 0 {
+            let count = try reader.readCount(limit: ModelLimits.stepsPerCommandMax, bytesEach: 4)
+            guard count > 0, case .applied = verdict else { throw .invalid }
+            outcome.stepResults.reserveCapacity(count)
+            for _ in 0..<count { outcome.stepResults.append(try StoredOutcome.StepResult(decoding: &reader)) }
+        }
+        self.init(key: key, outcome: outcome, operationHash: hash, storedAt: storedAt)
+    }
+}
+
+extension StoredOutcome.StepResult {
+    fileprivate func encode(into writer: inout ByteWriter) {
+        writer.write(step)
+        writer.write(status.rawValue)
+        writer.write(number == nil ? 0 : StateImage.OutcomeFlag.hasNumber)
+        if let number { writer.write(UInt64(bitPattern: number)) }
+    }
+
+    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+        let step = try reader.readUInt16()
+        guard let status = OperationResult.Status(rawValue: try reader.readUInt8()) else { throw .invalid }
+        let hasNumber = try reader.readFlags(StateImage.OutcomeFlag.hasNumber) != 0
+        self.init(number: hasNumber ? Int64(bitPattern: try reader.readUInt64()) : nil, status: status, step: step)
     }
 }

@@ -100,6 +100,11 @@ enum StateHash {
         stream.add(record.operationHash)
         stream.add(record.storedAt)
         stream.add(record.key, from: 0, count: record.key.count)
+        for result in outcome.stepResults {
+            let hasNumber: UInt64 = result.number == nil ? 0 : 1 << 24
+            stream.add(UInt64(result.step) | UInt64(result.status.rawValue) << 16 | hasNumber)
+            stream.add(UInt64(bitPattern: result.number ?? 0))
+        }
         return stream.finish()
     }
 

@@ -97,7 +97,7 @@ package struct StateScrub: Sendable {
         case .outcomes:
             guard let record = state.idempotency.outcomes.record(at: outcome) else { return nil }
             state.idempotency.outcomes.advance(&outcome)
-            return (StateHash.digest(of: record), record.key.count)
+            return (StateHash.digest(of: record), record.key.count + Int(record.outcome.stepResultsBytes))
         case .origins:
             guard let record = state.idempotency.origins.record(at: origin) else { return nil }
             state.idempotency.origins.advance(&origin)

@@ -23,6 +23,28 @@ import Testing
         #expect(JSONDocument.decodeReply(Document.self, from: [UInt8](text.utf8)) == document)
     }
 
+    @Test func `the keep-alive scan accepts only what the decoder reads alike`() {
+        let body = Array(#" { "leases" : ["0000000000000001", "00000000000000aB" ] } "#.utf8)
+        #expect(KeepAliveScan.leases(in: body) == [1, 0xAB])
+        var variants: [[UInt8]] = []
+        for position in body.indices {
+            variants.append(Array(body[..<position]))
+            for byte in #"0g ,"\]}"#.utf8 {
+                var changed = body
+                changed[position] = byte
+                variants.append(changed)
+            }
+        }
+        for variant in variants {
+            guard let leases = KeepAliveScan.leases(in: variant) else { continue }
+            let document = try? JSONDocument.decodeRequest(KeepAliveRequest.self, from: variant)
+            let decoded: [UInt64]? = document?.leases.compactMap { UInt64($0, radix: 16) }
+            #expect(decoded == leases && !leases.contains(0))
+        }
+        let tooMany = KeepAliveRequest(leases: Array(repeating: "0000000000000001", count: 10_001))
+        #expect(KeepAliveScan.leases(in: JSONDocument.encode(tooMany)) == nil)
+    }
+
     @Test func `lease requests take durations as text`() throws {
         #expect(try request(LeaseRequest.self, #"{"ttl":"10s"}"#).ttlMilliseconds == 10_000)
         #expect(text(LeaseRequest(ttlMilliseconds: 1500)) == #"{"ttl":"1500ms"}"#)

@@ -22,6 +22,11 @@ func fuzz(_ input: [UInt8]) {
     checkRequest(RegistrationRequest.self, input, isJSON: isJSON != nil)
     checkRequest(DrainRequest.self, input, isJSON: isJSON != nil)
     checkRequest(WatchRequest.self, input, isJSON: isJSON != nil)
+    if let leases = KeepAliveScan.leases(in: input) {
+        let document = try? JSONDocument.decodeRequest(KeepAliveRequest.self, from: input)
+        let decoded: [UInt64]? = document?.leases.compactMap { UInt64($0, radix: 16) }
+        precondition(decoded == leases, "the keep-alive scan and the decoder disagree")
+    }
     if input.count <= 64 { checkWriting(input) }
 }
 

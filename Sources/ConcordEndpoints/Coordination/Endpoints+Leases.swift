@@ -56,6 +56,9 @@ extension Endpoints {
         _ request: HTTPRequest, _ parameters: QueryParameters
     ) throws(Problem) -> EndpointDecision {
         try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.keepAliveBytesMax)
+        if let ids = KeepAliveScan.leases(in: request.body) {
+            return keepAlive(ids.map { LeaseID($0) }, renews: true, .keepAlive(isOne: false), request, parameters)
+        }
         let document = try JSONDocument.decodeRequest(KeepAliveRequest.self, from: request.body)
         guard (1...KeepAliveRequest.leasesMax).contains(document.leases.count) else {
             throw Problem(.invalidRequest, "the body must name 1 to \(KeepAliveRequest.leasesMax) leases")

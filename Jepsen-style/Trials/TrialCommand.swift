@@ -67,8 +67,8 @@ package struct TrialCommand {
         default:
             try WatchersTrial(
                 watchersCount: arguments[TrialDeclaration.watchers], writesCount: arguments[TrialDeclaration.writes],
-                killsCount: arguments[TrialDeclaration.watchedKills], pairsMax: arguments[TrialDeclaration.pairs]
-            ).run(on: cluster, &report)
+                killsCount: arguments[TrialDeclaration.watchedKills], pairsCount: arguments[TrialDeclaration.pairs]
+            ).run(on: cluster, random, &report)
         }
     }
 }

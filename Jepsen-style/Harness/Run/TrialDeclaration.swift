@@ -35,8 +35,8 @@ package enum TrialDeclaration {
     package static let watchedKills = Flag(
         "kills", .integer(in: 0...1000), default: "2", help: "How often the leader is killed.")
     package static let pairs = Flag(
-        "pairs", .integer(in: 0...1000), default: "30",
-        help: "The maximum number of measurement pairs, with and without a watcher that never reads.")
+        "pairs", .integer(in: 0...4000), default: "400",
+        help: "How many pairs of 0.1 s windows are measured, with and without a watcher that never reads.")
 
     private static let common: [any FlagProtocol] = [seed, store, program]
 

@@ -6,7 +6,6 @@ import Synchronization
 final class TreeWriter: Sendable {
     private struct State {
         var acknowledged: [Int64: String] = [:]
-        var newest: Int64 = 0
         var refusals: [String] = []
     }
 
@@ -27,9 +26,6 @@ final class TreeWriter: Sendable {
 
     var acknowledgedCount: Int { state.withLock { $0.acknowledged.count } }
 
-    /// The newest revision that was acknowledged.
-    var newest: Int64 { state.withLock { $0.newest } }
-
     var refusals: [String] { state.withLock { $0.refusals } }
 
     /// Writes at full speed until `count` writes are acknowledged, one is refused or `end` is set.
@@ -46,29 +42,6 @@ final class TreeWriter: Sendable {
         }
     }
 
-    /// Writes timestamped values at a steady rate.
-    /// - Parameter rate: writes per second.
-    func write(for time: Duration, rate: Int) {
-        let threads = RunThreads()
-        let pause = Duration.seconds(1) * Self.threadsCount / rate
-        let start = ContinuousClock.now
-        for thread in 0..<Self.threadsCount {
-            threads.start("writer") { [self] in
-                let client = MemberClient(ports, first: thread)
-                // Stagger the threads evenly.
-                var next = start + pause * thread / Self.threadsCount
-                var number = thread
-                while next < start + time {
-                    Thread.sleep(forTimeInterval: max(0, (next - .now) / .seconds(1)))
-                    number += 1
-                    write(EventLine.timedValue(), to: number, client)
-                    next += pause
-                }
-            }
-        }
-        threads.join()
-    }
-
     private func write(_ value: String, to node: Int, _ client: MemberClient) {
         let effect = client.once(.put("\(path)/\(node % Self.nodesCount)", value))
         state.withLock { state in
@@ -76,7 +49,6 @@ final class TreeWriter: Sendable {
             case .done(let answer):
                 guard let revision = answer.revision else { return state.refusals.append("an answer has no revision") }
                 state.acknowledged[revision] = value
-                state.newest = max(state.newest, revision)
             case .refused(let code, _): state.refusals.append(code)
             case .none, .unknown: break
             }

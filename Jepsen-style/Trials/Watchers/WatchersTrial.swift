@@ -5,16 +5,13 @@ import Foundation
 /// watcher that never reads does not delay the others.
 struct WatchersTrial {
     private static let root = "/trials/watched"
-    /// Writes per second while latency is measured. This is far below capacity, to avoid CPU contention.
-    private static let timedRate = 100
-    private static let timedWindow = Duration.seconds(4)
 
     let watchersCount: Int
     let writesCount: Int
     let killsCount: Int
-    let pairsMax: Int
+    let pairsCount: Int
 
-    func run(on cluster: TrialCluster, _ report: inout TrialReport) throws {
+    func run(on cluster: TrialCluster, _ random: RunRandom, _ report: inout TrialReport) throws {
         let client = MemberClient(cluster.ports)
         let before = try client.answer(to: .directory(Self.root)).revision ?? 0
         let watchers = (0..<watchersCount).map { number in
@@ -42,14 +39,9 @@ struct WatchersTrial {
         report.add("watchers", "\(watchersCount), \(watchers.map(\.reconnections).reduce(0, +)) reconnections")
         report.add("writes", "\(writer.acknowledgedCount) acknowledged, \(killsCount) leaders killed meanwhile")
         try checkSequences(watchers, writer, after: before, through: last, cluster, &report)
-        if pairsMax > 0 { try compareDelays(watchers, writer, after: before, cluster, &report) }
-    }
-
-    private func waitUntilDelivered(_ revision: Int64, _ watchers: [Watcher]) throws {
-        try waitUntil("all watchers reached revision \(revision)") {
-            if let problem = watchers.compactMap(\.problem).first { throw GuaranteeViolation(problem) }
-            return watchers.allSatisfy { $0.revision >= revision }
-        }
+        guard pairsCount > 0 else { return }
+        let measurement = DelayMeasurement(path: Self.root, firstRevision: before, watchers: watchers)
+        try measurement.run(pairs: pairsCount, on: cluster, random, &report)
     }
 
     private func checkSequences(
@@ -85,56 +77,11 @@ struct WatchersTrial {
             "history", "\(history.count) changes, mismatches at \(others.count) of \(watchers.count) watchers")
         report.addViolations("watchers received a different sequence", others)
     }
-
-    private func compareDelays(
-        _ watchers: [Watcher], _ writer: TreeWriter, after before: Int64, _ cluster: TrialCluster,
-        _ report: inout TrialReport
-    ) throws {
-        for watcher in watchers { watcher.beginTiming() }
-        func measure() throws -> [UInt32] {
-            // Discard earlier samples.
-            for watcher in watchers { _ = watcher.takeDelays() }
-            writer.write(for: Self.timedWindow, rate: Self.timedRate)
-            try waitUntilDelivered(writer.newest, watchers)
-            return watchers.flatMap { $0.takeDelays() }
-        }
-        var comparison = DelayComparison()
-        while comparison.without.count < pairsMax, comparison.verdict == .open {
-            let without = try measure()
-            let idler = try IdleWatcher(Self.root, after: before, port: cluster.ports[try cluster.leader()])
-            let with = try measure()
-            idler.close()
-            guard comparison.add(without: without, with: with) else { throw RunError("no delivery was measured") }
-        }
-        let percent = String(format: "%+.1f %%", (comparison.ratio - 1) * 100)
-        let noise = String(format: "%.1f %%", (comparison.uncertainty - 1) * 100)
-        let (one, other) = (comparison.without.sorted(), comparison.with.sorted())
-        report.add(
-            "delivery",
-            String(
-                format: "p99 %.1f ms, with a watcher that never reads %.1f ms", one[one.count / 2],
-                other[other.count / 2]))
-        report.add("difference", "\(percent), give or take \(noise), of \(one.count) pairs of measurements")
-        switch comparison.verdict {
-        case .held: break
-        case .broken: report.addViolation("a watcher that never reads delays the others by more than 10 %")
-        case .open: report.addInconclusive("this machine is too noisy to detect a difference of 10 %")
-        }
-    }
 }
 
-/// A watcher that asks for the whole history and never reads any of it.
-private final class IdleWatcher {
-    private var socket: LoopbackSocket?
-
-    init(_ path: String, after revision: Int64, port: UInt16) throws {
-        let socket = try LoopbackSocket.connecting(to: port)
-        let request = "GET \(Watcher.target(path, after: revision)) HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"
-        guard socket.wait(writing: true, until: .now + .seconds(5)), socket.connectionError == nil,
-            socket.send(Array(request.utf8)) == .moved([])
-        else { throw RunError("a watcher could not connect") }
-        self.socket = socket
+func waitUntilDelivered(_ revision: Int64, _ watchers: [Watcher]) throws {
+    try waitUntil("all watchers reached revision \(revision)") {
+        if let problem = watchers.compactMap(\.problem).first { throw GuaranteeViolation(problem) }
+        return watchers.allSatisfy { $0.revision >= revision }
     }
-
-    func close() { socket = nil }
 }

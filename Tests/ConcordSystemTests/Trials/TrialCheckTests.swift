@@ -39,22 +39,39 @@ import Testing
     }
 
     @Test func `a slowdown is reported only if it exceeds the noise`() {
-        func verdict(_ pairs: [(UInt32, UInt32)]) -> DelayComparison.Verdict {
-            var comparison = DelayComparison()
-            for (without, with) in pairs {
-                let isEnough = comparison.add(without: deliveries(without), with: deliveries(with))
-                #expect(isEnough)
-            }
-            return comparison.verdict
+        typealias Pairs = [(without: UInt32, with: UInt32)]
+        func times(_ count: Int, _ without: UInt32, _ with: UInt32) -> Pairs {
+            Pairs(repeating: (without, with), count: count)
         }
-        let same: [(UInt32, UInt32)] = (0..<8).map { (number: UInt32) in (2000 + number * 500, 2010 + number * 500) }
-        #expect(verdict(same) == .held, "the machine became slower, for both")
-        #expect(verdict(same.map { ($0.0, $0.1 * 3 / 2) }) == .broken)
-        #expect(verdict(Array(same.prefix(3))) == .open)
-        let mixed: [(UInt32, UInt32)] = (0..<8).map { (number: Int) in number % 2 == 0 ? (2000, 4000) : (4000, 2000) }
-        #expect(verdict(mixed) == .open)
+        let cases: [(String, [Pairs], DelayComparison.Verdict)] = [
+            ("the machine slows down", [times(20, 2000, 2100), times(20, 8000, 8400)], .held),
+            ("just beyond the bound", [times(20, 2000, 2240), times(20, 8000, 8960)], .broken),
+            ("too few pairs", [times(19, 2000, 2000)], .open),
+            ("noise", [times(10, 2000, 4000), times(10, 4000, 2000)], .open),
+            ("stalls on both sides", [times(90, 2000, 2000), times(4, 90_000, 2000), times(6, 2000, 90_000)], .held),
+            ("stalls on one side", [times(88, 2000, 2000), times(12, 2000, 90_000)], .broken),
+        ]
+        for (name, pairs, verdict) in cases {
+            var comparison = DelayComparison()
+            for pair in pairs.joined() {
+                _ = comparison.add(without: deliveries(pair.without), with: deliveries(pair.with))
+            }
+            #expect(comparison.verdict == verdict, "\(name)")
+        }
         var empty = DelayComparison()
         let isEnough = empty.add(without: [], with: [])
         #expect(!isEnough)
+    }
+
+    @Test func `only the sender of an established connection with a closed window counts as blocked`() {
+        let table = Array(
+            """
+            0: 0100007F:0002 0100007F:0001 01 00000000:0001F000 00:00000000
+            1: 0100007F:0001 0100007F:0002 01 00017400:00000000 04:00000014
+            2: 0100007F:0001 0100007F:0003 04 00017400:00000000 04:00000014
+            """.utf8)
+        let queues = [(2, 1), (1, 2), (1, 3)].map { SendQueue(in: table, from: $0.0, to: $0.1) }
+        #expect(queues.map { $0?.isBlocked } == [false, true, nil])
+        #expect(queues[1]?.bytes == 0x17400)
     }
 }

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordStorage
 import Testing
 
 /// The limit on how much work one turn does.
@@ -31,6 +32,30 @@ import Testing
         }
         #expect(harness.replicas[0].appliedIndex >= last)
         #expect(applied.max() ?? 0 <= 3 && applied.count >= 6, "\(applied)")
+    }
+
+    @Test func `each lease that a command ends counts towards the turn's budget`() {
+        var cluster = LeaseHarness(members: 1)
+        // Each group expires in one command, which makes ten revisions and no event.
+        for _ in 0..<3 {
+            for _ in 0..<10 { _ = cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000)), .none), at: 0) }
+            cluster.pass(200)
+        }
+        cluster.pass(1100)
+        var record = cluster.members.replicas[0].record
+        record.boot += 1
+        let disk = cluster.members.disks[0]
+        var restarted = Replica(
+            ReplicaStart(
+                record: record, hardState: disk.hardState, entries: disk.entries, listed: [], clientURL: "http://m1",
+                build: "test", raft: RaftSettings(), appliedCommandsPerTurn: 10, seed: 1, now: 0))
+        var revisions: Set<UInt64> = [0]
+        for turn: UInt64 in 1...300 {
+            restarted.step(.tick(now: turn * 10, wallMilliseconds: 1))
+            if let write = restarted.takeEffects().logWrites.last { restarted.step(.logDurable(write.sequence)) }
+            revisions.insert(restarted.revision.rawValue)
+        }
+        #expect(revisions.sorted() == [0, 10, 20, 30, 40, 50, 60])
     }
 
     @Test func `polls that wake together are answered over several turns`() {

@@ -112,6 +112,24 @@ import Testing
         #expect(cluster.isAlive(lease))
     }
 
+    @Test func `pending keep-alives do not postpone the expiry of a restored lease`() {
+        var cluster = LeaseHarness(members: 1)
+        let lease = cluster.grant()
+        _ = cluster.members.replicas[0].damageState { state in
+            state.resetForNewCluster(revision: state.revision, epoch: state.epoch, members: state.members.members)
+            return true
+        }
+        cluster.pass(until: cluster.grantedAt + patience - 20)
+        let refused = cluster.keepAlive(lease, at: 0)
+        cluster.pass(2)
+        #expect(cluster.renewal(refused)?.status == .expired && cluster.isAlive(lease))
+        for _ in 0..<slack {
+            _ = cluster.keepAlive(lease, at: 0)
+            cluster.turn()
+        }
+        #expect(!cluster.isAlive(lease))
+    }
+
     @Test func `a keep-alive waits for the result of a proposed expiry`() {
         var cluster = LeaseHarness()
         let lease = cluster.grant()

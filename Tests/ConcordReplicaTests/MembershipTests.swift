@@ -151,16 +151,18 @@ import Testing
         var harness = MemberHarness(members: 3)
         let leader = harness.elect()
         harness.addJoiner()
-        harness.request(1, at: leader, change(add: [4]))
+        harness.addJoiner()
+        // The second joiner never catches up, so the first stays a learner.
+        harness.unreachable = [4]
+        harness.request(1, at: leader, change(add: [4, 5]))
         harness.pass(milliseconds: 5)
         harness.connect()
-        #expect(harness.replicas[3].isFormed && harness.halts.isEmpty)
-        harness.unreachable = [3]
-        harness.pass(milliseconds: 500)
+        harness.pass(milliseconds: 300)
+        #expect(harness.replicas[3].isFormed)
+        harness.unreachable = [3, 4]
         harness.request(2, at: leader, .write(.cancelMemberChange, .none))
         harness.pass(milliseconds: 4000)
-        #expect(harness.replicas[leader].state.members.former == [4] || voters(harness, at: leader).count == 4)
-        guard voters(harness, at: leader).count == 3 else { return }
+        #expect(harness.replicas[leader].state.members.former == [4, 5] && harness.halts.isEmpty)
         harness.unreachable = []
         harness.pass(milliseconds: 1500)
         #expect(harness.halts[3] != nil)

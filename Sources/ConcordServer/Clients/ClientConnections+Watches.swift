@@ -3,7 +3,7 @@ internal import ConcordEndpoints
 internal import ConcordHTTP
 internal import ConcordLinux
 internal import ConcordModel
-internal import ConcordReplica
+package import ConcordReplica
 
 /// All watches served by this member.
 struct WatchHub {
@@ -40,6 +40,8 @@ struct WatchHub {
 extension ClientConnections {
     var isWatched: Bool { watches.count > 0 }
 
+    package var captureBudget: CaptureBudget { watches.captureBudget }
+
     var isAtWaitingLimit: Bool {
         watches.count + localMember.status.waitingRequests >= ServerLimits.waitingConnectionsMax
     }
@@ -71,7 +73,7 @@ extension ClientConnections {
     }
 
     /// Wakes the watchers whose subjects changed in this turn. The others stay up to date without reading the history.
-    func note(_ changes: ChangedSubjects) {
+    package func note(_ changes: ChangedSubjects) {
         watches.mustCaptureEvents = changes.mayBeEvicted
         func wake(_ groups: [WatchGroup]) {
             for group in groups {
@@ -99,7 +101,7 @@ extension ClientConnections {
     }
 
     /// Writes events to the ready watchers, within the limits of their buffers and this turn's time budget.
-    func serveWatches(from replica: Replica, now: UInt64, untilNanoseconds end: UInt64) {
+    package func serveWatches(from replica: Replica, now: UInt64, untilNanoseconds end: UInt64) {
         guard isWatched else { return }
         // Events from a diverged state may be wrong, so even up-to-date watches are ended.
         if replica.isStateDiverged { return endAllWatches(.diverged, now: now) }
@@ -139,7 +141,7 @@ extension ClientConnections {
         for group in watches.groups.values.joined() {
             for connection in group.connections {
                 for stream in connection.watches.all where stream.group === group {
-                    if stream.captureEvents(replica, watches.captureBudget) { continue }
+                    if stream.captureEvents(replica, captureBudget) { continue }
                     end(stream, of: connection, .compacted, now: now)
                 }
             }

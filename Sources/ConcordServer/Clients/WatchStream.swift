@@ -37,8 +37,8 @@ final class WatchBatch {
 }
 
 /// The memory held by batches that watchers captured ahead of compaction.
-final class CaptureBudget {
-    var usedBytes = 0
+package final class CaptureBudget {
+    package var usedBytes = 0
 
     var isExhausted: Bool { usedBytes >= ServerLimits.capturedEventBytesMax }
 }

@@ -1,0 +1,84 @@
+import ConcordBytes
+import ConcordLinux
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordServer
+import ConcordStorage
+
+/// Serves watches from a one-member replica. Output stays in the member's buffers until the test reads or connects.
+final class WatchDriver {
+    /// A value that fills a stream's output buffer. `read` leaves it out.
+    static let padding = String(repeating: "~", count: ServerLimits.streamOutputBytes)
+
+    private let driver: ConnectionDriver
+    private let scratch = ScratchBuffer()
+    private var replica: Replica
+
+    var connections: ClientConnections { driver.connections }
+
+    init() throws {
+        driver = try ConnectionDriver(connectionsMax: 10)
+        let configuration = Configuration(members: [.init(id: MemberID(1), name: "a", peerAddress: "a:1")])
+        let record = MemberRecord(
+            id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1), initialConfiguration: configuration)
+        replica = Replica(
+            ReplicaStart(
+                record: record, hardState: HardState(term: .zero, votedFor: nil), entries: [], listed: [],
+                clientURL: "http://a", build: "test", raft: RaftSettings(), seed: 1, now: 0))
+        replica.trackChanges(true)
+        for tick: UInt64 in 1...100 {
+            replica.step(.tick(now: tick * 50, wallMilliseconds: 1))
+            settle()
+        }
+    }
+
+    func write(_ operation: Operation) {
+        replica.step(
+            .request(ReplicaRequest(id: RequestID(0), timeoutMilliseconds: 1000, body: .write(operation, .none))))
+        settle()
+    }
+
+    func put(_ path: String, _ value: String) {
+        write(.put(PutOperation(key: Key(text: path), value: Array(value.utf8))))
+    }
+
+    /// Opens one stream that watches each path from the first revision.
+    func watch(_ paths: String...) throws -> ConnectionDriver.Client {
+        let watches = paths.map { #"{"id":"\#($0)","path":"\#($0)","from":1}"# }.joined(separator: ",")
+        let body = #"{"watches":[\#(watches)]}"#
+        let request = "POST /v1/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"
+        let client = try driver.connect()
+        try client.stream.sendAll(Array(request.utf8), deadline: .max)
+        try driver.run { !connections.submittedRequests.isEmpty }
+        replica.step(.request(connections.submittedRequests.removeLast()))
+        settle()
+        return client
+    }
+
+    /// Returns what the client receives before `marker`.
+    func read(_ client: ConnectionDriver.Client, until marker: String) throws -> Substring {
+        var text = ""
+        try driver.run {
+            settle()
+            var input = ByteQueue()
+            _ = client.stream.socket.receive(into: &input, scratch: scratch)
+            text += String(decoding: input.take(input.count).filter { $0 != 0x7E }, as: UTF8.self)
+            return text.contains(marker)
+        }
+        return text.split(separator: marker)[0]
+    }
+
+    /// Runs enough turns to commit and apply a write.
+    private func settle() {
+        for _ in 0..<4 {
+            let effects = replica.takeEffects()
+            if let write = effects.logWrites.last { replica.step(.logDurable(write.sequence)) }
+            if let changes = effects.changes { connections.note(changes) }
+            for reply in effects.replies {
+                if case .watch = reply.result { connections.deliver(reply, now: 0) }
+            }
+            connections.serveWatches(from: replica, now: 0, untilNanoseconds: .max)
+        }
+    }
+}

@@ -1,0 +1,28 @@
+import ConcordModel
+import ConcordServer
+import Testing
+
+@Suite struct WatchStreamTests {
+    @Test(arguments: [(1, [true, true, false]), (1000, [true, true, true])])
+    func `a member keeps 256 MiB of compacted revisions for stalled streams`(free: Int, expected: [Bool]) throws {
+        let member = try WatchDriver()
+        member.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]))
+        let clients = try ["/a", "/a", "/b"].map { try member.watch($0) }
+        for path in ["/a", "/b"] { member.put(path, WatchDriver.padding) }
+        let taken = 256 << 20 - free
+        member.connections.captureBudget.usedBytes += taken
+        // The watchers of /a share one copy, so the second needs no budget.
+        for path in ["/a", "/b", "/c", "/c", "/c", "/c"] { member.put(path, "kept") }
+        let received = try clients.map { try member.read($0, until: "compacted").contains("kept") }
+        #expect(received == expected)
+        #expect(member.connections.captureBudget.usedBytes == taken, "sending a revision releases its memory")
+    }
+
+    @Test func `a watch with a backlog does not starve the others on its stream`() throws {
+        let member = try WatchDriver()
+        member.put("/quiet", "early")
+        for value in [WatchDriver.padding, WatchDriver.padding, "newest"] { member.put("/busy", value) }
+        let text = try member.read(try member.watch("/busy", "/quiet"), until: "newest")
+        #expect(text.contains("early"))
+    }
+}

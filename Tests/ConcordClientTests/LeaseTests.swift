@@ -72,6 +72,16 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
         #expect(ports.count { $0 == 1 } == 1, "the member that answers is asked first from then on")
     }
 
+    /// Waiting for the attempt timeout of 3 s would lose this lease, unlike one of 10 s.
+    @Test func `a lease of 5 s survives a frozen member`() async throws {
+        let client = try leaseClient(cluster)
+        cluster.setFault { $0.line.hasSuffix("keepalive") && $0.port == 1 ? .lost : nil }
+        try await client.withLease(ttl: .seconds(5)) { lease in
+            await cluster.pass(.seconds(6), step: .milliseconds(125))
+            try lease.requireValid()
+        }
+    }
+
     @Test func `the body is cancelled as soon as the cluster reports its lease expired`() async throws {
         let client = try leaseClient(cluster)
         let begun = clock.now

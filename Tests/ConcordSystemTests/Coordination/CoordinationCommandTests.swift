@@ -43,6 +43,7 @@ import Testing
         #expect(!scripts.hasFile("told"))
         #expect(server.exitCode() == 3)
         #expect(scripts.hasFile("told"))
+        #expect(try scripts.run("concord help service register | tr -s ' \\n' ' '").output.contains("(default 7s)"))
         _ = consume listener
     }
 

@@ -15,8 +15,9 @@ import Testing
             concord lock --wait 0s --hold 10m /reboots -- true; echo $?
             concord lock --wait 0s --hold 10m /reboots -- true; echo $?
             concord help lock | tr -s ' \\n' ' ' | grep -c -- '--hold 10m /reboots -- systemctl reboot'
+            concord help lock | tr -s ' \\n' ' ' | grep -c 'minutes for long jobs'
             """)
-        #expect(run.output == "0\n124\n1\n")
+        #expect(run.output == "0\n124\n1\n1\n")
     }
 
     @Test func `time spent waiting for the lock does not count towards --hold`() throws {
@@ -65,6 +66,14 @@ import Testing
         #expect(terminal.exitCode() == 0)
         #expect(try scripts.text("typed") == "select 1;\n")
         #expect(try scripts.text("ended") == "5\n")
+    }
+
+    @Test func `the calling script gets the terminal back`() throws {
+        let terminal = try atTerminal("concord lock /db -- true; touch ready; read line; echo \"$line\" >typed")
+        try eventually("it asks") { scripts.hasFile("ready") }
+        try type("next\\n")
+        #expect(terminal.exitCode() == 0)
+        #expect(try scripts.text("typed") == "next\n")
     }
 
     @Test func `Ctrl-C reaches the command once, and the lock is held until it exits`() throws {

@@ -100,6 +100,11 @@ enum StateHash {
         stream.add(record.operationHash)
         stream.add(record.storedAt)
         stream.add(record.key, from: 0, count: record.key.count)
+        for result in outcome.stepResults {
+            let hasNumber: UInt64 = result.number == nil ? 0 : 1 << 24
+            stream.add(UInt64(result.step) | UInt64(result.status.rawValue) << 16 | hasNumber)
+            stream.add(UInt64(bitPattern: result.number ?? 0))
+        }
         return stream.finish()
     }
 
@@ -213,9 +218,9 @@ extension StateMachine {
         stream.add(clock)
         stream.add(tree.history.floor)
         stream.add(UInt64(featureLevel))
-        for value in settings.all(at: featureLevel) {
-            stream.add(UInt64(value.setting.rawValue))
-            stream.add(value.value)
+        for setting in ReplicatedSettings.sorted where setting.featureLevel <= featureLevel {
+            stream.add(UInt64(setting.rawValue))
+            stream.add(settings[setting])
         }
         return stream.finish()
     }

@@ -105,7 +105,7 @@ let package = Package(
             "ConcordSimulator",
             [
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
-                "ConcordBytes", "ConcordChecker",
+                "ConcordBytes", "ConcordChecker", "ConcordBackup",
             ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),

@@ -13,8 +13,11 @@ extension Server {
     ) throws(StartFailure) {
         guard let cluster = configuration.clusterID else { return }
         let directory = configuration.dataDirectory
-        if let own = record?.clusterID {
-            guard own != cluster else { return }
+        let refusal = ClusterBinding(own: record?.clusterID, expected: cluster).startRefusal(
+            isDirectoryEmpty: record == nil, joins: configuration.join != nil,
+            hasMemberList: configuration.cluster != nil)
+        guard let refusal else { return }
+        if case .otherCluster(let own) = refusal {
             throw StartFailure(
                 exit: .configuration,
                 reason: "the data directory \(directory) belongs to cluster \(own), and --cluster-id is \(cluster)",
@@ -22,8 +25,6 @@ extension Server {
                     "correct --data or --cluster-id; to let this machine be a member of the other cluster, start it with an "
                     + "empty directory and --join")
         }
-        // A member that was stopped during bootstrap may start: the others know it and will send it the configuration.
-        guard configuration.join == nil, record == nil || configuration.cluster == nil else { return }
         throw StartFailure(
             exit: .configuration,
             reason: "the data directory \(directory) "

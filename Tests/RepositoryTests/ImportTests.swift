@@ -30,7 +30,7 @@ import Testing
         "ConcordBench": ["ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"],
         "ConcordSimulator": [
             "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-            "ConcordChecker",
+            "ConcordChecker", "ConcordBackup",
         ],
         // The checker must not share code, and therefore bugs, with the system it checks.
         "ConcordChecker": [],

@@ -9,7 +9,8 @@ extension ServerLoop {
 
     /// Stops accepting peers until the id of the cluster to join is known, since they could belong to another cluster.
     func awaitClusterToJoin() {
-        guard join != nil, replica.record.clusterID == nil, replica.expectedCluster == nil else { return }
+        let binding = ClusterBinding(own: replica.record.clusterID, expected: replica.expectedCluster)
+        guard join != nil, !binding.isBound else { return }
         peerListener.pause()
     }
 

@@ -125,10 +125,8 @@ package struct Handshake: Sendable {
             stage = .finished
             // Send the proof even to a member of another cluster, so that it can trust the mismatch it sees.
             if role == .acceptor { appendProof(over: theirBytes, to: &output) }
-            if let theirs = hello.identity.clusterID, let mine = own.identity.clusterID ?? expectedCluster,
-                theirs != mine
-            {
-                throw .otherCluster(theirs: theirs, own: mine)
+            if let mismatch = binding.mismatch(with: hello.identity.clusterID) {
+                throw .otherCluster(theirs: mismatch.theirs, own: mismatch.own)
             }
             return hello.identity
         case .finished:
@@ -151,13 +149,10 @@ package struct Handshake: Sendable {
         return hello
     }
 
-    /// If a joining member is dialled by the wrong cluster, its hello claims the expected cluster id, so that the
-    /// dialer disconnects and logs the mismatch. All other peers must see no cluster id, or they would not admit the
-    /// member.
+    private var binding: ClusterBinding { ClusterBinding(own: own.identity.clusterID, expected: expectedCluster) }
+
     private mutating func declareExpectedCluster(to peer: PeerIdentity) {
-        guard own.identity.clusterID == nil, let expectedCluster, let theirs = peer.clusterID, theirs != expectedCluster
-        else { return }
-        own.identity.clusterID = expectedCluster
+        own.identity.clusterID = binding.declaredCluster(to: peer.clusterID)
         ownBytes = own.encoded()
     }
 

@@ -4,6 +4,7 @@ internal import ConcordHTTP
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordRaft
+internal import ConcordReplica
 
 /// Asks a running cluster to add this member, and retries until it succeeds. The requests block, so they run on their
 /// own thread.
@@ -138,11 +139,10 @@ final class JoinThread: Sendable {
             }
             let cluster = self.cluster ?? theirs
             self.cluster = cluster
-            if theirs == cluster {
-                isClusterConfirmed = true
-            } else if let own = request.ownCluster {
-                end = .otherCluster(target: target, theirs: theirs, own: own)
-            } else {
+            switch ClusterBinding(own: request.ownCluster, expected: cluster).joinStep(targetCluster: theirs) {
+            case .proceed: isClusterConfirmed = true
+            case .halt(let mismatch): end = .otherCluster(target: target, theirs: mismatch.theirs, own: mismatch.own)
+            case .skipTarget:
                 throw SystemError(
                     operation: "ask \(target)",
                     text: "it belongs to cluster \(theirs), and this member must join \(cluster)")

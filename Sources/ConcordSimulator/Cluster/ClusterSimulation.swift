@@ -149,6 +149,10 @@ package final class ClusterSimulation {
         var retries = RetryTrial(seed: plan.seed)
         for what in storage.problems + retries.run() { problem(what) }
         mixIntoEventHash(UInt64(truncatingIfNeeded: retries.stateHash))
+        guard plan.seed.isMultiple(of: RestoreTrial.seedsPerTrial) else { return }
+        let restores = RestoreTrial(seed: plan.seed)
+        for what in restores.run() { problem(what) }
+        for mark in restores.reached { coverage.reached(mark) }
     }
 
     /// Stops a run that never settles. The longest valid run needs far fewer events.

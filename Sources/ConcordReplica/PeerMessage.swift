@@ -38,7 +38,7 @@ package enum PeerMessage: Equatable, Sendable {
     /// A keep-alive forwarded to the leader, which answers after a read barrier. Requires feature level 3.
     case keepAliveRequest(id: UInt64, KeepAlive)
     case keepAliveResponse(id: UInt64, [LeaseRenewal])
-    /// Gives the leader a restarted member's info, which it may not have seen. Requires feature level 3.
+    /// Gives the leader a restarted member's info, which it may not have seen. The leader must support level 3.
     case memberMet(MemberInfoOperation)
 }
 

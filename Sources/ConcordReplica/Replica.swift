@@ -186,6 +186,7 @@ package struct Replica: Sendable {
             proposeLeaderOperations()
             processRaftOutput()
             followConfiguration()
+            reportMovedMembers()
             makeSnapshotIfDue()
             sendSnapshots()
             discardObsoleteSnapshot()
@@ -248,7 +249,6 @@ package struct Replica: Sendable {
             dropExpiredNonMemberPeers()
             askWhetherMember()
             lookForMovedMembers()
-            reportMovedMembers()
             beginLogBackup()
         }
         if let at = retryAt, at <= self.now {
@@ -323,6 +323,7 @@ package struct Replica: Sendable {
 
     private mutating func receive(_ message: PeerMessage, from sender: MemberID) {
         recordContact(from: sender)
+        guard !isInOtherCluster(sender) else { return }
         switch message {
         case .raft(let message):
             guard message.from == sender, message.to == record.id else { return }

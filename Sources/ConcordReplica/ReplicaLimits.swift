@@ -70,7 +70,7 @@ package enum ReplicaLimits {
     /// The feature level that introduces leases and keep-alive messages.
     static let leasesFeatureLevel: UInt16 = 3
     /// The feature level that introduces the `memberMet` message.
-    static let memberMetFeatureLevel: UInt16 = 3
+    package static let memberMetFeatureLevel: UInt16 = 3
     /// The maximum number of leases in one keep-alive request.
     package static let leasesPerKeepAliveMax = 10_000
     /// The resolution of the event loop's timers.

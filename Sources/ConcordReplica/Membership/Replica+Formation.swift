@@ -61,6 +61,12 @@ extension Replica {
         }
     }
 
+    /// Whether the peer declared another cluster. The handshake admits such a peer until this member's own cluster id is
+    /// durable, and the connection stays open. This member dials it back, and that handshake reports both ids.
+    func isInOtherCluster(_ peer: MemberID) -> Bool {
+        ClusterBinding(own: record.clusterID, expected: nil).mismatch(with: peers[peer]?.clusterID) != nil
+    }
+
     /// Handles the initial configuration sent by a peer that has already formed.
     mutating func receive(formed cluster: ClusterID, _ configuration: Configuration, from sender: MemberID) {
         guard formation != nil || start.joins, record.clusterID == nil, expectedCluster ?? cluster == cluster else {

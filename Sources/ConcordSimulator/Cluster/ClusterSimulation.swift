@@ -308,7 +308,8 @@ package final class ClusterSimulation {
         }
         if case .announce = message { sender.hasAnnounced = true }
         if case .forward = message { coverage.count(.changedByFollowers) }
-        guard let member = target, sender.targets.contains(member.address) else { return }
+        guard let member = target else { return }
+        guard sender.targets.contains(member.address) else { return excuseUnreportedMove(of: member, to: sender) }
         let delivered = plan.encodesMessages ? coded(message) : message
         let times = network.deliveries(of: message, from: sender.position, to: member.position, now: now)
         count(times, message)

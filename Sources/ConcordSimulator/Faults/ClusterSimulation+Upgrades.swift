@@ -49,6 +49,23 @@ extension ClusterSimulation {
         traceEvent("\(member.name) is at \(member.address) now")
     }
 
+    /// Connects a moved member to a healed leader that it does not know, if only old builds keep the leader from
+    /// learning its address: they neither send nor understand `memberMet`. This is a known issue in docs/guarantees.md.
+    /// Ending the situation here spares every liveness check an exception of its own.
+    func excuseUnreportedMove(of moved: SimulatedMember, to leader: SimulatedMember) {
+        let level = ReplicaLimits.memberMetFeatureLevel
+        guard moved.moves > 0, let quorum = healing?.quorum, !moved.targets.contains(leader.address),
+            leader.running?.withReplica({ $0.isLeader && $0.state.featureLevel < level }) == true
+        else { return }
+        let healed = remainingMembers(quorum)
+        guard healed.contains(moved.position), healed.contains(leader.position) else { return }
+        func isOld(_ member: SimulatedMember) -> Bool { member.identity.map { $0.featureLevel < level } ?? false }
+        let witnesses = healed.map { members[$0] }.filter { moved.targets.contains($0.address) }
+        guard !witnesses.isEmpty, isOld(leader) || witnesses.allSatisfy(isOld) else { return }
+        traceEvent("old builds cannot report that \(moved.name) has moved, so it is told to dial \(leader.name)")
+        retarget(moved, moved.targets.sorted() + [leader.address])
+    }
+
     /// Kills the member. After a random delay it restarts with a different build, newer or older.
     func changeBuild(of member: SimulatedMember, _ random: inout SeededRandom) {
         coverage.count(.upgrades)

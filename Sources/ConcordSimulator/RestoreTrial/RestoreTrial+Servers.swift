@@ -77,11 +77,13 @@ extension RestoreTrial {
         }
         let effects = try process.turn(now: now)
         try checkCluster(of: process)
+        for case .raftStatus(let status) in effects.notices {
+            for case let leader? in processes where leader.identity.id == status.leader {
+                try require(leader.cluster == process.cluster, "m\(process.machine) follows another cluster's leader")
+            }
+        }
         for (id, message) in effects.messages {
             guard let machine = process.links[id], let receiver = processes[machine] else { continue }
-            if case .raft = message, let theirs = receiver.cluster {
-                try require(theirs == process.cluster, "m\(machine) gets a Raft message from another cluster")
-            }
             receiver.replica.step(.peerMessage(from: process.identity.id, message))
         }
         for reply in effects.replies { try handle(reply, from: process) }
@@ -125,7 +127,8 @@ extension RestoreTrial {
             guard membership.change == nil, !membership.members.contains(where: { $0.id == own.id.rawValue })
             else { return }
             let addition = MemberAddition(id: own.id.rawValue, name: own.name, peerAddress: own.peerAddress)
-            submit(.write(.changeMembers(ChangeMembersOperation(add: [addition], remove: [])), .none), at: target.machine)
+            submit(
+                .write(.changeMembers(ChangeMembersOperation(add: [addition], remove: [])), .none), at: target.machine)
         case .skipTarget:
             try require(joiner.clusterAtStart == nil, "m\(joiner.machine) stays in another cluster than --join names")
         case .halt(let mismatch):

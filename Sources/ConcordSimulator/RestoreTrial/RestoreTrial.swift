@@ -54,6 +54,7 @@ package final class RestoreTrial {
             let saved = try save()
             for machine in Self.oldMachines where random.chance(percent: 40) { stop(machine) }
             let first = try restore(saved)
+            if random.chance(percent: 40) { try complete(through: first) }
             for _ in 0..<4 + random.below(12) {
                 try disturb(restoredOn: first)
                 increment(at: anyMachine())
@@ -107,8 +108,10 @@ package final class RestoreTrial {
         let machine = anyMachine()
         try wipe(machine)
         let place = Self.machines[machine]
-        _ = try ClusterRestore(member: MemberID(UInt128(random.next())), name: place.name, peerAddress: place.peerAddress)
-            .make(saved.state, at: saved.position, on: disks[machine], segmentBytes: RestoreTrialProcess.segmentBytes)
+        _ = try ClusterRestore(
+            member: MemberID(UInt128(random.next())), name: place.name, peerAddress: place.peerAddress
+        )
+        .make(saved.state, at: saved.position, on: disks[machine], segmentBytes: RestoreTrialProcess.segmentBytes)
         restored = try record(on: machine)?.clusterID
         note(machine, "is restored as \(text(restored))")
         try require(acknowledged[restored] == nil, "a restore reuses the id of another cluster")

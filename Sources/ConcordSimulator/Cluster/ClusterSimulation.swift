@@ -150,6 +150,10 @@ package final class ClusterSimulation {
         var limits = LimitTrial(seed: plan.seed)
         for what in storage.problems + retries.run() + limits.run() { problem(what) }
         mixIntoEventHash(UInt64(truncatingIfNeeded: retries.stateHash))
+        guard plan.seed.isMultiple(of: RestoreTrial.seedsPerTrial) else { return }
+        let restores = RestoreTrial(seed: plan.seed)
+        for what in restores.run() { problem(what) }
+        for mark in restores.reached { coverage.reached(mark) }
     }
 
     /// Stops a run that never settles. The longest valid run needs far fewer events.
@@ -305,7 +309,8 @@ package final class ClusterSimulation {
         }
         if case .announce = message { sender.hasAnnounced = true }
         if case .forward = message { coverage.count(.changedByFollowers) }
-        guard let member = target, sender.targets.contains(member.address) else { return }
+        guard let member = target else { return }
+        guard sender.targets.contains(member.address) else { return excuseUnreportedMove(of: member, to: sender) }
         let delivered = plan.encodesMessages ? coded(message) : message
         let times = network.deliveries(of: message, from: sender.position, to: member.position, now: now)
         count(times, message)

@@ -56,14 +56,14 @@ import Testing
     /// The names of all functions, types, enum cases and planted bugs.
     static let names: Set<String> = {
         var names: Set<String> = []
+        let keywords = ["func", "struct", "class", "enum", "case"]
         for file in Repository.swift {
-            for line in file.lines {
+            for line in file.lines where keywords.contains(where: line.containsBytes) {
                 // Test names are sentences in backticks.
                 let parts = line.split(separator: "`", omittingEmptySubsequences: false)
                 if parts.count == 3, parts[0].hasSuffix("func ") { names.insert(String(parts[1])) }
                 let words = line.split(whereSeparator: { " (:{<,".contains($0) })
-                for (word, next) in zip(words, words.dropFirst())
-                where ["func", "struct", "class", "enum", "case"].contains(word) {
+                for (word, next) in zip(words, words.dropFirst()) where keywords.contains(String(word)) {
                     names.insert(String(next))
                 }
             }

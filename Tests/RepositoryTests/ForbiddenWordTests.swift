@@ -28,8 +28,11 @@ import Testing
     }
 
     static func findings(path: String, text: String) -> [Finding] {
-        text.split(separator: "\n", omittingEmptySubsequences: false).enumerated().flatMap { index, line in
-            var found = forbidden.filter { line.lowercased().contains($0) }
+        let lowercased = text.lowercased()
+        let words = forbidden.filter(lowercased.containsBytes)
+        guard !words.isEmpty || lowercased.containsBytes(of: "issue") else { return [] }
+        return text.split(separator: "\n", omittingEmptySubsequences: false).enumerated().flatMap { index, line in
+            var found = words.filter { line.lowercased().contains($0) }
             if mentionsIssueNumber(String(line)) { found.append("an issue number") }
             return found.map { Finding(path, line: index + 1, "\($0) is not allowed") }
         }

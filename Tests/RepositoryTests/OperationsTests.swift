@@ -5,7 +5,7 @@ import Testing
     static let page = "docs/operations-reference.md"
 
     @Test func `every logged warning and error is documented`() {
-        let files = Repository.product
+        let files = Repository.product.filter(LoggedEvents.mayLog)
         let events = files.flatMap(LoggedEvents.events)
         #expect(Set(events.map(\.name)).count >= 20)
         expectNone(files.flatMap(LoggedEvents.nonLiteralEvents))
@@ -170,6 +170,11 @@ struct LoggedEvent: Hashable, Comparable, CustomStringConvertible {
 /// Finds the warnings and errors that a source file logs. It recognises `log.warning`, `log.error`, directly encoded
 /// lines, and calls to a `complain` wrapper.
 enum LoggedEvents {
+    /// A quick test that spares most files the slow regular expressions below.
+    static func mayLog(_ file: SourceText) -> Bool {
+        [".warning", ".error"].contains(where: file.lines.joined().containsBytes)
+    }
+
     static func events(_ file: SourceText) -> [LoggedEvent] {
         let text = code(file)
         var found = text.matches(of: /\blog\??\.(warning|error)\(\s*"(\w+)"/).map {

@@ -41,6 +41,9 @@ private struct SourceLexer {
     var code: [UInt8]
     var comments: [UInt8]
     var position = 0
+    private let slash = UInt8(ascii: "/")
+    private let hash = UInt8(ascii: "#")
+    private let quotationMark = UInt8(ascii: "\"")
 
     init(bytes: [UInt8]) {
         self.bytes = bytes
@@ -55,11 +58,12 @@ private struct SourceLexer {
 
     /// Consumes one comment, one literal or one byte of code.
     private mutating func step(inCode: Bool) {
-        if looksAt("//") {
+        let byte = bytes[position]
+        if byte == slash, looksAt("//") {
             while position < bytes.count, bytes[position] != UInt8(ascii: "\n") { takeComment() }
-        } else if looksAt("/*") {
+        } else if byte == slash, looksAt("/*") {
             skipBlockComment()
-        } else if let hashes = literalAhead() {
+        } else if byte == hash || byte == quotationMark, let hashes = literalAhead() {
             skipLiteral(hashes: hashes)
         } else {
             if inCode { code[position] = bytes[position] }
@@ -152,6 +156,24 @@ extension String {
             let freeBefore = start == 0 || !wanted[0].isPartOfName || !line[start - 1].isPartOfName
             let freeAfter = end == line.count || !wanted[matched - 1].isPartOfName || !line[end].isPartOfName
             if freeBefore && freeAfter { return true }
+        }
+        return false
+    }
+
+    /// Searches the UTF-8 bytes, which is much faster than `contains`, because that compares characters.
+    func containsBytes(of text: String) -> Bool {
+        let (bytes, wantedBytes) = (utf8, text.utf8)
+        let (all, wanted) = (bytes.span, wantedBytes.span)
+        guard !wanted.isEmpty else { return true }
+        let (first, lastStart) = (wanted[0], all.count - wanted.count)
+        var start = 0
+        while start <= lastStart {
+            if all[start] == first {
+                var matched = 1
+                while matched < wanted.count, all[start + matched] == wanted[matched] { matched += 1 }
+                if matched == wanted.count { return true }
+            }
+            start += 1
         }
         return false
     }

@@ -97,8 +97,8 @@ struct Swarm {
 
     private func printCoverageGaps(_ summary: SwarmSummary) -> Bool {
         guard summary.seeds >= Swarm.seedsForCoverage else { return false }
-        for hole in summary.coverage.gaps { print("NOT COVERED \(hole)") }
-        return !summary.coverage.gaps.isEmpty
+        for hole in summary.gaps { print("NOT COVERED \(hole)") }
+        return !summary.gaps.isEmpty
     }
 
     private func append(_ summary: SwarmSummary, _ usage: Usage, to file: FileHandle) -> Bool {

@@ -7,6 +7,7 @@ package struct SeedResult: Sendable {
     package var eventsCount: UInt64
     package var operationsCount: Int
     package var coverage: Coverage
+    package var responses: ResponseCoverage
 
     package init(of simulation: ClusterSimulation) {
         seed = simulation.plan.seed
@@ -16,6 +17,7 @@ package struct SeedResult: Sendable {
         eventsCount = simulation.eventsCount
         operationsCount = simulation.seen.operations.count
         coverage = simulation.coverage
+        responses = ResponseCoverage { simulation.seen.count($0, $1) > 0 }
     }
 
     package static func run(_ plan: SimulationPlan) -> SeedResult {
@@ -33,6 +35,7 @@ package struct SwarmSummary: Sendable {
     package private(set) var virtualMicroseconds: UInt64 = 0
     package private(set) var eventsCount: UInt64 = 0
     package private(set) var operationsCount = 0
+    private var responses = ResponseCoverage()
 
     package init() {}
 
@@ -40,10 +43,14 @@ package struct SwarmSummary: Sendable {
         seeds += 1
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
+        responses.merge(result.responses)
         virtualMicroseconds += result.virtualMicroseconds
         eventsCount += result.eventsCount
         operationsCount += result.operationsCount
     }
+
+    /// Descriptions of what the seeds failed to cover.
+    package var gaps: [String] { coverage.gaps + responses.gaps }
 
     package var virtualHours: Double { Double(virtualMicroseconds) / 3.6e9 }
 }

@@ -4,10 +4,11 @@ import Testing
 /// The checkers report no false positives and no false negatives.
 @Suite struct AccuracyTests {
     /// The number of valid histories per subject and per stream checker.
-    static let goodHistories = 800
+    static let goodHistoriesFull = 800
+    static let goodHistories = Sweep.size(goodHistoriesFull, short: 60)
 
     @Test func `at least 10,000 correct histories are checked`() {
-        #expect((Subject.allCases.count + 4) * AccuracyTests.goodHistories >= 10_000)
+        #expect((Subject.allCases.count + 4) * AccuracyTests.goodHistoriesFull >= 10_000)
     }
 
     @Test(arguments: Subject.allCases) func `correct histories are valid`(_ subject: Subject) {
@@ -68,7 +69,7 @@ extension AccuracyTests {
     static let subjectsWithOracle = Subject.allCases.filter { $0 != .set }
 
     /// The number of invalid histories to compare per subject.
-    static let badHistories = 1_000
+    static let badHistories = Sweep.size(1_000, short: 100)
 
     @Test(arguments: subjectsWithOracle) func `the checker and brute force agree`(_ subject: Subject) {
         var (valid, invalid, seed) = (0, 0, 0)
@@ -86,6 +87,7 @@ extension AccuracyTests {
             Issue.record("\(subject.rawValue), seed \(seed), is \(isValid ? "valid" : "invalid"): \(verdict)")
             return
         }
-        #expect(invalid == AccuracyTests.badHistories && valid > 300, "\(valid) were valid, \(invalid) were not")
+        let validFloor = Sweep.size(300, short: 0)
+        #expect(invalid == AccuracyTests.badHistories && valid > validFloor, "\(valid) were valid, \(invalid) were not")
     }
 }

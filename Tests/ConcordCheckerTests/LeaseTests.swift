@@ -5,7 +5,7 @@ import Testing
     private let bounds = LeaseBounds(clockDriftMax: 0.01, lateNanosecondsMax: 100_000_000)
 
     @Test func `correct lease histories are valid`() {
-        for seed in 0..<400 {
+        for seed in 0..<Sweep.size(400, short: 40) {
             let story = LeaseStory(seed: seed, fault: nil)
             #expect(LeaseChecker.check(story.operations, bounds: bounds) == .valid, "seed \(seed)")
         }
@@ -14,7 +14,7 @@ import Testing
     @Test(arguments: LeaseStory.Fault.allCases)
     func `each injected lease fault is detected`(_ fault: LeaseStory.Fault) {
         var planted = 0
-        for seed in 0..<600 {
+        for seed in 0..<Sweep.size(600, short: 60) {
             let story = LeaseStory(seed: seed, fault: fault)
             guard story.isPlanted else { continue }
             planted += 1
@@ -24,7 +24,7 @@ import Testing
             #expect(fault.words.contains { violation.explanation.contains($0) }, "\(fault): \(violation.explanation)")
             #expect(violation.operations.count <= 4 && !violation.operations.isEmpty)
         }
-        #expect(planted >= 100, "\(fault) was planted \(planted) times")
+        #expect(planted >= Sweep.size(100, short: 1), "\(fault) was planted \(planted) times")
     }
 
     @Test func `the TTL counts from the invocation of a keep-alive`() {

@@ -104,7 +104,7 @@ import Testing
     /// Each altered result is impossible at its revision by construction, so the checker must always detect it.
     @Test func `one altered result in a long history is detected`() {
         var planted = 0
-        for seed in 0..<300 {
+        for seed in 0..<Sweep.size(300, short: 15) {
             var operations = TreeHistories().make(seed: UInt64(seed)).operations
             var dice = Dice(seed: UInt64(seed))
             let candidates = operations.indices.filter { operations[$0].outcome == .ok }
@@ -114,7 +114,7 @@ import Testing
             planted += 1
             #expect(Checker.check(operations, model: .tree).isViolation, "seed \(seed)")
         }
-        #expect(planted > 200)
+        #expect(planted > Sweep.size(200, short: 0))
     }
 
     private static func changed(_ result: HistoryValue, _ dice: inout Dice) -> HistoryValue? {

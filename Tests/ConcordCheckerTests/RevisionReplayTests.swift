@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct RevisionReplayTests {
     @Test func `a correct tree history is valid`() {
-        for seed in 0..<1000 {
+        for seed in 0..<Sweep.size(1000, short: 50) {
             let history = TreeHistories().make(seed: UInt64(seed))
             #expect(Checker.checkTree(history.operations) == .valid, "seed \(seed)")
         }
@@ -12,24 +12,24 @@ import Testing
     /// With nearly half of the outcomes unknown, the checker may occasionally give up but must not report a violation.
     @Test func `a correct tree history with many unknown outcomes is never a violation`() {
         var valid = 0
-        for seed in 0..<100 {
+        for seed in 0..<Sweep.size(100, short: 10) {
             let history = TreeHistories(unknown: 25).make(seed: UInt64(seed))
             let verdict = Checker.checkTree(history.operations)
             #expect(!verdict.isViolation, "seed \(seed)")
             if verdict == .valid { valid += 1 }
         }
-        #expect(valid >= 85)
+        #expect(valid >= Sweep.size(85, short: 1))
     }
 
     @Test func `a correct tree history is valid when checked against its log`() {
-        for seed in 0..<200 {
+        for seed in 0..<Sweep.size(200, short: 20) {
             let history = TreeHistories(unknown: 40).make(seed: UInt64(seed))
             #expect(Checker.checkTree(history.operations, committed: history.committed) == .valid, "seed \(seed)")
         }
     }
 
     @Test func `a correct tree history is valid without node revisions`() {
-        for seed in 0..<200 {
+        for seed in 0..<Sweep.size(200, short: 20) {
             let history = TreeHistories(hasNodeRevisions: false).make(seed: UInt64(seed))
             #expect(Checker.checkTree(history.operations) == .valid, "seed \(seed)")
         }

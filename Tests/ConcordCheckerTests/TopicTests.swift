@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct TopicTests {
     @Test func `correct topic histories are valid`() {
-        for seed in 0..<400 {
+        for seed in 0..<Sweep.size(400, short: 40) {
             let story = TopicStory(seed: seed, fault: nil)
             #expect(TopicChecker.check(story.operations) == .valid, "seed \(seed)")
         }
@@ -12,7 +12,7 @@ import Testing
     @Test(arguments: TopicStory.Fault.allCases)
     func `each injected topic fault is detected`(_ fault: TopicStory.Fault) {
         var planted = 0
-        for seed in 0..<400 {
+        for seed in 0..<Sweep.size(400, short: 40) {
             let story = TopicStory(seed: seed, fault: fault)
             guard story.isPlanted else { continue }
             planted += 1
@@ -22,7 +22,7 @@ import Testing
             #expect(fault.words.contains { violation.explanation.contains($0) }, "\(fault): \(violation.explanation)")
             #expect(violation.operations.count <= 4 && !violation.operations.isEmpty)
         }
-        #expect(planted >= 100, "\(fault) was planted \(planted) times")
+        #expect(planted >= Sweep.size(100, short: 1), "\(fault) was planted \(planted) times")
     }
 
     @Test func `a publish of unknown outcome may take effect late`() {

@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct WatchTests {
     @Test func `correct watch histories are valid`() {
-        for seed in 0..<400 {
+        for seed in 0..<Sweep.size(400, short: 40) {
             #expect(WatchChecker.check(WatchStory(seed: seed, fault: nil).operations) == .valid, "seed \(seed)")
         }
     }
@@ -11,7 +11,7 @@ import Testing
     @Test(arguments: WatchStory.Fault.allCases)
     func `each injected watch fault is detected`(_ fault: WatchStory.Fault) {
         var planted = 0
-        for seed in 0..<600 {
+        for seed in 0..<Sweep.size(600, short: 60) {
             let story = WatchStory(seed: seed, fault: fault)
             guard story.isPlanted else { continue }
             planted += 1
@@ -21,7 +21,7 @@ import Testing
             #expect(fault.words.contains { violation.explanation.contains($0) }, "\(fault): \(violation.explanation)")
             #expect(violation.operations.count <= 4 && !violation.operations.isEmpty)
         }
-        #expect(planted >= 100, "\(fault) was planted \(planted) times")
+        #expect(planted >= Sweep.size(100, short: 1), "\(fault) was planted \(planted) times")
     }
 
     @Test func `a watch may be refused as compacted only if its start revision is gone`() {

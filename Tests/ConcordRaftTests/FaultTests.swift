@@ -4,13 +4,7 @@ import Testing
 
 /// Tests whole clusters under random faults. Each run can be replayed from its seed.
 struct FaultTests {
-    private static var seedsEach: UInt64 {
-        #if DEBUG
-            4
-        #else
-            60
-        #endif
-    }
+    private static let seedsEach: UInt64 = Sweep.size(60, short: 4)
 
     private static func conditions(_ random: inout SeededRandom) -> SimulatedCluster.Conditions {
         var conditions = SimulatedCluster.Conditions()

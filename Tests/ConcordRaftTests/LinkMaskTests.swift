@@ -5,13 +5,7 @@ import Testing
 /// Tests partial and one-way partitions. Safety must always hold. If some quorum is fully connected and writes are
 /// offered to every member, one must commit within ten election timeouts, even if the leader is outside that quorum.
 struct LinkMaskTests {
-    private static var seeds: UInt64 {
-        #if DEBUG
-            4
-        #else
-            30
-        #endif
-    }
+    private static let seeds: UInt64 = Sweep.size(30, short: 4)
 
     /// The pairs (from, to) of `count` members, as positions in `SimulatedCluster.links`.
     private static func pairs(_ count: Int) -> [Int] {

@@ -3,63 +3,21 @@ import ConcordChecker
 import ConcordSimulator
 import Testing
 
-/// Checks that the client workload covers every operation with every response that it can get.
 @Suite struct ClientWorkloadTests {
-    private typealias Kind = ClientWorkload.Kind
-    private typealias Answer = ClientObservations.Answer
-
-    private static let failures: [Answer] = [.outcomeUnknown, .noLeader, .recovering, .broken, .abandoned]
-    private static let reads: [Answer] = [.ok, .timeout, .noLeader, .recovering, .broken, .abandoned]
-
-    /// Rare responses that only one kind of write needs to hit: a timeout while waiting after a refusal, and a replay
-    /// whose values were already compacted.
-    private static let ofSomeWrite: [Answer] = [.timeout, .valuesOmitted]
-    private static let writes: [Kind] = [.put, .createSequential, .increment, .delete]
-
-    /// The responses that each kind of operation must get in at least one run.
-    private static func expected(_ kind: Kind) -> [Answer] {
-        switch kind {
-        case .get, .list, .count: reads + [.notFound, .compacted, .futureRevision]
-        case .readSettings, .readCluster: [.ok, .timeout, .noLeader]
-        case .put:
-            failures + [
-                .ok, .replayed, .parentNotFound, .revisionMismatch, .alreadyExists, .tooLarge, .limitExceeded, .noSpace,
-                .overloadedTables, .clientExpired,
-            ]
-        case .createSequential: failures + [.ok, .replayed, .parentNotFound, .limitExceeded, .noSpace]
-        case .increment: failures + [.ok, .replayed, .parentNotFound, .revisionMismatch, .conflict]
-        case .delete:
-            failures + [.ok, .replayed, .notFound, .notEmpty, .revisionMismatch, .alreadyExists, .limitExceeded]
-        case .changeSettings: [.ok, .replayed, .outcomeUnknown]
-        case .repeatKey: [.replayed, .valuesOmitted]
-        case .misuseKey: [.idempotencyConflict]
+    @Test func `a batch reports responses that are missing from all its runs, and impossible ones`() {
+        var result = SeedResult.run(SimulationPlan(seed: 20_001))
+        #expect(result.responses.gaps.count < ResponseCoverage().gaps.count)
+        var summary = SwarmSummary()
+        func gaps(adding responses: ResponseCoverage) -> [String] {
+            result.responses = responses
+            summary.add(result)
+            return Array(summary.gaps.dropFirst(summary.coverage.gaps.count))
         }
-    }
-
-    /// A response that never occurs in the runs is untested.
-    @Test func `every operation gets each of its possible responses in some run`() async {
-        var counts: [[Int]] = Kind.allCases.map { _ in Answer.allCases.map { _ in 0 } }
-        await withTaskGroup(of: [[Int]].self) { runs in
-            for seed: UInt64 in 20_001...20_800 {
-                runs.addTask {
-                    let simulation = ClusterSimulation(seed: seed)
-                    simulation.run()
-                    #expect(simulation.problems.isEmpty, "\(simulation.problems.joined(separator: "\n"))")
-                    return Kind.allCases.map { kind in Answer.allCases.map { simulation.seen.count(kind, $0) } }
-                }
-            }
-            for await run in runs { counts = zip(counts, run).map { zip($0, $1).map(+) } }
-        }
-        for kind in Kind.allCases {
-            for answer in ClientWorkloadTests.expected(kind) {
-                #expect(counts[kind.rawValue][answer.rawValue] > 0, "no run had a \(kind) answered with \(answer)")
-            }
-            #expect(counts[kind.rawValue][Answer.impossible.rawValue] == 0)
-        }
-        for answer in ClientWorkloadTests.ofSomeWrite {
-            let count = ClientWorkloadTests.writes.reduce(0) { $0 + counts[$1.rawValue][answer.rawValue] }
-            #expect(count > 0, "no run had a write answered with \(answer)")
-        }
+        let absent: [ResponseCoverage.Answer] = [.impossible, .notEmpty, .valuesOmitted]
+        let missing = gaps(adding: ResponseCoverage { $0 == .repeatKey ? $1 != .impossible : !absent.contains($1) })
+        #expect(missing == ["never: delete answered with notEmpty", "never: a write answered with valuesOmitted"])
+        let impossible = gaps(adding: ResponseCoverage { kind, _ in kind == .delete })
+        #expect(impossible == ["delete got a response that it must never get"])
     }
 
     /// The checker accepts only the field names in docs/histories.md.
@@ -77,7 +35,7 @@ import Testing
             "increment": ["number"], "delete": ["number"],
         ]
         var used: [String: Set<String>] = [:]
-        for seed: UInt64 in 30_001...30_060 {
+        for seed: UInt64 in 30_001...30_000 + Sweep.size(60, short: 4) {
             let simulation = ClusterSimulation(seed: seed)
             simulation.run()
             for operation in simulation.seen.history {
@@ -90,11 +48,11 @@ import Testing
                 #expect(told == ["refused"] || told.isSubset(of: answers[operation.function] ?? []), "\(operation)")
             }
         }
-        #expect(used == arguments)
+        if !Sweep.isShort { #expect(used == arguments) }
     }
 
     @Test func `history positions are consecutive, and a process runs one operation at a time`() {
-        for seed: UInt64 in 30_101...30_120 {
+        for seed: UInt64 in 30_101...30_100 + Sweep.size(20, short: 3) {
             let simulation = ClusterSimulation(seed: seed)
             simulation.run()
             let history = simulation.seen.history

@@ -6,7 +6,8 @@ import Testing
     /// and the healed quorum must serve requests. `concord-sim` runs many more seeds.
     @Test(arguments: 0..<6)
     func `client histories are linearizable under random faults`(block: UInt64) {
-        for seed in 1_000_000 + block * 20..<1_000_000 + (block + 1) * 20 {
+        for number: UInt64 in 0..<Sweep.size(20, short: 2) {
+            let seed = 1_000_000 + block * 20 + number
             let result = SeedResult.run(SimulationPlan(seed: seed))
             #expect(result.problems.isEmpty, "\(result.problems.joined(separator: "\n"))")
         }
@@ -61,11 +62,14 @@ import Testing
 
     @Test func `coverage counts runs per event and reports the gaps`() {
         var coverage = Coverage()
-        for seed: UInt64 in 9_001...9_060 {
-            coverage.add(run: SeedResult.run(SimulationPlan(seed: seed)).coverage)
+        let runs = (1...Sweep.size(60, short: 4)).map { (number: UInt64) in
+            SeedResult.run(SimulationPlan(seed: 9_000 + number)).coverage
         }
-        #expect(coverage.runs == 60)
-        #expect(coverage[.kills] > 0 && coverage[.kills] < 60)
+        for run in runs { coverage.add(run: run) }
+        let runsWithKills = runs.count { $0[.kills] > 0 }
+        #expect(coverage.runs == runs.count)
+        #expect(coverage[.kills] == runsWithKills)
+        if !Sweep.isShort { #expect((1..<runs.count).contains(runsWithKills)) }
         let gaps = coverage.gaps
         #expect(
             gaps.contains { $0.hasPrefix("never: \(Sometimes.sevenMembers.rawValue)") }

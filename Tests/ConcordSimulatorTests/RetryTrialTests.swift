@@ -6,7 +6,8 @@ import Testing
 @Suite struct RetryTrialTests {
     @Test(arguments: 0..<3)
     func `every retry gets an outcome that the model allows`(block: UInt64) {
-        for seed in block * 100..<(block + 1) * 100 {
+        for number: UInt64 in 0..<Sweep.size(100, short: 10) {
+            let seed = block * 100 + number
             var trial = RetryTrial(seed: seed)
             let problems = trial.run()
             #expect(problems.isEmpty, "seed \(seed): \(problems.joined(separator: "\n"))")

@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct StorageTrialTests {
     @Test func `recovery neither loses durable data nor invents data`() {
-        for seed: UInt64 in 40_001...40_200 {
+        for seed: UInt64 in 40_001...40_000 + Sweep.size(200, short: 20) {
             var trial = StorageTrial(seed: seed)
             trial.run()
             #expect(trial.problems.isEmpty, "seed \(seed): \(trial.problems.joined(separator: "; "))")

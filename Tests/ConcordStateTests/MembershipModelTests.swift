@@ -6,7 +6,8 @@ import Testing
 /// Applies random membership changes, cancellations and configurations, and compares each outcome with an independent
 /// set-based model.
 @Suite struct MembershipModelTests {
-    @Test(arguments: 0..<200) func `membership changes match a set-based model`(seed: UInt64) throws {
+    @Test(arguments: 0..<UInt64(Sweep.size(200, short: 20)))
+    func `membership changes match a set-based model`(seed: UInt64) throws {
         var run = MembershipRun(seed: seed)
         for _ in 0..<200 { try run.step() }
         #expect(run.finished + run.cancelled > 3, "seed \(seed) completed too few changes")

@@ -6,7 +6,8 @@ import Testing
 /// Applies random commands over a small key space and compares each result with `NaiveTree`. A twin state machine,
 /// periodically reloaded from its own image, must give the same results.
 @Suite struct ModelTests {
-    @Test(arguments: 0..<160) func `the tree matches the reference model`(seed: UInt64) throws {
+    @Test(arguments: 0..<UInt64(Sweep.size(160, short: 20)))
+    func `the tree matches the reference model`(seed: UInt64) throws {
         var run = ModelRun(seed: seed, commands: 150)
         try run.go()
     }

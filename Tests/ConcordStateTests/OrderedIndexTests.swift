@@ -10,7 +10,8 @@ private struct Entry: IndexedRecord, Equatable {
 
 @Suite struct OrderedIndexTests {
     /// The index repeatedly grows and shrinks, and is compared with a sorted array after each phase.
-    @Test(arguments: 0..<6) func `an index matches a sorted array under random changes`(seed: UInt64) {
+    @Test(arguments: 0..<UInt64(Sweep.size(6, short: 2)))
+    func `an index matches a sorted array under random changes`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var index = OrderedIndex<Entry>()
         var known: [[UInt8]: UInt64] = [:]

@@ -73,7 +73,7 @@ private struct CrashScenario {
 
 @Suite struct CrashTests {
     /// Repeats the scenario once per disk operation, injecting the fault at that operation.
-    private func crashEverywhere(_ seed: UInt64, fault: SimulatedDisk.Fault, steps: Int = thoroughness > 1 ? 8 : 3) {
+    private func crashEverywhere(_ seed: UInt64, fault: SimulatedDisk.Fault, steps: Int = 8) {
         var rehearsal = CrashScenario(seed: seed)
         #expect(throws: Never.self) { try rehearsal.run(steps: steps) }
         for operation in 1...rehearsal.disk.operations {

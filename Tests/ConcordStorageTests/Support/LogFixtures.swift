@@ -3,15 +3,11 @@ import ConcordRaft
 import ConcordSimulator
 import ConcordStorage
 
-/// A multiplier for the number of test cases. Debug builds run fewer, because they are about 100 times slower.
-#if DEBUG
-    let thoroughness: UInt64 = 1
-#else
-    let thoroughness: UInt64 = 12
-#endif
+/// A multiplier for the number of test cases.
+let thoroughness: UInt64 = Sweep.size(12, short: 1)
 
-/// The stride of tests that sweep over a file's bytes. Release builds try every byte.
-let step = thoroughness > 1 ? 1 : 19
+/// The stride of tests that sweep over a file's bytes.
+let step = Sweep.size(1, short: 19)
 
 let block = StorageLimits.blockBytes
 /// A segment size that a few groups fill.

@@ -3,11 +3,15 @@ import Testing
 /// Corrupts a stopped member's files one field at a time and restarts it. The member must either serve exactly the
 /// acknowledged writes, or refuse to start, name the corrupt file and leave the directory unchanged.
 @Suite(.serialized) struct ServerDamageTests {
+    private func sample(_ places: [DamagedPlace]) -> [DamagedPlace] {
+        stride(from: 0, to: places.count, by: Sweep.size(1, short: 13)).map { places[$0] }
+    }
+
     @Test func `a member of three handles corruption in the middle and at the end of its log`() throws {
         let trial = try DamageTrial(members: 3)
         let places = try DamagePlaces(in: trial.image).ofMiddleAndLastGroup()
         #expect(places.count >= 60)
-        print(try trial.run(places))
+        print(try trial.run(sample(places)))
     }
 
     @Test func `a member of three handles corruption in the rest of its log and in its other files`() throws {
@@ -15,7 +19,7 @@ import Testing
         let table = try DamagePlaces(in: trial.image)
         let places = try table.ofTheRestOfTheLog() + table.ofVotes() + table.ofMember() + table.ofSnapshots()
         #expect(places.count >= 60)
-        print(try trial.run(places))
+        print(try trial.run(sample(places)))
     }
 
     @Test func `a member of three handles corruption after an earlier log loss`() throws {
@@ -24,7 +28,7 @@ import Testing
         let table = try DamagePlaces(in: trial.image)
         let votes = try table.ofVotes()
         #expect(votes.contains { $0.name.contains("index of the claim") }, "no log-loss marker was found")
-        print(try trial.run(try table.ofEnd() + votes))
+        print(try trial.run(sample(try table.ofEnd() + votes)))
     }
 
     @Test func `a single-member cluster handles corruption in any of its files`() throws {
@@ -34,6 +38,6 @@ import Testing
             try table.ofMiddleAndLastGroup() + table.ofTheRestOfTheLog() + table.ofVotes() + table.ofMember()
             + table.ofSnapshots()
         #expect(places.count >= 60)
-        print(try trial.run(places))
+        print(try trial.run(sample(places)))
     }
 }

@@ -19,12 +19,12 @@ extension ViolationKind {
     var testDescription: String { "\(self)" }
 
     /// The number of histories tested for each kind.
-    static var histories: Int { 1_000 }
+    static var histories: Int { Sweep.size(1_000, short: 30) }
 
     /// Expects a violation in every altered history, and verifies that every tenth original is valid.
     func expectAllCaught() {
         var (tried, seed) = (0, 0)
-        while tried < Self.histories, seed < 50 * Self.histories {
+        while tried < Self.histories, seed < 50_000 {
             seed += 1
             var dice = StoryDice(seed)
             guard let planted = planted(&dice) else { continue }

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import Synchronization
 import Testing
 
 // Helpers that run real `concordd` processes on free loopback ports and clean them up after the test.
@@ -96,10 +97,21 @@ func eventually(
     throw SystemError.timeout(what)
 }
 
-/// Returns consecutive unused ports below the ephemeral range.
+/// The ports of this process, below the ephemeral range. The second lane of `.ci/test` stays above the ports of the
+/// first lane, the harness and the benchmarks, so that no lane takes the port of another's stopped member.
+private let portRange: Range<UInt16> =
+    ProcessEnvironment.entries.contains("TEST_LANE=second") ? 30_100..<32_700 : 10_000..<30_000
+/// Ports are handed out in order, so that a test cannot get the same port twice before it listens on it.
+private let nextPort = Mutex(UInt16.random(in: portRange))
+
+/// Returns consecutive unused ports.
 func freePorts(_ count: Int) throws -> [UInt16] {
     for _ in 0..<1000 {
-        let base = 10_000 + UInt16(SystemRandom.uint64() % 20_000)
+        let base: UInt16 = nextPort.withLock { next in
+            if next + UInt16(count) > portRange.upperBound { next = portRange.lowerBound }
+            defer { next += UInt16(count) }
+            return next
+        }
         let ports = (0..<count).map { base + UInt16($0) }
         let allFree = ports.allSatisfy { port in
             guard let address = SocketAddress.literal(HostAndPort(host: "127.0.0.1", port: port)) else { return false }
@@ -147,12 +159,8 @@ final class RawClient {
     /// Reads the next response.
     func answer(within milliseconds: UInt64 = 15_000) throws -> Answer {
         let deadline = SystemClock.monotonicMilliseconds() + milliseconds
-        var head: [UInt8] = []
-        while !head.suffix(4).elementsEqual(Array("\r\n\r\n".utf8)) {
-            while input.isEmpty { try receive(deadline) }
-            head.append(contentsOf: input.take(1))
-        }
-        var lines = String(decoding: head, as: UTF8.self).split(separator: "\r\n")
+        var lines: [String] = []
+        while case let line = try framingLine(deadline), !line.isEmpty { lines.append(line) }
         let status = Int(lines.removeFirst().split(separator: " ")[1]) ?? 0
         var headers: [String: String] = [:]
         for line in lines {
@@ -210,16 +218,25 @@ final class RawClient {
                 defer { streamed.removeFirst(end + 1) }
                 return String(decoding: streamed[..<end], as: UTF8.self)
             }
-            var size: [UInt8] = []
-            while !size.suffix(2).elementsEqual(Array("\r\n".utf8)) {
-                while input.isEmpty { try receive(deadline) }
-                size += input.take(1)
-            }
-            let count = try #require(Int(String(decoding: size.dropLast(2), as: UTF8.self), radix: 16))
+            let size = try framingLine(deadline)
+            let count = try #require(Int(size, radix: 16))
             guard count > 0 else { throw SystemError(operation: "read a stream", text: "it has ended") }
             while input.count < count + 2 { try receive(deadline) }
             streamed += input.take(count + 2).dropLast(2)
         }
+    }
+
+    /// Reads a header line or a chunk size, and drops its CRLF.
+    private func framingLine(_ deadline: UInt64) throws -> String {
+        let (carriageReturn, lineFeed) = (UInt8(ascii: "\r"), UInt8(ascii: "\n"))
+        var length = 0
+        while true {
+            while input.count < length + 2 { try receive(deadline) }
+            if input[length] == carriageReturn, input[length + 1] == lineFeed { break }
+            length += 1
+        }
+        defer { input.consume(2) }
+        return String(decoding: input.take(length), as: UTF8.self)
     }
 
     private func receive(_ deadline: UInt64) throws {

@@ -102,8 +102,8 @@ struct Swarm {
 
     private func printCoverageGaps(_ summary: SwarmSummary) -> Bool {
         guard summary.seeds >= Swarm.seedsForCoverage else { return false }
-        for hole in summary.coverage.gaps { print("NOT COVERED \(hole)") }
-        return !summary.coverage.gaps.isEmpty
+        for hole in summary.gaps { print("NOT COVERED \(hole)") }
+        return !summary.gaps.isEmpty
     }
 
     private static let tableHead = "first,last,seeds,failed,virtual_hours,processor_seconds,events,operations\n"

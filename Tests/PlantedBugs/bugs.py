@@ -36,8 +36,8 @@ class Bug:
     def replacement(self, original):
         """Returns code that chooses between the original and the bug at run time."""
         if self.mark is not None:
-            return f"(plantedBug == {self.number} ? ({self.now}) : ({original}))"
-        return f"if plantedBug == {self.number} {{\n{self.now}\n}} else {{\n{original}\n}}"
+            return f"(isPlanted({self.number}) ? ({self.now}) : ({original}))"
+        return f"if isPlanted({self.number}) {{\n{self.now}\n}} else {{\n{original}\n}}"
 
 
 def spaced(text):

@@ -38,6 +38,8 @@ public struct MemberStatus: Hashable, Sendable {
     public let reason: String?
     /// The server version.
     public let version: String
+    /// The server version, followed by `+` and the commit if the build has one.
+    public let build: String
     /// The cluster's feature level in this member's applied state; `nil` if its build predates feature levels.
     public let featureLevel: Int?
 
@@ -60,6 +62,7 @@ public struct MemberStatus: Hashable, Sendable {
         isReady = document.ready
         reason = document.reason
         version = document.version
+        build = document.build
         featureLevel = document.featureLevel.map { Int($0) }
     }
 }

@@ -94,7 +94,7 @@ extension Tool {
             row.term = status.term
             row.revision = status.position.revision
             row.epoch = status.position.epoch
-            row.build = status.version
+            row.build = status.build
             if !status.isReady { row.error = status.reason }
         } catch {
             row.error = error.code.rawValue

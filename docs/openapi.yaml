@@ -29,7 +29,7 @@ info:
     exist, and `If-None-Match: *` requires it to be absent. Weak tags and listing tags never match on a write. On reads,
     `If-None-Match: "17"` returns 304 while the node has that tag. If a child was created or deleted after the node's
     last write, the tag of the JSON form also has the child revision, as in `"17-c20"`. `If-Match` accepts both forms
-    and compares only the node's revision.
+    and compares only the node's revision. Below feature level 3, the tag stays short and does not give 304 there.
 
     **Retries.** A write with an `Idempotency-Key` (1 to 128 visible ASCII characters of your choice) takes effect once,
     however often it is sent and whichever member receives it. A retry returns the original outcome and

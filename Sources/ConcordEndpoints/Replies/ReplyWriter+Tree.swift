@@ -96,15 +96,17 @@ extension ReplyWriter {
         switch (answer, pending.kind) {
         case (.node(let node), .node(let raw, let tags)):
             let tag = NodeTag(node, raw: raw)
+            let children =
+                localMember.status.featureLevel >= NodeTag.childRevisionFeatureLevel ? tag.childRevision : nil
             if let tags, tags.contains(tag) {
                 begin(304, into: &writer)
-                writeEntityTag(tag.revision, children: tag.childRevision, into: &writer)
+                writeEntityTag(tag.revision, children: children, into: &writer)
                 writer.writeNoBody()
             } else if raw {
                 writeRaw(node, into: &writer)
             } else {
                 begin(200, into: &writer)
-                writeEntityTag(tag.revision, children: tag.childRevision, into: &writer)
+                writeEntityTag(tag.revision, children: children, into: &writer)
                 finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: true) }
             }
         case (.page(let page), .list(let shape)):

@@ -32,4 +32,22 @@ import Testing
         let leaders = statuses(cluster).compactMap(\.leader)
         #expect(leaders.isEmpty)
     }
+
+    @Test func `a leader with a long heartbeat interval survives a stall just after a heartbeat`() {
+        var cluster = MemberHarness(members: 3, raft: RaftSettings(heartbeatMilliseconds: 100))
+        let elected = cluster.elect()
+        var leader = cluster.replicas[elected]
+        var now = cluster.now
+        var hasSentHeartbeat = false
+        while !hasSentHeartbeat {
+            now += 1
+            leader.step(.tick(now: now, wallMilliseconds: 1))
+            hasSentHeartbeat = leader.takeEffects().messages.contains {
+                if case .raft = $0.message { true } else { false }
+            }
+        }
+        leader.step(.tick(now: now + 200, wallMilliseconds: 1))
+        _ = leader.takeEffects()
+        #expect(leader.status.raftStatus.role == .leader)
+    }
 }

@@ -7,7 +7,7 @@ struct ElectionTimer: Sendable {
     /// The interval between attempts in a fast election.
     static let fastRetryMilliseconds: UInt64 = 10
     /// A timer that fires later than this indicates a stall rather than ordinary scheduling delay.
-    private static let stallMilliseconds: UInt64 = 10
+    static let stallMilliseconds: UInt64 = 10
 
     /// When the next pre-vote starts, unless a leader is heard from first.
     private(set) var deadline: UInt64 = 0

@@ -8,7 +8,9 @@ extension Raft {
         switch role {
         case .leader:
             // A shorter stall leaves time for a heartbeat round before CheckQuorum fires.
-            let isLate = time >= leaderState.heartbeatDueAt + settings.electionTimeoutMilliseconds / 2
+            let timeout = settings.electionTimeoutMilliseconds
+            let slack = min(timeout / 2, timeout - 2 * settings.heartbeatMilliseconds)
+            let isLate = time >= leaderState.heartbeatDueAt + max(slack, ElectionTimer.stallMilliseconds)
             if isLate, !awaitsQuorumAfterStall { leaderState.resumedAt = time }
         case .follower:
             if leader != nil { timer.allowForStall(now: time) }

@@ -2,8 +2,8 @@ import ConcordAPI
 import Foundation
 
 /// A parsed error reply: either a member's problem document or a bare HTTP status from a proxy.
-struct ReplyProblem {
-    let error: ConcordError
+package struct ReplyProblem {
+    package let error: ConcordError
     /// Whether the failure is transient, so the same request may succeed later.
     let mayBeRetried: Bool
     let retryAfter: Duration
@@ -18,7 +18,7 @@ struct ReplyProblem {
         return verdicts.contains(error.code) || error.code.rawValue == "idempotency_conflict"
     }
 
-    init(_ reply: TransportReply) {
+    package init(_ reply: TransportReply) {
         let document = try? JSONDecoder().decode(Document.self, from: Data(reply.body))
         let code = document?.code ?? "http_\(reply.status)"
         // A status without an error code comes from a proxy, which may have forwarded the request.

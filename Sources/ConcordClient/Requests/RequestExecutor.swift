@@ -251,7 +251,7 @@ struct RequestExecutor: Sendable {
 }
 
 extension ConcordError {
-    func withUnknownOutcome(_ unknown: Bool) -> ConcordError {
+    package func withUnknownOutcome(_ unknown: Bool) -> ConcordError {
         ConcordError(
             code, status: status, detail: detail, node: node, path: path, outcomeUnknown: unknown, position: position,
             bodyOutcome: bodyOutcome)

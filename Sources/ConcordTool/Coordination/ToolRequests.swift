@@ -18,6 +18,7 @@ extension Tool {
         let deadline = clock.now + options.timeout
         var failure = ConcordError(.timeout, detail: "no member answered in time")
         var turn = 0
+        var mayHaveBeenApplied = false
         while clock.now < deadline, !Task.isCancelled {
             let endpoint = client.endpoints[turn % client.endpoints.count]
             turn += 1
@@ -27,16 +28,18 @@ extension Tool {
                     request, to: endpoint, timeout: min(options.attemptTimeout, deadline - clock.now))
             } catch {
                 failure = ConcordError(.unreachable, detail: "\(endpoint): \(error.reason)")
+                if error != .notSent(error.reason) { mayHaveBeenApplied = true }
             }
             if let reply {
                 if reply.status == 200 { return reply }
-                failure = Tool.error(in: reply)
+                failure = ReplyProblem(reply).error
+                if failure.outcomeUnknown { mayHaveBeenApplied = true }
             }
             let isTransient = failure.status.map { [408, 429, 502, 503, 504].contains($0) } ?? true
             guard isTransient || reply.map(Tool.isUpgradeAwaited) ?? false else { throw failure }
             if turn % client.endpoints.count == 0 { try? await Task.sleep(for: .milliseconds(100)) }
         }
-        throw failure
+        throw failure.withUnknownOutcome(mayHaveBeenApplied && request.method != "GET")
     }
 
     static func decode<Document: Decodable>(
@@ -54,13 +57,6 @@ extension Tool {
     private static func isUpgradeAwaited(_ reply: TransportReply) -> Bool {
         guard reply.status == 409 else { return false }
         return (try? JSONDecoder().decode(Problem.self, from: Data(reply.body)))?.retryable ?? false
-    }
-
-    private static func error(in reply: TransportReply) -> ConcordError {
-        let problem = try? JSONDecoder().decode(Problem.self, from: Data(reply.body))
-        return ConcordError(
-            ConcordError.Code(rawValue: problem?.word ?? "http_\(reply.status)"), status: reply.status,
-            detail: problem?.detail ?? "HTTP status \(reply.status)", position: reply.position)
     }
 
     /// Percent-encodes one path component, including slashes.

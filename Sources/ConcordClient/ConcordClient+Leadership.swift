@@ -31,6 +31,11 @@ extension ConcordClient {
     ///   retry could transfer leadership twice. The error then has `outcomeUnknown` set.
     @discardableResult
     public func moveLeadership(to member: String? = nil) async throws(ConcordError) -> ClusterLeader {
+        #if URLSessionTransport || !SocketTransport
+            // This transport cannot always tell that a request to a dead member was not sent, so find a live one first.
+            let transport = (executor.transport as? SplitTransport)?.prompt ?? executor.transport
+            if member == nil, transport is URLSessionTransport { _ = try? await status() }
+        #endif
         var request = TransportRequest(
             method: "POST", target: "/v1/cluster/leader", body: JSONDocument.encode(LeaderRequest(to: member)))
         request.headers.append((name: "Content-Type", value: "application/json"))

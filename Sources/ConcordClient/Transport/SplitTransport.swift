@@ -1,7 +1,7 @@
 /// Sends lock waits and long polls through a separate connection pool. This way, waiters can never use up the
 /// connections that a lock's holder needs to do its work, renew its lease and release the lock.
 final class SplitTransport: ConcordTransport {
-    private let prompt: any ConcordTransport
+    let prompt: any ConcordTransport
     private let waiting: any ConcordTransport
 
     /// - Parameters:

@@ -261,4 +261,13 @@ enum TransportKind: String, CaseIterable, Sendable {
         ]
         #expect(results == [true, false, false])
     }
+
+    @Test func `a leadership move over URLSession skips a dead member`() async throws {
+        let member = try FakeMember { _, _ in .lastReply(status: 409, body: "") }
+        defer { member.stop() }
+        let endpoints = ["http://localhost:\(try freePorts(1)[0])", "http://127.0.0.1:\(member.port)"]
+        let client = try ConcordClient(endpoints: endpoints, transport: URLSessionTransport())
+        let error = await #expect(throws: ConcordError.self) { try await client.moveLeadership() }
+        #expect(error?.status == 409)
+    }
 }

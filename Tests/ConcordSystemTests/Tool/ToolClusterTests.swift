@@ -125,6 +125,12 @@ import Testing
         let run = await ToolRun.run(["-e", "http://a:1,http://b:2", "--timeout", "3s"] + words, on: FirstIsFrozen())
         #expect(run.errorOutput.contains("the second answered"), "\(run.errorOutput)")
     }
+
+    @Test func `a write without a response is reported as possibly applied`() async {
+        let words = ["-e", "http://a:1", "--timeout", "1s", "lease", "end", "0000000000000001"]
+        let run = await ToolRun.run(words, on: FirstIsFrozen())
+        #expect(run.errorOutput.contains("may have taken effect"), "\(run.errorOutput)")
+    }
 }
 
 /// Times out at once on port 1, and checks how long the caller would have waited.

@@ -83,7 +83,8 @@ import Testing
     }
 
     @Test func `the watch benchmark delivers every change to every watcher`() throws {
-        let run = try run(["watches", "--connections", "300", "--seconds", "1", "--depth", "1,20"])
+        // A few hundred connections can fit into memory that the members have freed, and would then measure as zero.
+        let run = try run(["watches", "--connections", "3000", "--seconds", "1", "--depth", "1,20"])
         #expect(run.ending == .exited(code: 0), "\(run.errorOutput)")
         #expect(run.list("runs").map { number($0, "depth") } == [1, 20])
         #expect(run.list("runs").allSatisfy { number($0, "deliveries_per_second") > 0 && number($0, "p50_ms") > 0 })

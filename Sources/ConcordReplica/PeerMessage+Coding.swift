@@ -100,8 +100,10 @@ extension PeerMessage {
             writer.write(index.rawValue)
         case .keepAliveRequest(let id, let keepAlive):
             keepAlive.encode(id: id, into: &writer)
-        case .keepAliveResponse(let id, let renewals):
+        case .keepAliveResponse(let id, let renewals, let revision, let epoch):
             LeaseRenewal.encode(renewals, id: id, into: &writer)
+            writer.write(revision.rawValue)
+            writer.write(epoch.rawValue)
         case .memberMet(let reported):
             reported.encode(into: &writer)
         }
@@ -143,7 +145,9 @@ extension PeerMessage {
         case Tag.keepAliveRequest:
             self = .keepAliveRequest(id: try reader.readUInt64(), try KeepAlive(decoding: &reader))
         case Tag.keepAliveResponse:
-            self = .keepAliveResponse(id: try reader.readUInt64(), try LeaseRenewal.decodeList(&reader))
+            self = .keepAliveResponse(
+                id: try reader.readUInt64(), try LeaseRenewal.decodeList(&reader), Revision(try reader.readUInt64()),
+                Epoch(try reader.readUInt64()))
         case Tag.memberMet: self = .memberMet(try MemberInfoOperation(decoding: &reader))
         default: throw .invalid
         }

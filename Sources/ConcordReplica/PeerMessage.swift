@@ -37,7 +37,7 @@ package enum PeerMessage: Equatable, Sendable {
     case snapshotRequest(from: LogIndex)
     /// A keep-alive forwarded to the leader, which answers after a read barrier. Requires feature level 3.
     case keepAliveRequest(id: UInt64, KeepAlive)
-    case keepAliveResponse(id: UInt64, [LeaseRenewal])
+    case keepAliveResponse(id: UInt64, [LeaseRenewal], Revision, Epoch)
     /// Gives the leader a restarted member's info, which it may not have seen. The leader must support level 3.
     case memberMet(MemberInfoOperation)
 }

@@ -358,7 +358,8 @@ package struct Replica: Sendable {
         case .stateReport(let report): receive(report, from: sender)
         case .snapshotRequest(let index): receiveSnapshotRequest(from: index, of: sender)
         case .keepAliveRequest(let id, let keepAlive): enqueueKeepAlive(id: id, keepAlive, from: sender)
-        case .keepAliveResponse(let id, let renewals): keepAliveAnswered(id, renewals)
+        case .keepAliveResponse(let id, let renewals, let revision, let epoch):
+            keepAliveAnswered(id, renewals, revision, epoch)
         case .memberMet(let report): receive(met: report)
         }
     }

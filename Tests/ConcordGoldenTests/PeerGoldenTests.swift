@@ -125,7 +125,7 @@ import Testing
                         remainingMilliseconds: 7000),
                     LeaseRenewal(lease: LeaseID(258), status: .expired),
                     LeaseRenewal(lease: LeaseID(999), status: .notFound),
-                ])
+                ], Revision(300), Epoch(2))
         ),
         (
             "a member that was met",

@@ -277,4 +277,22 @@ import Testing
             #expect(cluster.result(request)?.number == granted.map { Int64($0.rawValue) })
         }
     }
+
+    @Test func `a lagging follower reports an ended lease at the leader's revision`() {
+        var cluster = LeaseHarness()
+        let (lease, leader, follower) = (cluster.grant(), cluster.leader, (cluster.leader + 1) % 3)
+        cluster.members.unreachable = [follower]
+        _ = cluster.request(.write(.lease(.revoke(lease)), .none), at: leader)
+        cluster.pass(2)
+        let request = cluster.keepAlive(lease, at: follower)
+        let (leaderID, state) = (cluster.members.replicas[leader].status.id, cluster.state)
+        var lagging = cluster.members.replicas[follower]
+        for case .keepAliveRequest(let id, _) in lagging.takeEffects().messages.map(\.message) {
+            let ended = LeaseRenewal(lease: lease, status: .expired)
+            lagging.step(.peerMessage(from: leaderID, .keepAliveResponse(id: id, [ended], state.revision, state.epoch)))
+        }
+        let reply = lagging.takeEffects().replies.first { $0.id == RequestID(request) }
+        #expect(lagging.state.revision < state.revision)
+        #expect(reply?.revision == state.revision)
+    }
 }

@@ -30,10 +30,13 @@ extension Replica {
                 question: .keepAlive(id: id, keepAlive, from: member), minimum: .zero))
     }
 
-    mutating func keepAliveAnswered(_ id: UInt64, _ renewals: [LeaseRenewal]) {
+    /// The reply names the leader's revision and epoch. This member may lag, and at its own revision a lease that has
+    /// expired could still be alive.
+    mutating func keepAliveAnswered(_ id: UInt64, _ renewals: [LeaseRenewal], _ revision: Revision, _ epoch: Epoch) {
         guard let asked = keepAlives.remove(id) else { return }
         guard !asked.keepAlive.renews, let lease = renewals.first, case .renewed = lease.status else {
-            return reply(asked.request, .leases(renewals))
+            return effects.replies.append(
+                ReplicaReply(id: asked.request, result: .leases(renewals), revision: revision, epoch: epoch))
         }
         // The leader supplies only the remaining time; the lease's nodes and locks are read from local state.
         reads.append(
@@ -93,9 +96,9 @@ extension Replica {
         if !expiringLeases.isEmpty, keepAlive.leases.contains(where: expiringLeases.contains) { return false }
         let renewals = keepAlive.leases.map { renew($0, keepAlive.renews) }
         if let member {
-            send(.keepAliveResponse(id: id, renewals), to: member)
+            send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
         } else {
-            keepAliveAnswered(id, renewals)
+            keepAliveAnswered(id, renewals, state.revision, state.epoch)
         }
         return true
     }

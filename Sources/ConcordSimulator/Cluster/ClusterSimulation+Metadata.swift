@@ -13,6 +13,9 @@ extension ClusterSimulation {
         }
         guard case .leases(let renewals) = reply.result else { return }
         for renewal in renewals {
+            if case .renewed(_, let changed) = renewal.status, changed > reply.revision {
+                problem("\(member.name) reports a lease's change at \(changed.rawValue) under an older revision")
+            }
             // The leader adds a margin for clock drift, which is far less than a second TTL.
             guard case .renewed(let ttl, _) = renewal.status, renewal.remainingMilliseconds > 2 * ttl else { continue }
             problem("\(member.name) says that a lease of \(ttl) ms has \(renewal.remainingMilliseconds) ms left")

@@ -149,7 +149,10 @@ struct CoordinationHistory {
                 operation.outcome = .ok
                 operation.returned = returned
                 operation.returnedTime = Int64(time) * 1000
-                if status == .expired { operation.result = HistoryTerm.refused("lease_expired") }
+                if status == .expired {
+                    operation.result = HistoryTerm.refused("lease_expired")
+                    operation.revision = reply.map { Int64($0.revision.rawValue) }
+                }
             }
             operations.append(operation)
         }

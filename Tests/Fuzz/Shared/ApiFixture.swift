@@ -15,7 +15,7 @@ struct ApiFixture {
             raftStatus: RaftStatus(role: .leader, term: Term(5), leader: MemberID(0xAB)),
             leaderClientURL: "http://127.0.0.1:7400", commitIndex: LogIndex(90), appliedIndex: LogIndex(89),
             lastIndex: LogIndex(91), revision: Revision(70), epoch: Epoch(4), clusterClock: 1234, stateHash: 0xEF,
-            nodesCount: 6, waitingRequests: 2), readiness: .ready)
+            nodesCount: 6, waitingRequests: 2, featureLevel: ModelLimits.featureLevel), readiness: .ready)
 
     /// Parses the first request in `bytes`. Returns `nil` if it is incomplete or malformed.
     static func request(_ bytes: [UInt8]) -> HTTPRequest? {

@@ -13,6 +13,10 @@ import Testing
         }
     }
 
+    @Test func `bit rot spares the only member that has formed the cluster`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 19_341)).problems.isEmpty)
+    }
+
     @Test(arguments: 7_001...7_006)
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)

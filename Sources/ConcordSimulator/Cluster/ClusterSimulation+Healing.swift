@@ -128,7 +128,7 @@ extension ClusterSimulation {
 
     private var isFormedAnywhere: Bool { members.contains { isFormed($0) } }
 
-    private func isFormed(_ member: SimulatedMember) -> Bool {
+    func isFormed(_ member: SimulatedMember) -> Bool {
         formedMembers.contains(member.position)
     }
 

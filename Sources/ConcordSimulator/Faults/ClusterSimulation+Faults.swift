@@ -234,6 +234,8 @@ extension ClusterSimulation {
 
     private func rot(_ member: SimulatedMember, _ random: inout SeededRandom) {
         guard mayLoseAnother, !member.isLost, member.running?.replica.isFormed == true else { return }
+        // Forming a cluster needs every listed member, or one that has formed and can pass on the configuration.
+        guard members.contains(where: { $0 !== member && !$0.isLost && !$0.hasBitRot && isFormed($0) }) else { return }
         crash(member, cuttingPower: random.chance(percent: 50))
         let isAtEnd = random.chance(percent: 40)
         guard

@@ -78,6 +78,11 @@ import Testing
         expectNone((Repository.swift + [Repository.package]).flatMap(LanguageTests.shortcutFindings))
     }
 
+    @Test func `test targets share exactly the approved compiler flags`() {
+        let approved = #"let testFlags = ["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"]"#
+        #expect(Repository.package.lines.contains(approved))
+    }
+
     @Test func `every banned shortcut is flagged`() {
         func findings(_ text: String, in path: String = "Sources/ConcordRaft/a.swift") -> Int {
             LanguageTests.shortcutFindings(SourceText(path: path, text: text)).count
@@ -91,7 +96,7 @@ import Testing
         #expect(findings("swiftSettings: [.unsafeFlags([\"-O\"])]", in: "Package.swift") == 1)
         let allowed = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone"])])"#
         let otherTarget = #".target(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone"])])"#
-        let otherFlag = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Ounchecked"])])"#
+        let otherFlag = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone", "-g"])])"#
         #expect(findings(allowed, in: "Package.swift") == 0)
         #expect(findings(allowed) == 1)
         #expect(findings(allowed + allowed, in: "Package.swift") == 1)
@@ -156,7 +161,8 @@ import Testing
 
     /// Removes the only allowed use of `unsafeFlags`: test targets may set flags to compile faster.
     private static func withoutAllowedFlag(_ line: String) -> String {
-        guard line.mentions(".testTarget("), let flag = line.firstRange(of: ".unsafeFlags(testFlags") else {
+        let allowed = [".unsafeFlags(testFlags)", #".unsafeFlags(testFlags + ["-Onone"])"#]
+        guard line.mentions(".testTarget("), let flag = allowed.compactMap({ line.firstRange(of: $0) }).first else {
             return line
         }
         return String(line[..<flag.lowerBound]) + String(line[flag.upperBound...])

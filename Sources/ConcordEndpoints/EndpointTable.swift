@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordHTTP
+import ConcordModel
 
 /// The kind of resource that a URL path refers to.
 enum Resource: UInt8, Sendable {
@@ -150,64 +151,74 @@ enum Action: UInt8, Sendable {
     }
 }
 
-/// A route: its method, resource, action and accepted query parameters.
+/// A route: its method, resource, action, required right and accepted query parameters.
 struct Endpoint: Sendable {
     let method: HTTPMethod
     let resource: Resource
     let action: Action
+    let right: RouteRight
     let parameters: ParameterSet
 
-    init(_ method: HTTPMethod, _ resource: Resource, _ action: Action, _ parameters: ParameterSet = []) {
+    init(
+        _ method: HTTPMethod, _ resource: Resource, _ action: Action, _ right: RouteRight,
+        _ parameters: ParameterSet = []
+    ) {
         self.method = method
         self.resource = resource
         self.action = action
+        self.right = right
         self.parameters = parameters
     }
 
     /// All routes. HEAD works wherever GET does, but is listed only for nodes, whose responses are designed for it.
     static let all: [Endpoint] = [
-        Endpoint(.get, .node, .readNode, .reading),
-        Endpoint(.put, .node, .putNode, [.parents, .directory, .lease, .timeout]),
-        Endpoint(.delete, .node, .deleteNode, [.recursive, .batch, .timeout]),
-        Endpoint(.post, .node, .createSequential, [.sequential, .parents, .directory, .lease, .timeout]),
-        Endpoint(.patch, .node, .increment, [.timeout]),
-        Endpoint(.head, .node, .readNode, .reading),
-        Endpoint(.get, .root, .readNode, .reading),
-        Endpoint(.post, .root, .createSequential, [.sequential, .directory, .lease, .timeout]),
-        Endpoint(.get, .cluster, .readCluster, [.timeout]),
-        Endpoint(.post, .leader, .moveLeadership, [.timeout]),
-        Endpoint(.post, .change, .changeMembers, [.timeout]),
-        Endpoint(.delete, .change, .cancelMemberChange, [.timeout]),
-        Endpoint(.get, .settings, .readSettings, [.consistency, .timeout]),
-        Endpoint(.put, .settings, .changeSettings, [.timeout]),
-        Endpoint(.get, .snapshot, .readSnapshot, [.consistency, .minRevision, .timeout]),
-        Endpoint(.get, .status, .readStatus),
-        Endpoint(.get, .version, .readVersion),
-        Endpoint(.get, .live, .checkLive),
-        Endpoint(.get, .ready, .checkReady),
-        Endpoint(.post, .leases, .grantLease, [.timeout]),
-        Endpoint(.get, .leases, .listLeases, [.limit, .next, .timeout]),
-        Endpoint(.post, .keepAlives, .keepAliveMany, [.timeout]),
-        Endpoint(.post, .keepAlive, .keepAlive, [.timeout]),
-        Endpoint(.get, .lease, .readLease, [.timeout]),
-        Endpoint(.delete, .lease, .endLease, [.timeout]),
-        Endpoint(.post, .lock, .acquireLock, [.timeout]),
-        Endpoint(.get, .lock, .readLock, [.wait, .after, .watch, .progress, .consistency, .minRevision, .timeout]),
-        Endpoint(.delete, .lock, .releaseLock, [.lease, .token, .timeout]),
-        Endpoint(.get, .locks, .listLocks, [.prefix, .limit, .next, .timeout]),
-        Endpoint(.put, .pathGuard, .setGuard, [.timeout]),
-        Endpoint(.get, .pathGuard, .readGuard, [.timeout]),
-        Endpoint(.delete, .pathGuard, .removeGuard, [.timeout]),
-        Endpoint(.put, .instance, .register, [.timeout]),
-        Endpoint(.delete, .instance, .deregister, [.lease, .timeout]),
-        Endpoint(.put, .draining, .drain, [.lease, .timeout]),
+        Endpoint(.get, .node, .readNode, .inState(.kv, .read), .reading),
+        Endpoint(.put, .node, .putNode, .inState(.kv, .write), [.parents, .directory, .lease, .timeout]),
+        Endpoint(.delete, .node, .deleteNode, .inState(.kv, .write), [.recursive, .batch, .timeout]),
         Endpoint(
-            .get, .service, .readService,
+            .post, .node, .createSequential, .inState(.kv, .write),
+            [.sequential, .parents, .directory, .lease, .timeout]),
+        Endpoint(.patch, .node, .increment, .inState(.kv, .write), [.timeout]),
+        Endpoint(.head, .node, .readNode, .inState(.kv, .read), .reading),
+        Endpoint(.get, .root, .readNode, .inState(.kv, .read), .reading),
+        Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .lease, .timeout]),
+        Endpoint(.get, .cluster, .readCluster, .inState(.cluster, .read), [.timeout]),
+        Endpoint(.post, .leader, .moveLeadership, .inState(.cluster, .write), [.timeout]),
+        Endpoint(.post, .change, .changeMembers, .inState(.cluster, .admin), [.timeout]),
+        Endpoint(.delete, .change, .cancelMemberChange, .inState(.cluster, .admin), [.timeout]),
+        Endpoint(.get, .settings, .readSettings, .inState(.cluster, .read), [.consistency, .timeout]),
+        Endpoint(.put, .settings, .changeSettings, .inState(.cluster, .admin), [.timeout]),
+        Endpoint(.get, .snapshot, .readSnapshot, .inState(.backups, .read), [.consistency, .minRevision, .timeout]),
+        Endpoint(.get, .status, .readStatus, .onMember(.cluster, .read)),
+        Endpoint(.get, .version, .readVersion, .open),
+        Endpoint(.get, .live, .checkLive, .open),
+        Endpoint(.get, .ready, .checkReady, .open),
+        Endpoint(.post, .leases, .grantLease, .inState(.leases, .write), [.timeout]),
+        Endpoint(.get, .leases, .listLeases, .inState(.leases, .read), [.limit, .next, .timeout]),
+        Endpoint(.post, .keepAlives, .keepAliveMany, .inState(.leases, .write), [.timeout]),
+        Endpoint(.post, .keepAlive, .keepAlive, .inState(.leases, .write), [.timeout]),
+        Endpoint(.get, .lease, .readLease, .inState(.leases, .read), [.timeout]),
+        Endpoint(.delete, .lease, .endLease, .inState(.leases, .write), [.timeout]),
+        Endpoint(.post, .lock, .acquireLock, .inState(.locks, .write), [.timeout]),
+        Endpoint(
+            .get, .lock, .readLock, .inState(.locks, .read),
+            [.wait, .after, .watch, .progress, .consistency, .minRevision, .timeout]),
+        Endpoint(.delete, .lock, .releaseLock, .inState(.locks, .write), [.lease, .token, .timeout]),
+        Endpoint(.get, .locks, .listLocks, .inState(.locks, .read), [.prefix, .limit, .next, .timeout]),
+        Endpoint(.put, .pathGuard, .setGuard, .inState(.kv, .admin), [.timeout]),
+        Endpoint(.get, .pathGuard, .readGuard, .inState(.kv, .read), [.timeout]),
+        Endpoint(.delete, .pathGuard, .removeGuard, .inState(.kv, .admin), [.timeout]),
+        Endpoint(.put, .instance, .register, .inState(.services, .write), [.timeout]),
+        Endpoint(.delete, .instance, .deregister, .inState(.services, .write), [.lease, .timeout]),
+        Endpoint(.put, .draining, .drain, .inState(.services, .write), [.lease, .timeout]),
+        Endpoint(
+            .get, .service, .readService, .inState(.services, .read),
             [.tag, .zone, .draining, .wait, .after, .watch, .progress, .consistency, .minRevision, .timeout]),
-        Endpoint(.get, .services, .listServices, [.format, .consistency, .timeout]),
+        Endpoint(.get, .services, .listServices, .inState(.services, .read), [.format, .consistency, .timeout]),
         Endpoint(
-            .get, .watch, .watch, [.path, .scope, .from, .after, .initial, .progress, .values, .timeout]),
-        Endpoint(.post, .watch, .watchMany, [.timeout]),
+            .get, .watch, .watch, .inState(.kv, .read),
+            [.path, .scope, .from, .after, .initial, .progress, .values, .timeout]),
+        Endpoint(.post, .watch, .watchMany, .inState(.kv, .read), [.timeout]),
     ]
 
     /// Looks up a route. HEAD is treated as GET without a body (RFC 9110 §9.3.2).

@@ -1,0 +1,75 @@
+/// A permission, which a role grants or a request needs. It extends to everything below its path.
+package struct Right: Hashable, Sendable {
+    /// The kind of resource. Raw values are stored on disk.
+    package enum Scope: UInt8, CaseIterable, Sendable {
+        case kv = 1
+        case locks = 2
+        case services = 3
+        case topics = 4
+        case leases = 5
+        case cluster = 6
+        case backups = 7
+        /// Tokens and roles.
+        case auth = 8
+
+        package var name: String {
+            switch self {
+            case .kv: "kv"
+            case .locks: "locks"
+            case .services: "services"
+            case .topics: "topics"
+            case .leases: "leases"
+            case .cluster: "cluster"
+            case .backups: "backups"
+            case .auth: "auth"
+            }
+        }
+
+        package var hasPaths: Bool {
+            switch self {
+            case .kv, .locks, .services, .topics: true
+            case .leases, .cluster, .backups, .auth: false
+            }
+        }
+    }
+
+    /// Each level includes the lower ones, so a write's reply reveals nothing that its sender could not read. Raw
+    /// values are stored on disk.
+    package enum Level: UInt8, CaseIterable, Sendable {
+        case read = 1
+        case write = 2
+        case admin = 3
+
+        package var name: String {
+            switch self {
+            case .read: "read"
+            case .write: "write"
+            case .admin: "admin"
+            }
+        }
+    }
+
+    package var scope: Scope
+    package var level: Level
+    /// The root if the scope has no paths. A service or topic has the path `/NAME`.
+    package var path: Key
+
+    package init(_ scope: Scope, _ level: Level, _ path: Key = .root) {
+        self.scope = scope
+        self.level = level
+        self.path = path
+    }
+
+    package func includes(_ other: Right) -> Bool {
+        scope == other.scope && level.rawValue >= other.level.rawValue
+            && (path.isRoot || other.path.isBelow(path) || other.path == path)
+    }
+
+    /// The path with a final slash, as the API shows it; `nil` if the scope has no paths.
+    package var prefix: String? { scope.hasPaths ? (path.isRoot ? "/" : path.text + "/") : nil }
+
+    /// The command line's notation, such as `kv:write:/app/` or `leases:write`.
+    package var text: String { "\(scope.name):\(level.name)" + (prefix.map { ":" + $0 } ?? "") }
+
+    package static let all = Scope.allCases.map { Right($0, .admin) }
+}

@@ -77,6 +77,7 @@ let package = Package(
             "ConcordBackup",
             ["ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
+        module("ConcordDNS", ["ConcordAPI"]),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
         module(
             "ConcordEndpoints",
@@ -86,7 +87,7 @@ let package = Package(
             [
                 "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup", "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-                "ConcordCommandLine",
+                "ConcordCommandLine", "ConcordDNS",
             ]),
         module(
             "ConcordClient",
@@ -156,7 +157,7 @@ let package = Package(
             "ConcordServerTests",
             [
                 "ConcordServer", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux", "ConcordBytes",
-                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel",
+                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS",
             ]),
         tests(
             "ConcordSimulatorTests",

@@ -1603,6 +1603,17 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
               example: {version: 0.1.0, build: 0.1.0, api: [v1], feature_level: 3, cluster_feature_level: 3}
+  /metrics:
+    get:
+      tags: [member]
+      operationId: readMetrics
+      summary: Read this member's metrics
+      responses:
+        "200":
+          description: The metrics in the Prometheus text format, version 0.0.4.
+          content:
+            text/plain:
+              schema: {type: string}
   /livez:
     get:
       tags: [member]
@@ -2514,6 +2525,10 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
     Overloaded:
       description: "`overloaded`: retry after `retry_after_ms`. `limit_exceeded`: the request exceeds a limit."
+      headers:
+        Retry-After:
+          description: For `overloaded`, the delay rounded up to whole seconds.
+          schema: {type: integer, minimum: 1}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

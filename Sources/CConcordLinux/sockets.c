@@ -109,6 +109,15 @@ int concord_local_port(int descriptor) {
     return -EAFNOSUPPORT;
 }
 
+int concord_remote_host(int descriptor, uint8_t *text, int capacity) {
+    struct sockaddr_storage storage;
+    socklen_t length = sizeof storage;
+    if (getpeername(descriptor, (struct sockaddr *)&storage, &length) < 0) return -errno;
+    if (storage.ss_family != AF_INET && storage.ss_family != AF_INET6) return -EAFNOSUPPORT;
+    int error = getnameinfo((struct sockaddr *)&storage, length, (char *)text, (socklen_t)capacity, NULL, 0, NI_NUMERICHOST);
+    return error ? -EINVAL : 0;
+}
+
 int concord_tune_keepalive(int descriptor, int idle_seconds, int interval_seconds, int count, int user_timeout_ms) {
     int one = 1;
     unsigned int timeout = (unsigned int)user_timeout_ms;

@@ -15,6 +15,7 @@ package struct ImmediateReply: Sendable {
     enum Content: Sendable {
         case problem(Problem)
         case json([UInt8])
+        case metrics([UInt8])
     }
 
     var status: Int

@@ -15,6 +15,7 @@ enum Resource: UInt8, Sendable {
     case version
     case live
     case ready
+    case metrics
     case leases
     case keepAlives
     case lease
@@ -41,6 +42,7 @@ enum Resource: UInt8, Sendable {
         case .version: "/v1/version"
         case .live: "/livez"
         case .ready: "/readyz"
+        case .metrics: "/metrics"
         case .leases: "/v1/leases"
         case .watch: "/v1/watch"
         case .keepAlives: "/v1/leases/keepalive"
@@ -65,7 +67,7 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch,
+            .keepAlives, .locks, .services, .watch, .metrics,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -116,6 +118,7 @@ enum Action: UInt8, Sendable {
     case readVersion
     case checkLive
     case checkReady
+    case readMetrics
     case grantLease
     case keepAlive
     case keepAliveMany
@@ -145,7 +148,8 @@ enum Action: UInt8, Sendable {
             true
         case .readNode, .deleteNode, .readCluster, .cancelMemberChange, .readSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .releaseLock,
-            .readLock, .listLocks, .readGuard, .removeGuard, .deregister, .readService, .listServices, .watch:
+            .readLock, .listLocks, .readGuard, .removeGuard, .deregister, .readService, .listServices, .readMetrics,
+            .watch:
             false
         }
     }
@@ -191,6 +195,7 @@ struct Endpoint: Sendable {
         Endpoint(.get, .snapshot, .readSnapshot, .inState(.backups, .read), [.consistency, .minRevision, .timeout]),
         Endpoint(.get, .status, .readStatus, .onMember(.cluster, .read)),
         Endpoint(.get, .version, .readVersion, .open),
+        Endpoint(.get, .metrics, .readMetrics, .onMember(.cluster, .read)),
         Endpoint(.get, .live, .checkLive, .open),
         Endpoint(.get, .ready, .checkReady, .open),
         Endpoint(.post, .leases, .grantLease, .inState(.leases, .write), [.timeout]),

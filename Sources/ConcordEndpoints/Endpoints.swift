@@ -61,6 +61,7 @@ package struct Endpoints: Sendable {
         case .readSnapshot: return try readSnapshot(request, parameters, localMember)
         case .readStatus: return .respond(status(request, localMember))
         case .readVersion: return .respond(version(request, localMember))
+        case .readMetrics: return .respond(metrics(request))
         case .checkLive: return .respond(live(request))
         case .checkReady: return .respond(ready(request, localMember))
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .acquireLock, .releaseLock,

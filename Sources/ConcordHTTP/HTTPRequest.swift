@@ -68,6 +68,9 @@ import ConcordBytes
 
     @inlinable package var hasQuery: Bool { queryRange != nil }
 
+    /// The size of the head and the body.
+    @inlinable package var bytesCount: Int { headers.head.count + body.count }
+
     /// Whether the request uses HTTP/1.0, which does not support chunked encoding.
     package var isHTTP10: Bool {
         guard let end = headers.head.firstIndex(of: 0x0D) else { return false }

@@ -56,6 +56,19 @@ package struct HTTPRequestParser: Sendable {
         }
     }
 
+    /// The request whose body is being read, without that body.
+    package var unfinishedRequest: HTTPRequest? { request }
+
+    /// The bytes of the unfinished request that have been consumed from the input.
+    package var bufferedBytes: Int { (request?.bytesCount ?? 0) + body.count }
+
+    /// Frees the unfinished request and ignores all further input.
+    package mutating func abandon() {
+        stage = .finished
+        request = nil
+        body = []
+    }
+
     /// Consumes the next request from `input`. Call this again after each request, since more may be buffered.
     package mutating func parse(_ input: inout ByteQueue) -> HTTPRequestProgress {
         do throws(HTTPParseFailure) {
@@ -69,9 +82,7 @@ package struct HTTPRequestParser: Sendable {
                 return .needMore
             }
         } catch {
-            stage = .finished
-            request = nil
-            body = []
+            abandon()
             return .failed(error)
         }
     }

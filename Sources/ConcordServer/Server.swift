@@ -33,7 +33,11 @@ package enum Server {
             raiseDescriptorLimit(log)
             checkSecrets(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
-            let components = try makeComponents(configuration, lock: lock, log: log)
+            var components = try makeComponents(configuration, lock: lock, log: log)
+            components.dns = try dnsServer(configuration, components)
+            components.clients.limits.connectionsPerAddress = configuration.connectionsPerAddress
+            components.clients.slowRequests = SlowRequestLog(
+                log: log, thresholdMilliseconds: configuration.slowRequestMilliseconds)
             return try run(components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
@@ -57,7 +61,7 @@ package enum Server {
         let limit = ProcessEnvironment.raiseDescriptorLimit()
         let wanted =
             ServerLimits.clientConnectionsMax + ServerLimits.reserveConnectionsMax + ServerLimits.peerConnectionsMax
-            + 64
+            + ServerLimits.dnsConnectionsMax + 64
         if limit < wanted {
             log.warning(
                 "few_open_files_allowed",
@@ -169,22 +173,26 @@ package enum Server {
                 expectedCluster: configuration.clusterID), waking: wakeup, log: log)
     }
 
-    private static func listener(
+    static func listener(
         _ address: ServerConfiguration.Address, kind: Token.Kind, flag: String, _ poller: Poller
     ) throws(StartFailure) -> Listener {
         do throws(SystemError) {
             return try Listener(
                 try literal(address, port: address.port), name: "\(address)", kind: kind, poller: poller)
         } catch {
-            throw StartFailure(
-                exit: error.isAddressInUse ? .inUse : .configuration, reason: "\(error)",
-                advice: error.isAddressInUse
-                    ? "another program listens there: stop it, or choose another port with \(flag) HOST:PORT"
-                    : "choose an address of this machine and a port that this user may use with \(flag) HOST:PORT")
+            throw listenFailure(error, flag: flag)
         }
     }
 
-    private static func literal(
+    static func listenFailure(_ error: SystemError, flag: String) -> StartFailure {
+        StartFailure(
+            exit: error.isAddressInUse ? .inUse : .configuration, reason: "\(error)",
+            advice: error.isAddressInUse
+                ? "another program listens there: stop it, or choose another port with \(flag) HOST:PORT"
+                : "choose an address of this machine and a port that this user may use with \(flag) HOST:PORT")
+    }
+
+    static func literal(
         _ address: ServerConfiguration.Address, port: UInt16
     ) throws(SystemError) -> SocketAddress {
         guard let literal = SocketAddress.literal(HostAndPort(host: address.host, port: port)) else {

@@ -1,3 +1,4 @@
+internal import ConcordDNS
 internal import ConcordLinux
 internal import ConcordModel
 package import ConcordRaft
@@ -26,6 +27,9 @@ package struct ServerConfiguration: Sendable {
     package var previousSecret: [UInt8]?
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
+    var dns: (address: Address, zone: DNSZone)?
+    var slowRequestMilliseconds = UInt64.max
+    var connectionsPerAddress: Int?
     package var snapshots: SnapshotSettings
     /// A cap on the cluster's feature level. If `nil`, the level rises to the highest that all members support.
     package var featureLevelMax: UInt16?

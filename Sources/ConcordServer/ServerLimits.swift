@@ -3,8 +3,7 @@ internal import ConcordRaft
 package enum ServerLimits {
     /// How often a member with a full disk checks whether space has been freed.
     static let fullDiskRetryMilliseconds: Int32 = 500
-    /// The maximum number of client connections. Further ones serve only health checks. There is no limit per address,
-    /// because many clients can share one.
+    /// The maximum number of client connections. Further ones serve only health checks, metrics and keep-alives.
     package static let clientConnectionsMax = 10_000
     /// How many connections beyond the limit are kept in case they carry a health check. A new one evicts the oldest,
     /// so this covers two turns of accepts, enough for a request to be read first.
@@ -72,6 +71,19 @@ package enum ServerLimits {
     /// Clients that read a backup more slowly are disconnected, which bounds how long a copy of the state is pinned. At
     /// this rate 4 GiB takes less than five hours.
     package static let backupBytesPerSecondMin: UInt64 = 256 << 10
+
+    /// The DNS queries that may wait for a read. Further ones get SERVFAIL.
+    package static let dnsQueriesMax = 512
+    /// The DNS connections over TCP, and how long each may go without a complete query.
+    package static let dnsConnectionsMax = 128
+    static let dnsIdleMilliseconds: UInt64 = 10_000
+    static let dnsDatagramsPerTurn = 128
+    /// The timeout of a DNS read. It outlasts an election, and leaves a resolver time to try another member.
+    static let dnsReadMilliseconds: UInt64 = 1000
+    /// Paces the reads of a large service, so that a stream of queries for it cannot occupy the event loop.
+    package static let dnsInstancesPerMillisecond = 40
+    /// The number of uncommitted entries whose commit latency is being measured.
+    static let timedCommitsMax = 256
 
     /// The time budget of one event loop turn. Remaining work is deferred to the next turn.
     package static let turnNanoseconds: UInt64 = 2_000_000

@@ -110,6 +110,8 @@ extension StateMachine {
         locks.overdueWaits(clock: clock, limit: limit)
     }
 
+    package var locksCount: UInt64 { locks.locks.count }
+
     /// The earliest lock wait deadline on the cluster clock; `nil` if there are no waiters.
     package var nextWaitDeadline: UInt64? { locks.nextDeadline }
 

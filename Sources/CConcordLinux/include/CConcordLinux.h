@@ -37,6 +37,13 @@ int concord_connect(const uint8_t *address, int length, int *in_progress);
 // Returns 0 if a pending connect has succeeded.
 int concord_connect_result(int descriptor);
 int concord_local_port(int descriptor);
+int concord_remote_host(int descriptor, uint8_t *text, int capacity);
+typedef struct {
+    uint64_t opaque[12];
+} concord_return_path;
+int concord_bind_datagrams(const uint8_t *address, int length);
+int64_t concord_receive_datagram(int descriptor, void *bytes, size_t count, concord_return_path *path);
+int64_t concord_send_datagram(int descriptor, const void *bytes, size_t count, concord_return_path path);
 int concord_tune_keepalive(int descriptor, int idle_seconds, int interval_seconds, int count, int user_timeout_ms);
 int concord_set_send_buffer(int descriptor, int bytes);
 int64_t concord_send(int descriptor, const void *bytes, size_t count);

@@ -9,7 +9,7 @@ struct ServiceRegistry {
 
     init(_ registered: [RegisteredInstance]) {
         entries = registered.compactMap { entry in
-            entry.instance.isDraining ? nil : StoredInstance(entry.instance).map { (entry.service, $0) }
+            StoredInstance(listed: entry.instance).map { (entry.service, $0) }
         }
     }
 

@@ -1,6 +1,6 @@
 import ConcordAPI
 import ConcordBytes
-import ConcordModel
+package import ConcordModel
 
 /// A registered instance, with its members as slices of the stored JSON (an encoded `InstanceContent`).
 ///
@@ -11,9 +11,9 @@ struct StoredInstance {
     typealias Escaped = ArraySlice<UInt8>
 
     let view: ServiceInstanceView
-    private var address: Escaped = []
-    private var port: ArraySlice<UInt8> = []
-    private var weight: ArraySlice<UInt8> = []
+    fileprivate var address: Escaped = []
+    fileprivate var port: ArraySlice<UInt8> = []
+    fileprivate var weight: ArraySlice<UInt8> = []
     private var tagsArray: ArraySlice<UInt8> = []
     private var metadataObject: ArraySlice<UInt8> = []
     private(set) var zone: Escaped?
@@ -35,6 +35,12 @@ struct StoredInstance {
             if name.elementsEqual("zone".utf8) { zone = value.dropFirst().dropLast() }
         }
         if address.isEmpty || port.isEmpty { return nil }
+    }
+
+    /// Returns `nil` unless an unfiltered list of the service contains the instance.
+    init?(listed view: ServiceInstanceView) {
+        self.init(view)
+        guard matches(InstanceFilter(isDraining: false)) else { return nil }
     }
 
     var tags: [Escaped] { Array(sequence(state: tagsArray, next: Self.takeString)) }
@@ -123,5 +129,14 @@ struct StoredInstance {
         guard text.contains(backslash) else { return Array(text) }
         let array = Array("[\"".utf8) + Array(text) + Array("\"]".utf8)
         return Array((JSONDocument.decodeReply([String].self, from: array)?.first ?? "").utf8)
+    }
+}
+
+extension ServiceInstanceView {
+    /// Where to reach the instance, or `nil` if it is not listed.
+    package var listedAddress: (host: ArraySlice<UInt8>, port: UInt16, weight: UInt32)? {
+        guard let stored = StoredInstance(listed: self), let port = UInt16(String(decoding: stored.port, as: UTF8.self))
+        else { return nil }
+        return (stored.address, port, UInt32(String(decoding: stored.weight, as: UTF8.self)) ?? 1)
     }
 }

@@ -13,6 +13,10 @@ extension Endpoints {
             case .problem(let problem):
                 response.allow = reply.allow
                 response.write(problem, into: &writer)
+            case .metrics(let text):
+                response.begin(reply.status, into: &writer)
+                writer.writeHeader("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+                response.finish(text, into: &writer)
             case .json(let document):
                 response.begin(reply.status, into: &writer)
                 response.write(json: document, into: &writer)
@@ -107,6 +111,9 @@ struct ReplyWriter {
     func write(_ problem: Problem, into writer: inout ByteWriter) {
         begin(problem.status, into: &writer)
         if let allow { writer.writeHeader("Allow", allow) }
+        if problem.status == 429, problem.retryable {
+            writer.writeHeader("Retry-After", decimal: max(1, ((problem.retryAfterMilliseconds ?? 0) + 999) / 1000))
+        }
         if problem.status == 415 { writer.writeHeader("Accept-Encoding", "identity") }
         writer.writeHeader("Content-Type", "application/problem+json")
         finishLine(JSONDocument.encode(problem), into: &writer)

@@ -17,12 +17,14 @@ final class ClientConnection {
 
     let socket: StreamSocket
     let token: Token
+    let host: RemoteHost?
     var parser = HTTPRequestParser()
     var input = ByteQueue()
     var output = ByteQueue()
     var stage = Stage.open
     /// The fixed deadline of a connection that was accepted beyond the limit; `nil` for a regular connection.
     var reserveDeadline: UInt64?
+    var reserveReason = OverloadReason.connections
     /// The request submitted to the replica, and the information needed to encode its reply.
     var pending: (id: RequestID, reply: PendingReply)?
     /// Whether this connection counts towards the limit of concurrent backups.
@@ -42,6 +44,18 @@ final class ClientConnection {
     var isReadyToWatch = false
     /// Whether parsing is paused because the output buffer is full.
     var isBackpressured = false
+    var request = RequestRecord()
+    /// The pending request while it waits for admission.
+    var queuedRequest: Indirect<ReplicaRequest>?
+    /// Whether the pending request counts towards the limits of admitted requests.
+    var isAdmitted = false
+    /// Under overload, pipelined requests stay in the kernel until the pending one is answered. One read and one send
+    /// then serve them all.
+    var isReadPaused = false
+    /// This connection's share of `ClientConnections.buffered`.
+    var accounted = BufferedBytes()
+    /// Since when every flush has left output behind.
+    var unreadSince: UInt64?
 
     private(set) var interest: Interest = .readable
     private let poller: Poller
@@ -54,6 +68,7 @@ final class ClientConnection {
 
     init(_ socket: consuming StreamSocket, key: UInt64, poller: Poller, now: UInt64) throws(SystemError) {
         token = Token(.client, key: key)
+        host = socket.remoteHost
         phaseStart = now
         lastSent = now
         self.poller = poller
@@ -104,7 +119,7 @@ final class ClientConnection {
         var wanted: Interest = isBlocked ? .writable : []
         // While parsing is paused, reading stops once the input buffer reaches its limit.
         let keepsUp = !hasRequestInFlight && !isRunnable && !isBackpressured
-        let takesMore = keepsUp || input.count < ServerLimits.inputBytesMax
+        let takesMore = keepsUp || input.count < ServerLimits.inputBytesMax && !isReadPaused
         if !hasPeerClosed, stage != .closing, takesMore, output.count < ServerLimits.outputBytesMax {
             wanted.insert(.readable)
         }

@@ -109,7 +109,7 @@ extension ClientConnections {
         let waiting = watches.ready
         watches.ready.removeAll(keepingCapacity: true)
         for (position, connection) in waiting.enumerated() {
-            if position % 16 == 15, SystemClock.monotonicNanoseconds() > end {
+            if exceedsResponseBytes || position % 16 == 15 && SystemClock.monotonicNanoseconds() > end {
                 watches.ready.append(contentsOf: waiting[position...])
                 break
             }
@@ -150,7 +150,7 @@ extension ClientConnections {
     }
 
     /// Whether a watcher can make progress right now, in which case the event loop must not sleep.
-    var hasReadyWatch: Bool { !watches.ready.isEmpty }
+    var hasReadyWatch: Bool { !watches.ready.isEmpty && !exceedsResponseBytes }
 
     // MARK: Ending watches
 

@@ -23,12 +23,20 @@ package final class ClientConnections {
     var finishedBackups: [FinishedBackup] = []
 
     var watches = WatchHub()
+    package var limits = OverloadLimits()
+    var admission = Admission()
+    package internal(set) var buffered = BufferedBytes()
+    let metrics = Metrics()
+    var slowRequests: SlowRequestLog?
+    var renderMetrics: () -> [UInt8] = { [] }
 
     private let poller: Poller
     private let endpoints: Endpoints
     private(set) var connections = SlotMap<ClientConnection>()
-    private let connectionsMax: Int
-    /// The connections accepted beyond `connectionsMax`, oldest first. Each can serve one health check.
+    let connectionsMax: Int
+    /// The number of connections from each address, without those in the reserve.
+    private var hosts: [RemoteHost: Int] = [:]
+    /// The connections accepted beyond a limit, oldest first. Each can serve one urgent request.
     private var reserve: [ClientConnection] = []
     private var lastRequest: UInt64 = 0
     private var dirty: [ClientConnection] = []
@@ -52,7 +60,7 @@ package final class ClientConnections {
 
     package var count: Int { connections.count }
     /// Whether there is work to do without waiting for I/O.
-    var hasWork: Bool { !runnable.isEmpty || hasReadyWatch }
+    var hasWork: Bool { !runnable.isEmpty || hasReadyWatch || !admission.queue.isEmpty && hasCapacity }
     /// Whether any client still awaits a response. Ended watches do not count, since clients can resume them elsewhere.
     var isBusy: Bool {
         connections.elements.contains { !$0.isIdle && $0.stage != .lingering && !$0.hasEndedWatches }
@@ -67,7 +75,12 @@ package final class ClientConnections {
         do throws(SystemError) {
             let connection = try ClientConnection(socket, key: key, poller: poller, now: now)
             connections.fill(key, with: connection)
-            if isFull { addToReserve(connection, now: now) }
+            if isFull {
+                addToReserve(connection, .connections, now: now)
+            } else if let host = connection.host {
+                let isAllowed = hosts[host, default: 0] < limits.connectionsPerAddress ?? .max
+                if isAllowed { hosts[host, default: 0] += 1 } else { addToReserve(connection, .address, now: now) }
+            }
             watch(connection, now: now)
         } catch {
             connections.remove(key)
@@ -78,34 +91,49 @@ package final class ClientConnections {
         guard let connection = connections[Token(rawValue: event.token).key] else { return }
         if event.isClosed && !connection.interest.contains(.readable) { return drop(connection, now: now) }
         if event.isReadable && connection.interest.contains(.readable) {
-            var taken = 0
-            while taken < ServerLimits.receiveBytesPerTurn / 4 {
-                guard let count = connection.receive(scratch: scratch, now: now) else {
-                    connection.hasPeerClosed = true
-                    break
-                }
-                taken += count
-                if connection.stage == .open { advance(connection, now: now) }
-                // A short read means that the socket is drained.
-                if count < scratch.count || connection.hasRequestInFlight { break }
-                if connection.isRunnable || connection.isBackpressured { break }
-            }
+            connection.isReadPaused = pausesReading(connection)
+            if !connection.isReadPaused { receive(on: connection, scratch: scratch, now: now) }
         }
         markDirty(connection)
     }
 
+    private func pausesReading(_ connection: ClientConnection) -> Bool {
+        admission.isShedding && (connection.isAdmitted || connection.queuedRequest != nil)
+    }
+
+    private func receive(on connection: ClientConnection, scratch: borrowing ScratchBuffer, now: UInt64) {
+        var taken = 0
+        while taken < ServerLimits.receiveBytesPerTurn / 4 {
+            guard let count = connection.receive(scratch: scratch, now: now) else {
+                connection.hasPeerClosed = true
+                break
+            }
+            taken += count
+            if connection.stage == .open { advance(connection, now: now) }
+            // A short read means that the socket is drained.
+            if count < scratch.count || connection.hasRequestInFlight { break }
+            if connection.isRunnable || connection.isBackpressured { break }
+        }
+        limitInput(of: connection, now: now)
+    }
+
     /// Parses input left over from earlier turns, until this turn's time budget runs out.
-    func runWaiting(now: UInt64, untilNanoseconds end: UInt64) {
+    package func runWaiting(scratch: borrowing ScratchBuffer, now: UInt64, untilNanoseconds end: UInt64) {
         let waiting = runnable
         runnable.removeAll(keepingCapacity: true)
         for (position, connection) in waiting.enumerated() {
             if position % 16 == 15, SystemClock.monotonicNanoseconds() > end {
-                runnable.append(contentsOf: waiting[position...])
+                runnable.insert(contentsOf: waiting[position...], at: 0)
                 return
             }
             connection.isRunnable = false
             guard connections[connection.token.key] === connection else { continue }
-            advance(connection, now: now)
+            if connection.isReadPaused, connection.input.isEmpty {
+                receive(on: connection, scratch: scratch, now: now)
+            } else {
+                advance(connection, now: now)
+            }
+            connection.isReadPaused = connection.isReadPaused && pausesReading(connection)
             markDirty(connection)
         }
     }
@@ -116,8 +144,13 @@ package final class ClientConnections {
             connection.pending?.id == reply.id, var pending = connection.pending?.reply
         else { return }
         connection.pending = nil
-        if isStopping { pending.keepAlive = false }
+        releaseAdmission(of: connection)
+        if isStopping || connection.isInReserve { pending.keepAlive = false }
+        let offset = connection.output.count
         endpoints.write(reply, for: pending, localMember: localMember, into: &connection.output)
+        limitResponse(to: reply, on: connection, at: offset, keepAlive: pending.keepAlive)
+        recordResponse(on: connection, at: offset)
+        if dropIfOutOfMemory(connection, now: now) { return }
         markDirty(connection)
         if case .watch(let starts) = reply.result, let watched = pending.watched, !pending.isHead {
             return beginWatches(watched, starts, on: connection, now: now)
@@ -144,10 +177,13 @@ package final class ClientConnections {
         for connection in waiting {
             connection.isDirty = false
             guard connections[connection.token.key] === connection else { continue }
+            if connection.isReadPaused && connection.isRunnable { continue }
+            if dropIfOutOfMemory(connection, now: now) { continue }
             guard connection.flush(now: now) else {
                 drop(connection, now: now)
                 continue
             }
+            noteFlush(of: connection, now: now)
             if connection.output.isEmpty {
                 if connection.stage == .closing { connection.startLingering(now: now) }
                 // Treat a half-closed watcher as gone: an idle stream would not detect the disconnect.
@@ -172,9 +208,12 @@ package final class ClientConnections {
 
     // MARK: Timeouts
 
-    var nextDeadline: UInt64 { min(wheel.nextDeadline ?? .max, isWatched ? watches.progress.nextAt : .max) }
+    var nextDeadline: UInt64 {
+        min(wheel.nextDeadline ?? .max, nextOverloadScan, isWatched ? watches.progress.nextAt : .max)
+    }
 
     package func tick(now: UInt64) {
+        scanForOverload(now: now)
         for key in wheel.advance(to: now) {
             guard let connection = connections[key] else { continue }
             if connection.deadline > now {
@@ -182,6 +221,7 @@ package final class ClientConnections {
             } else if connection.isInReserve {
                 evict(connection, now: now)
             } else if connection.stage == .open && connection.isMidRequest && connection.output.isEmpty {
+                metrics.routes[Metrics.otherRoute].count(status: 408)
                 let problem = Problem(.timeout, "the request arrived too slowly; send it without pauses")
                 endpoints.write(problem, keepAlive: false, localMember: localMember, into: &connection.output)
                 connection.stage = .closing
@@ -229,29 +269,27 @@ package final class ClientConnections {
                 connection.output.write { $0.writeContinueResponse() }
             case .request(let request):
                 answered += 1
-                take(request, on: connection)
+                begin(request, on: connection, now: now)
                 connection.updatePhase(now: now, isNewRequest: true)
             case .failed(let failure):
+                let offset = connection.output.count
                 endpoints.write(failure, localMember: localMember, into: &connection.output)
+                recordResponse(on: connection, at: offset)
                 connection.stage = .closing
                 connection.updatePhase(now: now)
             }
         }
     }
 
-    private func take(_ request: HTTPRequest, on connection: ClientConnection) {
-        if connection.isInReserve && !Endpoints.isHealthCheck(request) { return refuse(connection) }
+    func take(_ request: HTTPRequest, on connection: ClientConnection, now: UInt64) {
         switch endpoints.decide(request, localMember: localMember) {
         case .respond(var reply):
+            reply.fillMetrics(renderMetrics)
             if isStopping || connection.isInReserve { reply.keepAlive = false }
             endpoints.write(reply, localMember: localMember, into: &connection.output)
             if !reply.keepAlive { connection.stage = .closing }
         case .submit(let body, _, let reply) where body.waitsForChange && isAtWaitingLimit:
-            let problem = Problem(
-                .overloaded, "this member has too many watches and waiting requests; try another member",
-                retryAfterMilliseconds: 1000)
-            endpoints.write(problem, keepAlive: reply.keepAlive, localMember: localMember, into: &connection.output)
-            if !reply.keepAlive { connection.stage = .closing }
+            refuse(connection, .waits, keepAlive: reply.keepAlive)
         case .submit(let body, let timeoutMilliseconds, let reply):
             lastRequest += 1
             // The request id embeds the connection's slot index, which routes the reply back.
@@ -259,52 +297,56 @@ package final class ClientConnections {
             let id = RequestID(lastRequest << SlotMap<ClientConnection>.indexBits | index)
             connection.pending = (id, reply)
             if case .backup = body { reserveBackup(on: connection) }
-            submittedRequests.append(ReplicaRequest(id: id, timeoutMilliseconds: timeoutMilliseconds, body: body))
+            submit(
+                ReplicaRequest(id: id, timeoutMilliseconds: timeoutMilliseconds, body: body), on: connection, now: now)
         }
     }
 
-    // MARK: Reserve for health checks
+    // MARK: Reserve for urgent requests
 
     /// Evicts the oldest connection if necessary, so that silent connections cannot keep a health check out.
-    private func addToReserve(_ connection: ClientConnection, now: UInt64) {
+    private func addToReserve(_ connection: ClientConnection, _ reason: OverloadReason, now: UInt64) {
         if reserve.count == ServerLimits.reserveConnectionsMax { evict(reserve[0], now: now) }
         connection.reserveDeadline = now + ServerLimits.reserveMilliseconds
+        connection.reserveReason = reason
         reserve.append(connection)
     }
 
     private func evict(_ connection: ClientConnection, now: UInt64) {
-        if connection.stage == .open { refuse(connection) }
+        if connection.stage == .open { refuse(connection, connection.reserveReason, keepAlive: false) }
         _ = connection.flush(now: now)
         drop(connection, now: now)
-    }
-
-    private func refuse(_ connection: ClientConnection) {
-        let problem = Problem(.overloaded, "this member has too many connections; use fewer, or another member")
-        endpoints.write(problem, keepAlive: false, localMember: localMember, into: &connection.output)
-        connection.stage = .closing
     }
 
     // MARK: Work queues
 
     func markDirty(_ connection: ClientConnection) {
+        account(connection)
         guard !connection.isDirty else { return }
         connection.isDirty = true
         dirty.append(connection)
     }
 
     private func markRunnable(_ connection: ClientConnection) {
-        guard !connection.isRunnable, connection.stage == .open, !connection.input.isEmpty else { return }
+        guard !connection.isRunnable, connection.stage == .open, !connection.input.isEmpty || connection.isReadPaused
+        else { return }
         connection.isRunnable = true
         runnable.append(connection)
     }
 
-    private func drop(_ connection: ClientConnection, now: UInt64) {
-        if let pending = connection.pending {
+    func drop(_ connection: ClientConnection, now: UInt64) {
+        if let pending = connection.pending, connection.queuedRequest == nil {
             abandonedRequests.append(pending.id)
         }
         releaseBackup(of: connection, isComplete: false, now: now)
         releaseWatches(of: connection)
-        if connection.isInReserve { reserve.removeAll { $0 === connection } }
+        releaseAdmission(of: connection)
+        releaseMemory(of: connection)
+        if connection.isInReserve {
+            reserve.removeAll { $0 === connection }
+        } else if let host = connection.host, let count = hosts[host] {
+            hosts[host] = count > 1 ? count - 1 : nil
+        }
         connections.remove(connection.token.key)
     }
 }

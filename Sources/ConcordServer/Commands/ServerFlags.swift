@@ -85,7 +85,7 @@ package enum ServerFlags {
         flags: [
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
-            allowedHosts, logLevel,
+            allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress,
         ],
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
@@ -230,6 +230,7 @@ package enum ServerFlags {
             snapshots: SnapshotSettings(logBytes: UInt64(arguments[snapshotAfter])),
             featureLevelMax: arguments[featureLevelMax].map { UInt16($0) },
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
+        try readTraffic(from: arguments, into: &configuration)
         configuration.isNameDefault = arguments[ServerFlags.name] == nil
         if let path = arguments[previousSecretFile] { configuration.previousSecret = try secret(inFile: path) }
         if let validationError = configuration.validationError() { throw usageError(validationError) }

@@ -17,6 +17,7 @@ final class ServerLoop {
     let snapshots: SnapshotThread
     let peers: PeerNetwork
     let clients: ClientConnections
+    private let dns: DNSServer?
     private let signals: StopSignals
     private let clientListener: Listener
     let peerListener: Listener
@@ -44,6 +45,7 @@ final class ServerLoop {
         var snapshots: SnapshotThread
         var peers: PeerNetwork
         var clients: ClientConnections
+        var dns: DNSServer?
         var clientListener: Listener
         var peerListener: Listener
         var join: JoinThread?
@@ -57,6 +59,7 @@ final class ServerLoop {
         snapshots = components.snapshots
         peers = components.peers
         clients = components.clients
+        dns = components.dns
         clientListener = components.clientListener
         peerListener = components.peerListener
         join = components.join
@@ -66,6 +69,7 @@ final class ServerLoop {
             signals.source.descriptor.number, token: Token(.signals).rawValue, interest: .readable)
         self.signals = signals
         signals.loopDidStart()
+        clients.renderMetrics = { [unowned self] in Array(MetricsPage(clients, replica).text.utf8) }
         awaitClusterToJoin()
     }
 
@@ -95,19 +99,24 @@ final class ServerLoop {
         replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
         takeCompletions()
         takeTimers()
-        let end = start + ServerLimits.turnNanoseconds
-        clients.runWaiting(now: now, untilNanoseconds: end)
+        clients.runWaiting(scratch: scratch, now: now, untilNanoseconds: start + ServerLimits.turnNanoseconds)
+        // New events have a budget of their own, or pipelining clients could starve all others.
+        let end = SystemClock.monotonicNanoseconds() + ServerLimits.turnNanoseconds
         while nextReady < ready.count {
             handle(ready[nextReady])
             nextReady += 1
             if SystemClock.monotonicNanoseconds() > end { break }
         }
+        let isInputDrained = nextReady == ready.count && ready.count < EventLoop.readyMax - 1
+        if !isInputDrained { peers.receiveFromMembers(scratch: scratch, now: now) }
+        clients.serveQueue(isInputDrained: isInputDrained, now: now)
         feedReplica()
         if nextReady == ready.count { replica.step(.pollCompleted) }
         perform(replica.takeEffects())
         withReplica { clients.serveWatches(from: $0, now: now, untilNanoseconds: end + ServerLimits.turnNanoseconds) }
         peers.flush(now: now)
         clients.flush(now: now)
+        dns?.flush()
         for backup in clients.finishedBackups { report(backup) }
         clients.finishedBackups.removeAll()
         if stop.isUnderWay { continueStop() }
@@ -123,7 +132,7 @@ final class ServerLoop {
         var deadline = min(withReplica { $0.nextDeadline }, peers.nextDeadline, clients.nextDeadline)
         if let at = clientListener.resumesAt { deadline = min(deadline, at) }
         if let at = peerListener.resumesAt { deadline = min(deadline, at) }
-        return min(deadline, stop.nextDeadline)
+        return min(deadline, dns?.nextDeadline ?? .max, stop.nextDeadline)
     }
 
     // MARK: Input
@@ -131,11 +140,14 @@ final class ServerLoop {
     private func takeCompletions() {
         for completion in storage.takeCompletions() {
             switch completion {
-            case .logDurable(let sequence): replica.step(.logDurable(sequence))
+            case .logDurable(let sequence, let nanoseconds):
+                clients.metrics.logSyncs.record(nanoseconds: nanoseconds)
+                replica.step(.logDurable(sequence))
             case .memberRecordDurable:
                 replica.step(.memberRecordDurable)
                 peers.credentials.identity.clusterID = replica.record.clusterID
             case .diskSpace(let isFull):
+                clients.metrics.isDiskFull = isFull
                 reportSpace(isFull: isFull)
                 replica.step(.diskSpace(isFull: isFull))
             }
@@ -151,6 +163,7 @@ final class ServerLoop {
     private func takeTimers() {
         peers.tick(now: now)
         clients.tick(now: now)
+        dns?.tick(now: now)
         clientListener.tick(now: now)
         peerListener.tick(now: now)
     }
@@ -162,6 +175,9 @@ final class ServerLoop {
         case .client: clients.handle(event, scratch: scratch, now: now)
         case .outbound: peers.handleOutbound(event, scratch: scratch, now: now)
         case .inbound: peers.handleInbound(event, scratch: scratch, now: now)
+        case .dnsDatagrams: dns?.receiveDatagrams(scratch: scratch)
+        case .dnsListener: if let dns { accept(dns.listener) { dns.accept($0, now: now) } }
+        case .dnsConnection: dns?.handleConnection(event, scratch: scratch, now: now)
         case .signals: takeSignals()
         case nil: preconditionFailure("received an event with an unknown token")
         }
@@ -191,6 +207,7 @@ final class ServerLoop {
         clients.abandonedRequests.removeAll(keepingCapacity: true)
         for request in clients.submittedRequests { replica.step(.request(request)) }
         clients.submittedRequests.removeAll(keepingCapacity: true)
+        for request in dns?.lookups.takeRequests(now: now) ?? [] { replica.step(.request(request)) }
     }
 
     // MARK: Effects
@@ -203,7 +220,9 @@ final class ServerLoop {
         for (member, message) in effects.messages { peers.send(message, to: member, now: now) }
         refreshLocalMember()
         if let changes = effects.changes { clients.note(changes) }
-        for reply in effects.replies { clients.deliver(reply, now: now) }
+        for reply in effects.replies {
+            if reply.id.isFromDNS { dns?.lookups.deliver(reply, now: now) } else { clients.deliver(reply, now: now) }
+        }
         if let targets = effects.targets { peers.setTargets(targets, now: now) }
         for notice in effects.notices { report(notice) }
         if let reason = effects.halt { halt(reason) }
@@ -217,6 +236,7 @@ final class ServerLoop {
     private func refreshLocalMember() {
         let status = withReplica { $0.status }
         clients.localMember.refresh(status: status, readiness: status.readiness)
+        clients.metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         let isReady = status.readiness == .ready
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         wasReady = isReady

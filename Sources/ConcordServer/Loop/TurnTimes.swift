@@ -62,7 +62,9 @@ extension ServerLoop {
     /// Records a finished turn, and logs any snapshot completed in it. Times are in nanoseconds.
     func noteTurn(from start: UInt64, to end: UInt64) {
         turns.add(turn: end - start)
+        clients.metrics.turns.record(nanoseconds: end - start)
         guard let (identity, span) = turns.takeWritten() else { return }
+        clients.metrics.snapshotsWritten += 1
         log.info(
             "snapshot_written",
             [

@@ -273,6 +273,15 @@ package final class PeerNetwork {
         if let end { finish(connection, end, now: now) }
     }
 
+    /// Reads from the members without waiting for their turn among the ready sockets.
+    func receiveFromMembers(scratch: borrowing ScratchBuffer, now: UInt64) {
+        for peer in inbound.elements where peer.isProven {
+            let event = ReadyDescriptor(
+                token: peer.token.rawValue, isReadable: true, isWritable: false, isClosed: false)
+            handleInbound(event, scratch: scratch, now: now)
+        }
+    }
+
     /// Redials a peer that has just dialled us and is therefore up. This skips the backoff and abandons any pending
     /// connect, whose SYN may have gone to the peer's previous process.
     private func redialPeer(_ peer: PeerIdentity, now: UInt64) {

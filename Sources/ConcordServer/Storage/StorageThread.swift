@@ -9,7 +9,7 @@ internal import ConcordStorage
 /// could falsely succeed because the kernel has already cleared the error (Rebello et al., USENIX ATC 2020).
 final class StorageThread: Sendable {
     enum Completion: Sendable {
-        case logDurable(WriteSequence)
+        case logDurable(WriteSequence, nanoseconds: UInt64)
         case memberRecordDurable
         /// Reports whether the disk is too full to preallocate the next log segment.
         case diskSpace(isFull: Bool)
@@ -148,12 +148,14 @@ final class StorageThread: Sendable {
             let writes = pending
             pending = []
             var finished: WriteSequence? = last.sequence
+            let start = SystemClock.monotonicNanoseconds()
             StorageThread.exitOnFailure(log) { () throws(StorageError) in
                 guard let unwritten = try directory.log.write(writes) else { return }
                 pending = [unwritten.rest]
                 finished = unwritten.finished
             }
-            if let finished { completions.post(.logDurable(finished)) }
+            guard let finished else { return }
+            completions.post(.logDurable(finished, nanoseconds: SystemClock.monotonicNanoseconds() - start))
         }
 
         private mutating func prepareNext() {

@@ -1,0 +1,17 @@
+package enum DNSLimits {
+    /// How long resolvers may cache an answer, including a negative one. A dead instance stays in use this much longer.
+    package static let ttlSeconds: UInt32 = 3
+    /// The size of a UDP response without EDNS (RFC 1035 §2.3.4).
+    package static let plainDatagramBytes = 512
+    /// The size of a UDP response with EDNS. HAProxy cannot retry over TCP, so it needs more than one packet's worth.
+    package static let datagramBytesMax = 4096
+    /// The size of a TCP response, whose length prefix has 16 bits.
+    package static let streamBytesMax = 65_535
+    /// The size of a query. The longest name with a cookie and padding takes about half of this.
+    package static let queryBytesMax = 1024
+    /// The encoded sizes of a name and of one label (RFC 1035 §2.3.4).
+    package static let nameBytesMax = 255
+    package static let labelBytesMax = 63
+    /// The length of the domain, which leaves space for the labels of a service and of an address.
+    package static let domainBytesMax = 128
+}

@@ -1,0 +1,62 @@
+/// An encoded response, which never exceeds the size that its query allows.
+package struct DNSResponse: Sendable {
+    /// The raw value is the offset of the section's record count in the header.
+    enum Section: Int {
+        case answer = 6
+        case authority = 8
+        case additional = 10
+    }
+
+    package let code: DNSCode
+    package private(set) var bytes: [UInt8]
+    private let recordsEnd: Int
+
+    /// A response without records.
+    package init(_ code: DNSCode, to query: DNSQuery) {
+        self.init(code, to: query) { _ in }
+    }
+
+    /// - Parameter fill: adds the records, in the order of their sections.
+    init(_ code: DNSCode, to query: DNSQuery, fill: (inout DNSResponse) -> Void) {
+        self.code = code
+        let authoritative: UInt16 = code == .noError || code == .nameError ? 0x0400 : 0
+        let flags = 0x8000 | query.echoedFlags | authoritative | UInt16(code.rawValue & 0x0F)
+        bytes = [query.id, flags, query.question.isEmpty ? 0 : 1, 0, 0, 0].flatMap(\.wire) + query.question
+        var opt: [UInt8] = []
+        if let edns = query.edns {
+            opt = [0] + RecordType.opt.rawValue.wire + UInt16(DNSLimits.queryBytesMax).wire
+            opt += [code.rawValue >> 4, 0, edns.acceptsDNSSEC ? 0x80 : 0, 0, 0, 0]
+        }
+        recordsEnd = query.responseBytesMax - opt.count
+        fill(&self)
+        bytes += opt
+        if !opt.isEmpty { countRecord(in: .additional) }
+    }
+
+    /// - Parameter owner: the offset of the record's name in this response; by default that of the question.
+    /// - Returns: false if the record does not fit, or if its name is beyond the reach of a compression pointer.
+    mutating func add(
+        _ type: RecordType, _ data: [UInt8], to section: Section, owner: Int = DNSQuery.headerBytes
+    ) -> Bool {
+        guard owner < 0x4000, bytes.count + 12 + data.count <= recordsEnd else { return false }
+        for field in [0xC000 | UInt16(owner), type.rawValue, 1, 0, UInt16(DNSLimits.ttlSeconds), UInt16(data.count)] {
+            bytes.append(UInt8(field >> 8))
+            bytes.append(UInt8(field & 0xFF))
+        }
+        bytes += data
+        countRecord(in: section)
+        return true
+    }
+
+    mutating func markTruncated() { bytes[2] |= 0x02 }
+
+    private mutating func countRecord(in section: Section) {
+        bytes[section.rawValue + 1] &+= 1
+        if bytes[section.rawValue + 1] == 0 { bytes[section.rawValue] += 1 }
+    }
+}
+
+extension FixedWidthInteger {
+    /// The bytes in network order.
+    var wire: [UInt8] { stride(from: bitWidth - 8, through: 0, by: -8).map { UInt8(truncatingIfNeeded: self >> $0) } }
+}

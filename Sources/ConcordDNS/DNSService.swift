@@ -1,0 +1,70 @@
+import ConcordAPI
+
+/// The listed instances of a service, without duplicates (RFC 2181 §5) and ready to answer many queries.
+package struct DNSService: Sendable {
+    enum Host: Hashable {
+        /// The 4 or 16 bytes of an IP address.
+        case address([UInt8])
+        case name([[UInt8]])
+    }
+
+    struct Target: Hashable {
+        var host: Host
+        var port: UInt16
+    }
+
+    private(set) var targets: [(target: Target, weight: UInt32)] = []
+    private(set) var version4: [[UInt8]] = []
+    private(set) var version6: [[UInt8]] = []
+    /// The IP addresses by their label in SRV targets.
+    private(set) var addresses: [[UInt8]: [UInt8]] = [:]
+    private var weightMax: UInt32 = 1
+
+    package init(_ instances: [(host: ArraySlice<UInt8>, port: UInt16, weight: UInt32)]) {
+        var seen: Set<Target> = []
+        for instance in instances where AddressLiteral.isHost(instance.host) {
+            let target = Target(host: DNSService.parse(instance.host), port: instance.port)
+            guard seen.insert(target).inserted else { continue }
+            targets.append((target, instance.weight))
+            weightMax = max(weightMax, instance.weight)
+            guard case .address(let address) = target.host,
+                addresses.updateValue(address, forKey: DNSService.label(of: address)) == nil
+            else { continue }
+            if address.count == 4 { version4.append(address) } else { version6.append(address) }
+        }
+    }
+
+    /// Fits a weight into 16 bits, keeping the proportions. Small weights are multiplied by 256, because HAProxy
+    /// divides them by that.
+    func scaled(_ weight: UInt32) -> UInt16 {
+        UInt16(max(1, weightMax < 256 ? UInt64(weight) * 256 : UInt64(weight) * 65_535 / UInt64(weightMax)))
+    }
+
+    static func label(of address: [UInt8]) -> [UInt8] {
+        (0..<address.count * 2).map { position in
+            let digit = position % 2 == 0 ? address[position / 2] >> 4 : address[position / 2] & 0x0F
+            return digit < 10 ? 0x30 + digit : 0x57 + digit
+        }
+    }
+
+    /// - Parameter text: has passed `AddressLiteral.isHost`.
+    private static func parse(_ text: ArraySlice<UInt8>) -> Host {
+        let (dot, colon) = (UInt8(ascii: "."), UInt8(ascii: ":"))
+        guard text.contains(colon) || AddressLiteral.isVersion4(text) else {
+            return .name(text.split(separator: dot).map(\.lowercased))
+        }
+        var bytes: [UInt8] = []
+        var gap: Int?
+        for group in text.split(separator: colon, omittingEmptySubsequences: false) {
+            if group.contains(dot) {
+                bytes += group.split(separator: dot).map { $0.reduce(0) { $0 * 10 + ($1 - 0x30) } }
+            } else if let number = UInt16(String(decoding: group, as: UTF8.self), radix: 16) {
+                bytes += number.wire
+            } else {
+                gap = bytes.count
+            }
+        }
+        if let gap { bytes.insert(contentsOf: repeatElement(0, count: 16 - bytes.count), at: gap) }
+        return .address(bytes)
+    }
+}

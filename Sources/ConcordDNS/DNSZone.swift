@@ -1,0 +1,141 @@
+import ConcordAPI
+
+/// The authoritative zone of the registered services, without I/O.
+///
+///     web.concord            A, AAAA and SRV of the service `web`
+///     _web._tcp.concord      SRV, also under `_udp`
+///     0a000007.web.concord   A or AAAA of one instance, as the target of an SRV record
+package struct DNSZone: Sendable {
+    package enum Decision: Sendable {
+        case respond(DNSResponse)
+        /// Read the service's instances, and pass them to `answer`.
+        case lookUp(service: [UInt8])
+    }
+
+    private enum Name {
+        case outside, apex, unknown
+        /// `_tcp` or `_udp`. It must exist, or resolvers conclude that nothing below it does (RFC 8020).
+        case transport
+        case service([UInt8], hasAddresses: Bool)
+        case target(service: [UInt8], label: [UInt8])
+    }
+
+    private static let transports = [Array("_tcp".utf8), Array("_udp".utf8)]
+    private let domain: [[UInt8]]
+
+    /// Returns `nil` if the domain is not a host name, or is too long.
+    package init?(domain: String) {
+        let text = Array(domain.utf8).dropLast(domain.hasSuffix(".") ? 1 : 0)[...]
+        guard text.count <= DNSLimits.domainBytesMax, AddressLiteral.isHost(text), !AddressLiteral.isVersion4(text),
+            !AddressLiteral.isVersion6(text)
+        else { return nil }
+        self.domain = text.split(separator: UInt8(ascii: ".")).map(\.lowercased)
+    }
+
+    package func decide(_ query: DNSQuery) -> Decision {
+        if let failure = query.failure { return .respond(DNSResponse(failure, to: query)) }
+        switch name(of: query) {
+        case .outside: return .respond(DNSResponse(.refused, to: query))
+        case .apex where query.type == .soa || query.type == .any: return .respond(soa(.noError, query, in: .answer))
+        case .apex, .transport: return .respond(soa(.noError, query))
+        case .unknown: return .respond(soa(.nameError, query))
+        case .service(let service, _), .target(let service, _):
+            return service.contains(UInt8(ascii: "/")) ? .respond(soa(.nameError, query)) : .lookUp(service: service)
+        }
+    }
+
+    /// Answers a query for which `decide` asked for a service. ANY gets one set of records (RFC 8482 §4.1).
+    package func answer(_ query: DNSQuery, from service: DNSService) -> DNSResponse {
+        switch name(of: query) {
+        case .service(let name, let hasAddresses) where !service.targets.isEmpty:
+            switch query.type {
+            case .srv, .any: return targets(of: service, named: name, query)
+            case .a where hasAddresses: return addresses(service.version4, query)
+            case .aaaa where hasAddresses: return addresses(service.version6, query)
+            default: return soa(.noError, query)
+            }
+        case .target(_, let label):
+            guard let address = service.addresses[label] else { return soa(.nameError, query) }
+            return addresses(query.type == recordType(of: address) || query.type == .any ? [address] : [], query)
+        default: return soa(.nameError, query)
+        }
+    }
+
+    private func name(of query: DNSQuery) -> Name {
+        guard query.labels.suffix(domain.count).elementsEqual(domain) else { return .outside }
+        let labels = query.labels.dropLast(domain.count)
+        guard let first = labels.first, let last = labels.last else { return .apex }
+        switch (labels.count, DNSZone.transports.contains(last)) {
+        case (1, true): return .transport
+        case (1, false): return .service(first, hasAddresses: true)
+        case (2, true) where first.count > 1 && first[0] == UInt8(ascii: "_"):
+            return .service(Array(first.dropFirst()), hasAddresses: false)
+        case (2, false): return .target(service: last, label: first)
+        default: return .unknown
+        }
+    }
+
+    // MARK: Records
+
+    private func addresses(_ addresses: [[UInt8]], _ query: DNSQuery) -> DNSResponse {
+        guard !addresses.isEmpty else { return soa(.noError, query) }
+        return DNSResponse(.noError, to: query) { response in
+            // Most clients use the first address, so the query's random id rotates the list.
+            for position in addresses.indices {
+                let address = addresses[(position + Int(query.id)) % addresses.count]
+                if response.add(recordType(of: address), address, to: .answer) { continue }
+                if !query.isStream { response.markTruncated() }
+                return
+            }
+        }
+    }
+
+    /// The order is stable, so that a proxy that uses a truncated answer keeps its servers.
+    private func targets(of service: DNSService, named name: [UInt8], _ query: DNSQuery) -> DNSResponse {
+        DNSResponse(.noError, to: query) { response in
+            var additional: [(owner: Int, address: [UInt8])] = []
+            var seen: Set<[UInt8]> = []
+            for (target, weight) in service.targets {
+                // RFC 2782 forbids compressing the target.
+                let host =
+                    switch target.host {
+                    case .address(let address): encode([DNSService.label(of: address), name] + domain)
+                    case .name(let labels): encode(labels)
+                    }
+                let fields: [UInt16] = [1, service.scaled(weight), target.port]
+                guard response.add(.srv, fields.flatMap(\.wire) + host, to: .answer) else {
+                    if !query.isStream { response.markTruncated() }
+                    return
+                }
+                if case .address(let address) = target.host, seen.insert(address).inserted {
+                    additional.append((response.bytes.count - host.count, address))
+                }
+            }
+            for (owner, address) in additional {
+                guard response.add(recordType(of: address), address, to: .additional, owner: owner) else { return }
+            }
+        }
+    }
+
+    /// A response with only the SOA record, which tells resolvers how long to cache a negative answer (RFC 2308).
+    private func soa(_ code: DNSCode, _ query: DNSQuery, in section: DNSResponse.Section = .authority) -> DNSResponse {
+        let apex = query.labels.dropLast(domain.count).reduce(DNSQuery.headerBytes) { $0 + 1 + $1.count }
+        let pointer = (0xC000 | UInt16(apex)).wire
+        // Serial, refresh, retry and expiry matter only to secondary servers, which this zone cannot have.
+        let numbers: [UInt32] = [1, 3600, 600, 86_400, DNSLimits.ttlSeconds]
+        return DNSResponse(code, to: query) {
+            _ = $0.add(.soa, pointer + pointer + numbers.flatMap(\.wire), to: section, owner: apex)
+        }
+    }
+
+    private func recordType(of address: [UInt8]) -> RecordType { address.count == 4 ? .a : .aaaa }
+
+    private func encode(_ labels: [[UInt8]]) -> [UInt8] {
+        var bytes: [UInt8] = []
+        for label in labels {
+            bytes.append(UInt8(label.count))
+            bytes += label
+        }
+        return bytes + [0]
+    }
+}

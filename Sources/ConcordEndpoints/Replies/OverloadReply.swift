@@ -1,0 +1,45 @@
+import ConcordAPI
+package import ConcordBytes
+import ConcordHTTP
+
+/// The limit that made a member refuse a request.
+package enum OverloadReason: Int, CaseIterable, Sendable {
+    case queue, requestBytes, responseBytes, connections, address, waits
+
+    package var label: String {
+        switch self {
+        case .queue: "queue"
+        case .requestBytes: "request_bytes"
+        case .responseBytes: "response_bytes"
+        case .connections: "connections"
+        case .address: "address"
+        case .waits: "waits"
+        }
+    }
+
+    private var detail: String {
+        switch self {
+        case .queue: "nothing happened: this member gets more requests than it can serve; send it again later"
+        case .requestBytes: "nothing happened: this member is receiving too many large requests; send it again later"
+        case .responseBytes: "this member holds too many unread responses; send the request again later"
+        case .connections: "this member has too many connections; use fewer, or another member"
+        case .address: "this member has too many connections from your address; use fewer, or another member"
+        case .waits: "this member has too many watches and waiting requests; try another member"
+        }
+    }
+
+    /// The documents are encoded once, because a refusal must cost much less than serving the request.
+    fileprivate static let documents = allCases.map {
+        JSONDocument.encode(Problem(.overloaded, $0.detail, retryAfterMilliseconds: 1000))
+    }
+
+    /// Appends the 429 response.
+    package func write(isHead: Bool, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue) {
+        output.write { writer in
+            let response = ReplyWriter(localMember: localMember, isHead: isHead, keepAlive: keepAlive)
+            response.begin(429, into: &writer)
+            writer.writeRaw("Retry-After: 1\r\nContent-Type: application/problem+json\r\n")
+            response.finishLine(OverloadReason.documents[rawValue], into: &writer)
+        }
+    }
+}

@@ -1,0 +1,45 @@
+internal import ConcordCommandLine
+internal import ConcordDNS
+internal import ConcordLinux
+
+// The flags for DNS, the slow-request log and the limit of connections per address.
+
+extension ServerFlags {
+    static let dnsListen = OptionalFlag(
+        "dns-listen", environment: "CONCORD_DNS_LISTEN", .hostPort(allowsPortZero: true),
+        help: "address for DNS queries about services, over UDP and TCP; off by default")
+    static let dnsDomain = Flag(
+        "dns-domain", environment: "CONCORD_DNS_DOMAIN", zone, default: "concord",
+        help: "the DNS domain that contains the services")
+    static let slowRequest = Flag(
+        "slow-request", environment: "CONCORD_SLOW_REQUEST", .duration(in: .milliseconds(1)...(.seconds(3600))),
+        default: "1s", help: "log requests that take at least this long")
+    static let connectionsPerAddress = OptionalFlag(
+        "connections-per-address", environment: "CONCORD_CONNECTIONS_PER_ADDRESS",
+        .integer(in: 1...ServerLimits.clientConnectionsMax),
+        help: "the most client connections from one IP address; by default one address may use them all")
+
+    private static let zone = ValueParser<DNSZone>(
+        placeholder: "DOMAIN",
+        expectation: "a domain name of at most \(DNSLimits.domainBytesMax) characters, such as concord.internal"
+    ) { DNSZone(domain: $0) }
+
+    static func readTraffic(
+        from arguments: ParsedArguments, into configuration: inout ServerConfiguration
+    ) throws(UsageError) {
+        configuration.slowRequestMilliseconds = UInt64(arguments[slowRequest].wholeMilliseconds)
+        configuration.connectionsPerAddress = arguments[connectionsPerAddress]
+        guard let dns = arguments[dnsListen] else { return }
+        guard let address = SocketAddress.literal(HostAndPort(host: dns.host, port: dns.port)) else {
+            throw usageError("--dns-listen '\(dns)' is not an IP address: use one such as 127.0.0.1:8600")
+        }
+        // An exposed client port has its own check, which settles what anonymous callers may read.
+        let client = SocketAddress.literal(HostAndPort(host: configuration.listen.host, port: 0))
+        guard address.isLoopback || client?.isLoopback != true || configuration.allowsUnauthenticated else {
+            throw usageError(
+                "--dns-listen \(dns) lets other machines list the services: add --allow-unauthenticated if that is "
+                    + "intended, or listen on 127.0.0.1")
+        }
+        configuration.dns = (.init(host: dns.host, port: dns.port), arguments[dnsDomain])
+    }
+}

@@ -1,0 +1,31 @@
+/// The limits that all client connections share. Tests lower them.
+package struct OverloadLimits {
+    /// The requests that the replica works on at once. This fills its batches, and leaves space in its tables for
+    /// keep-alives.
+    package var admittedRequestsMax = 1024
+    /// The size of those requests. It bounds the entries that can precede a heartbeat on a peer connection.
+    package var admittedBytesMax = 8 << 20
+    /// The total size of unanswered requests, including unfinished and pipelined ones.
+    package var requestBytesMax = 128 << 20
+    /// The total size of unsent responses, beyond which large reads are refused and watches pause.
+    package var responseBytesMax = 256 << 20
+    /// There is no limit by default, because all clients behind a proxy share one address.
+    package var connectionsPerAddress: Int?
+
+    /// What each connection may buffer whatever the others hold, so that large requests cannot lock out small ones.
+    package static let smallBytes = 4096
+    /// How long a request may wait for admission. Bursts that the member can serve in this time are not refused.
+    package static let queueMilliseconds: UInt64 = 1000
+    /// How long the queue must stay occupied before pipelined requests are shed.
+    package static let standingQueueMilliseconds: UInt64 = 500
+    /// How long the event loop may lag behind its sockets before it puts reading them ahead of starting requests.
+    package static let inputLagMilliseconds: UInt64 = 20
+    /// How long a response may stay unread once `responseBytesMax` is exceeded.
+    package static let slowReaderMilliseconds: UInt64 = 1000
+    /// The interval between scans for overdue requests and slow readers.
+    static let scanMilliseconds: UInt64 = 50
+    /// With more connections than this, large buffers are freed as soon as they are empty.
+    static let cachingConnectionsMax = 512
+
+    package init() {}
+}

@@ -33,7 +33,7 @@ extension Endpoints {
         case .watchMany: return try watchMany(request, parameters)
         case .readNode, .putNode, .createSequential, .increment, .deleteNode, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
-            .readVersion, .checkLive, .checkReady:
+            .readVersion, .checkLive, .checkReady, .readMetrics:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")
         }
     }

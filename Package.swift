@@ -55,14 +55,14 @@ let package = Package(
     traits: [
         .trait(
             name: "SocketTransport",
-            description: "The client library speaks over plain sockets (Linux) instead of URLSession."),
+            description: "The client library speaks over sockets and OpenSSL (Linux) instead of URLSession."),
         .trait(
             name: "URLSessionTransport",
-            description: "The client library has URLSession, too, for https; Linux links libcurl for it."),
+            description: "The client library has a URLSession transport, too; Linux links libcurl for it."),
         .default(enabledTraits: ["SocketTransport", "URLSessionTransport"]),
     ],
     targets: [
-        .target(name: "CConcordLinux", linkerSettings: [.linkedLibrary("crypto")]),
+        .target(name: "CConcordLinux", linkerSettings: [.linkedLibrary("ssl"), .linkedLibrary("crypto")]),
         .target(name: "CConcordProcess"),
         module("ConcordBytes"),
         module("ConcordModel", ["ConcordBytes"]),
@@ -102,6 +102,7 @@ let package = Package(
             "ConcordTool",
             [
                 "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
+                .target(name: "ConcordLinux", condition: socketsOnly),
             ]),
         module(
             "ConcordBench",

@@ -8,6 +8,8 @@ extension ConcordClient {
         /// The connection limit per member; further requests wait for a free connection. Lock waits and long polls use
         /// a separate pool.
         public var connectionsPerEndpoint: Int = 64
+        /// The authorities and the client certificate for `https` endpoints. A custom transport has its own.
+        public var tls = TLSOptions()
 
         /// Creates the default options.
         public init() {}

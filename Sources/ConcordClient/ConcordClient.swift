@@ -16,7 +16,7 @@ public final class ConcordClient: Sendable {
     let leases: LeasePool
 
     /// Creates a client that tries the members at `endpoints` in order.
-    /// - Parameter endpoints: URLs of the form `http://HOST:PORT`. One is enough, but failover needs several.
+    /// - Parameter endpoints: URLs of the form `http[s]://HOST:PORT`. One is enough, but failover needs several.
     /// - Throws: `invalidArgument` if an endpoint or option is invalid.
     public convenience init(endpoints: [String], options: Options = Options()) throws(ConcordError) {
         let parsed = try ConcordClient.parse(endpoints)
@@ -24,8 +24,8 @@ public final class ConcordClient: Sendable {
         waiting.connectionsPerEndpoint = max(
             options.connectionsPerEndpoint, ClientLimits.waitingConnectionsPerEndpoint)
         let transport = SplitTransport(
-            prompt: try ConcordClient.defaultTransport(for: parsed, options: options),
-            waiting: try ConcordClient.defaultTransport(for: parsed, options: waiting))
+            prompt: try ConcordClient.defaultTransport(options: options),
+            waiting: try ConcordClient.defaultTransport(options: waiting))
         try self.init(parsed, transport: transport, options: options, environment: .system)
     }
 
@@ -85,18 +85,14 @@ public final class ConcordClient: Sendable {
         return endpoints
     }
 
-    private static func defaultTransport(
-        for endpoints: [ConcordEndpoint], options: Options
-    ) throws(ConcordError) -> any ConcordTransport {
+    package static func defaultTransport(options: Options) throws(ConcordError) -> any ConcordTransport {
         #if SocketTransport
-            if endpoints.allSatisfy({ $0.scheme == "http" }) {
-                return try SocketTransport(connectionsPerEndpoint: options.connectionsPerEndpoint)
-            }
-        #endif
-        #if URLSessionTransport || !SocketTransport
-            return URLSessionTransport(connectionsPerEndpoint: options.connectionsPerEndpoint)
+            return try SocketTransport(connectionsPerEndpoint: options.connectionsPerEndpoint, tls: options.tls)
         #else
-            throw ConcordError(.invalidArgument, detail: "this build of Concord speaks http only, not https")
+            guard options.tls == TLSOptions() else {
+                throw ConcordError(.invalidArgument, detail: "TLS options need a build with the SocketTransport trait")
+            }
+            return URLSessionTransport(connectionsPerEndpoint: options.connectionsPerEndpoint)
         #endif
     }
 }

@@ -2,6 +2,8 @@
 package struct EndpointSettings: Sendable {
     /// Host names (without a port) that are allowed in `Host`, in addition to IP literals and `localhost`.
     package var allowedHosts: [String]
+    /// The URL schemes that this member serves, and therefore allows in `Origin`.
+    package var schemes = ["http"]
     /// The version reported by `GET /v1/version`.
     package var version: String
     package var build: String

@@ -11,7 +11,7 @@ package struct Endpoints: Sendable {
 
     package init(settings: EndpointSettings) {
         self.settings = settings
-        self.hostRules = HostRules(names: settings.allowedHosts)
+        self.hostRules = HostRules(names: settings.allowedHosts, schemes: settings.schemes)
     }
 
     /// Validates and routes a request.

@@ -63,9 +63,10 @@ struct HTTPRequestLine: Sendable {
                 path = target
                 return
             }
-            let scheme = front + start..<front + min(start + 7, target.upperBound)
-            guard storage.matchesIgnoringCase("http://", in: scheme) else { throw .target }
-            start += 7
+            let text = front + start..<front + target.upperBound
+            let isSecure = storage.matchesIgnoringCase("https://", in: text.prefix(8))
+            guard isSecure || storage.matchesIgnoringCase("http://", in: text.prefix(7)) else { throw .target }
+            start += isSecure ? 8 : 7
             let authorityStart = start
             while start < target.upperBound && storage[front + start].isAuthorityByte { start += 1 }
             guard start > authorityStart else { throw .target }

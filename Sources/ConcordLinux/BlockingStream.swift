@@ -29,6 +29,26 @@ package struct BlockingStream: ~Copyable, Sendable {
         throw failure
     }
 
+    /// Connects and, given a context, completes a TLS handshake within the same timeout.
+    package static func connect(
+        to target: HostAndPort, tls context: TLSContext?, timeoutMilliseconds: UInt64
+    ) throws(SystemError) -> BlockingStream {
+        let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
+        var socket = try connect(to: target, timeoutMilliseconds: timeoutMilliseconds).takeSocket()
+        guard let context else { return BlockingStream(socket) }
+        try socket.startTLS(context, host: target.host)
+        let scratch = ScratchBuffer()
+        while socket.isHandshaking {
+            guard try socket.descriptor.waitReadable(milliseconds: left(until: deadline)) else {
+                throw .timeout("TLS handshake with \(target)")
+            }
+            try socket.continueTLS(scratch: scratch)
+        }
+        return BlockingStream(socket)
+    }
+
+    package consuming func takeSocket() -> StreamSocket { socket }
+
     /// Sends everything in `queue`.
     package func sendAll(_ queue: inout ByteQueue, deadline: UInt64) throws(SystemError) {
         while !queue.isEmpty {
@@ -38,7 +58,7 @@ package struct BlockingStream: ~Copyable, Sendable {
                 guard try socket.descriptor.waitWritable(milliseconds: BlockingStream.left(until: deadline)) else {
                     throw .timeout("send")
                 }
-            case .failed(let code): throw SystemError(code: code, operation: "send")
+            case .failed(let code): throw socket.error(code, in: "send")
             }
         }
     }
@@ -58,7 +78,7 @@ package struct BlockingStream: ~Copyable, Sendable {
             switch socket.receive(into: &queue, scratch: scratch) {
             case .moved: return true
             case .ended: return false
-            case .failed(let code): throw SystemError(code: code, operation: "receive")
+            case .failed(let code): throw socket.error(code, in: "receive")
             case .blocked:
                 guard try socket.descriptor.waitReadable(milliseconds: BlockingStream.left(until: deadline)) else {
                     throw .timeout("receive")

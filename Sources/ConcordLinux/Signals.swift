@@ -4,6 +4,7 @@ internal import Glibc
 package enum ProcessSignal: Sendable, CaseIterable {
     case terminate
     case interrupt
+    case hangup
     case kill
     case stop
     case resume
@@ -12,6 +13,7 @@ package enum ProcessSignal: Sendable, CaseIterable {
         switch self {
         case .terminate: SIGTERM
         case .interrupt: SIGINT
+        case .hangup: SIGHUP
         case .kill: SIGKILL
         case .stop: SIGSTOP
         case .resume: SIGCONT

@@ -49,6 +49,8 @@ package enum SocketIOResult: Equatable, Sendable {
 /// A non-blocking TCP connection with Nagle's algorithm disabled.
 package struct StreamSocket: ~Copyable, Sendable {
     package let descriptor: Descriptor
+    /// If set, `receive` and `send` go through this session.
+    package var tls: TLSSession?
 
     init(_ descriptor: consuming Descriptor) {
         self.descriptor = descriptor
@@ -89,6 +91,7 @@ package struct StreamSocket: ~Copyable, Sendable {
 
     /// Reads available bytes into `scratch` and appends them to `queue`.
     package func receive(into queue: inout ByteQueue, scratch: borrowing ScratchBuffer) -> SocketIOResult {
+        if let tls { return receive(through: tls, into: &queue, scratch: scratch) }
         // Safe: the kernel writes at most `buffer.count` bytes, and only the bytes written are copied.
         let buffer = unsafe scratch.buffer
         let result = unsafe concord_receive(descriptor.number, buffer.baseAddress, buffer.count)
@@ -104,10 +107,10 @@ package struct StreamSocket: ~Copyable, Sendable {
         if count == 0 { return .moved(0) }
         // Safe: `head` and `count` lie within the storage, which outlives the call.
         let result = unsafe queue.storage.withUnsafeBytes {
-            unsafe concord_send(descriptor.number, $0.baseAddress?.advanced(by: head), count)
+            unsafe send(buffer: UnsafeRawBufferPointer(rebasing: $0[head...]))
         }
-        if result > 0 { queue.consume(Int(result)) }
-        return transferred(result, zero: .blocked)
+        if case .moved(let sent) = result { queue.consume(sent) }
+        return result
     }
 
     /// Sends from `bytes[offset...]`.
@@ -115,19 +118,26 @@ package struct StreamSocket: ~Copyable, Sendable {
         precondition(offset >= 0 && offset <= bytes.count, "send offset out of bounds")
         if offset == bytes.count { return .moved(0) }
         // Safe: the offset was checked against the buffer, which outlives the call.
-        let result = unsafe bytes.withUnsafeBytes {
-            unsafe concord_send(descriptor.number, $0.baseAddress?.advanced(by: offset), $0.count - offset)
-        }
-        return transferred(result, zero: .blocked)
+        return unsafe bytes.withUnsafeBytes { unsafe send(buffer: UnsafeRawBufferPointer(rebasing: $0[offset...])) }
+    }
+
+    private func send(buffer: UnsafeRawBufferPointer) -> SocketIOResult {
+        // Safe: the caller keeps the buffer alive, and its length is passed with it.
+        if let tls, tls.stage != .plaintext { return unsafe send(buffer, through: tls) }
+        return transferred(unsafe concord_send(descriptor.number, buffer.baseAddress, buffer.count), zero: .blocked)
     }
 
     /// Shuts down the sending side of the connection.
     package func shutdownWrite() {
         // Errors are ignored because they mean that the connection is already closed.
+        if let tls {
+            tls.finish()
+            _ = sendControlMessages(of: tls)
+        }
         _ = concord_shutdown_write(descriptor.number)
     }
 
-    private func transferred(_ result: Int64, zero: SocketIOResult) -> SocketIOResult {
+    func transferred(_ result: Int64, zero: SocketIOResult) -> SocketIOResult {
         if result > 0 { return .moved(Int(result)) }
         if result == 0 { return zero }
         let code = Int32(truncatingIfNeeded: -result)
@@ -138,17 +148,21 @@ package struct StreamSocket: ~Copyable, Sendable {
 /// A reusable receive buffer for one thread.
 @safe package struct ScratchBuffer: ~Copyable {
     let buffer: UnsafeMutableRawBufferPointer
+    /// Space for one decrypted TLS record.
+    let record: UnsafeMutableRawBufferPointer
     /// The capacity in bytes.
     package let count: Int
 
     package init(count: Int = 1 << 16) {
-        // Safe: this value owns the buffer and frees it in deinit. Only bytes written by the kernel are read.
+        // Safe: this value owns the buffers and frees them in deinit. Only bytes that were written are read.
         self.count = count
         unsafe buffer = .allocate(byteCount: count, alignment: 16)
+        unsafe record = .allocate(byteCount: TLSLimits.recordBytesMax, alignment: 16)
     }
 
     deinit {
         // Safe: the only owner of the buffer is being destroyed.
         unsafe buffer.deallocate()
+        unsafe record.deallocate()
     }
 }

@@ -108,7 +108,7 @@ struct Addresses {
         client = "\(ServerConfiguration.Address(host: configuration.listen.host, port: clientPort))"
         let listen = ServerConfiguration.Address(host: configuration.peerListen.host, port: peerPort)
         peerListen = "\(listen)"
-        clientURL = configuration.advertisedClientURL ?? "http://\(client)"
+        clientURL = configuration.advertisedClientURL ?? "\(configuration.tls.schemes[0])://\(client)"
         let authority = clientURL.split(separator: "/").last.map(String.init) ?? ""
         names = HostAndPort(authority).map { [$0.host] } ?? []
         guard configuration.advertisedPeerAddress == nil, let listed = configuration.listedSelf?.peerAddress else {

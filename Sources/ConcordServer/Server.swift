@@ -109,6 +109,7 @@ package enum Server {
         let listed =
             joins ? [] : configuration.cluster ?? [ListedMember(name: record.name, peerAddress: addresses.peer)]
         try check(record, against: configuration, addresses: addresses, listed: listed, log: log)
+        let tls = try loadTLS(configuration, name: record.name, waking: poller.wakeup, log: log)
 
         let replica = Replica(
             ReplicaStart(
@@ -124,23 +125,17 @@ package enum Server {
             id: record.id, name: record.name, boot: record.boot, peerAddress: addresses.peer,
             clientURL: addresses.clientURL, featureLevel: configuration.advertisedFeatureLevel,
             build: ServerConfiguration.build, clusterID: record.clusterID)
-        log.info(
-            "listening",
-            [
-                ("name", .text(record.name)), ("id", "\(record.id)"), ("boot", .number(record.boot)),
-                ("client_url", .text(addresses.clientURL)), ("client", .text(addresses.client)),
-                ("peer", .text(addresses.peerListen)), ("data", .text(configuration.dataDirectory)),
-                ("process", .number(UInt64(ProcessEnvironment.processIdentifier))),
-            ])
-        let settings = EndpointSettings(
+        logListening(record, addresses, directory: configuration.dataDirectory, log: log)
+        var settings = EndpointSettings(
             allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
             build: ServerConfiguration.build)
+        settings.schemes = configuration.tls.schemes
         let status = replica.status
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
         return try system { () throws(SystemError) in
             ServerLoop.Components(
-                poller: poller, log: log,
+                poller: poller, log: log, tls: tls,
                 storage: try StorageThread(
                     directory, lock: lock, helperDisk: helperDisk, waking: poller.wakeup, log: log),
                 snapshots: try SnapshotThread(
@@ -156,20 +151,33 @@ package enum Server {
                     backups: try BackupThread(waking: poller.wakeup),
                     localMember: LocalMember(status: status, readiness: status.readiness), now: now),
                 clientListener: clientListener, peerListener: peerListener,
-                join: try joinThread(configuration, identity, waking: poller.wakeup, log: log), replica: replica)
+                join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log), replica: replica)
         }
+    }
+
+    private static func logListening(_ record: MemberRecord, _ addresses: Addresses, directory: String, log: Logger) {
+        log.info(
+            "listening",
+            [
+                ("name", .text(record.name)), ("id", "\(record.id)"), ("boot", .number(record.boot)),
+                ("client_url", .text(addresses.clientURL)), ("client", .text(addresses.client)),
+                ("peer", .text(addresses.peerListen)), ("data", .text(directory)),
+                ("process", .number(UInt64(ProcessEnvironment.processIdentifier))),
+            ])
     }
 
     /// Starts the join thread if `--join` was given.
     private static func joinThread(
-        _ configuration: ServerConfiguration, _ identity: PeerIdentity, waking wakeup: Wakeup, log: Logger
+        _ configuration: ServerConfiguration, _ identity: PeerIdentity, _ tls: ServerTLS, waking wakeup: Wakeup,
+        log: Logger
     ) throws(SystemError) -> JoinThread? {
         guard let join = configuration.join else { return nil }
         let addition = NewMemberDocument(id: "\(identity.id)", name: identity.name, peer: identity.peerAddress)
         let targets = join.map { HostAndPort(host: $0.host, port: $0.port) }
         return try JoinThread(
             .init(
-                targets: targets, addition: addition, boot: identity.boot, ownCluster: identity.clusterID,
+                targets: targets, tls: tls.joinTargets, addition: addition, boot: identity.boot,
+                ownCluster: identity.clusterID,
                 expectedCluster: configuration.clusterID), waking: wakeup, log: log)
     }
 

@@ -25,6 +25,7 @@ package struct ServerConfiguration: Sendable {
     package var secret: [UInt8]
     /// The secret that `secret` replaces, which is still accepted.
     package var previousSecret: [UInt8]?
+    package var tls = TLSConfiguration()
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     var dns: (address: Address, zone: DNSZone)?
@@ -109,7 +110,7 @@ package struct ServerConfiguration: Sendable {
         }
         if clientAddress.isWildcard && advertisedClientURL == nil {
             return "--listen \(listen) means every address of this machine, so clients must be told which one to "
-                + "use: add --advertise-client http://HOST:\(listen.port)"
+                + "use: add --advertise-client \(tls.schemes[0])://HOST:\(listen.port)"
         }
         if peerAddress.isWildcard && advertisedPeerAddress == nil && listedSelf == nil {
             return "--peer-listen \(peerListen) means every address of this machine, so the other members must be "

@@ -46,6 +46,15 @@ package enum ServerLimits {
     /// The maximum number of bytes read from one socket per turn, so that one sender cannot starve the others.
     package static let receiveBytesPerTurn = 1 << 20
 
+    /// The time allowed from accepting a client connection to the end of its TLS handshake.
+    static let clientHandshakeMilliseconds: UInt64 = 10_000
+    /// The time that each port may spend on TLS handshakes per turn. One step always runs.
+    static let handshakeNanosecondsPerTurn: UInt64 = 1_000_000
+    /// How often certificates are read again without a SIGHUP.
+    static let certificateReloadMilliseconds: Int32 = 60_000
+    /// How long before a certificate expires the warnings begin. ACME clients usually renew 30 days ahead.
+    static let certificateWarningSeconds: Int64 = 21 * 86_400
+
     /// The time allowed from the first byte of a request to the end of its head.
     package static let headMilliseconds: UInt64 = 5000
     /// How long a client connection may stay idle.

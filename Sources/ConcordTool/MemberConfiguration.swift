@@ -5,23 +5,31 @@ import Foundation
 package enum MemberConfiguration {
     private static let endpointsVariable = "CONCORD_ENDPOINTS"
 
-    /// Adds the endpoints that `file` implies, unless `environment` has its own or the file cannot be read.
+    /// Adds the endpoints and the authority that `file` implies, unless `environment` has its own endpoints or the file
+    /// cannot be read.
     package static func addingEndpoints(
         to environment: [String: String], file: String = "/etc/concord/concord.env"
     ) -> [String: String] {
         guard environment[endpointsVariable, default: ""].isEmpty,
-            let contents = FileManager.default.contents(atPath: file),
-            let endpoints = endpoints(in: String(decoding: contents, as: UTF8.self))
+            let contents = FileManager.default.contents(atPath: file)
         else { return environment }
-        return environment.merging([endpointsVariable: endpoints]) { $1 }
+        let variables = variables(in: String(decoding: contents, as: UTF8.self)).filter { !$0.value.isEmpty }
+        guard let endpoints = endpoints(in: variables) else { return environment }
+        var added = [endpointsVariable: endpoints]
+        if environment["CONCORD_CA_FILE", default: ""].isEmpty {
+            added["CONCORD_CA_FILE"] =
+                variables["CONCORD_CA_FILE"] ?? variables["CONCORD_TLS_CA"]
+                ?? variables["CONCORD_TLS_DIR"].map { "\($0)/ca.crt" }
+        }
+        return environment.merging(added) { $1 }
     }
 
-    private static func endpoints(in text: String) -> String? {
-        let variables = variables(in: text)
-        if let listed = variables[endpointsVariable], !listed.isEmpty { return listed }
+    private static func endpoints(in variables: [String: String]) -> String? {
+        if let listed = variables[endpointsVariable] { return listed }
         guard let listen = HostPort(variables["CONCORD_LISTEN", default: ""]), listen.port != 0 else { return nil }
         let host = ["0.0.0.0": "127.0.0.1", "::": "::1"][listen.host] ?? listen.host
-        return EndpointURL(address: HostPort(host: host, port: listen.port)).description
+        let scheme = variables["CONCORD_TLS_DIR"] ?? variables["CONCORD_TLS_CERT"] == nil ? "http" : "https"
+        return EndpointURL(scheme: scheme, address: HostPort(host: host, port: listen.port)).description
     }
 
     /// Parses as much of `EnvironmentFile=` in systemd.exec(5) as addresses need. The last assignment wins, and one

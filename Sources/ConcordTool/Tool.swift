@@ -72,13 +72,14 @@ package struct Tool: Sendable {
         if endpoints.count > 1, parsed.command != ["leader", "move"] {
             options.attemptTimeout = min(options.attemptTimeout, max(.milliseconds(1), options.timeout / 3))
         }
+        options.tls = TLSOptions(parsed)
         self.options = options
         locks = try LockEnvironment(environment, for: parsed)
         let base: any ConcordTransport
         if let transport {
             base = transport
         } else {
-            base = try ToolTransport.system(endpoints.compactMap { ConcordEndpoint($0) }, options)
+            base = try ConcordClient.defaultTransport(options: options)
         }
         self.transport = ToolTransport(base, tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []))
         client = try ConcordClient(endpoints: endpoints, transport: self.transport, options: options)
@@ -105,6 +106,7 @@ package struct Tool: Sendable {
         case "status": try await status()
         case "leader": try await leader()
         case "member": try await member()
+        case "tls": issueCertificates()
         case "snapshot": try await snapshot()
         case "watch": try await watch()
         case "guard": try await changeGuard()

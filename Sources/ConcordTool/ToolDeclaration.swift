@@ -64,7 +64,7 @@ package enum ToolDeclaration {
             cannot be written. Automatic retries do not apply a write twice.
             """,
         version: "0.1.0",
-        flags: [endpoints, timeout, json],
+        flags: [endpoints, timeout, json, caFile, certificateFile, keyFile],
         examples: [
             .init("put /greeting hello", "Write a value"),
             .init("get /greeting", "Read it"),
@@ -72,7 +72,7 @@ package enum ToolDeclaration {
         ],
         subcommands: [
             get, put, remove, list, tree, watch, lock, guardPath, lease, service, status, member, leader, snapshot,
-            importFiles, exportFiles,
+            importFiles, exportFiles, tls,
         ])
 
     private static let get = CommandDeclaration(

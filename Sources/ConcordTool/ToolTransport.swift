@@ -15,22 +15,6 @@ final class ToolTransport: ConcordTransport {
         self.tokens = tokens
     }
 
-    /// Returns the socket transport for plain HTTP, and otherwise URLSession if this build includes it.
-    static func system(
-        _ endpoints: [ConcordEndpoint], _ options: ConcordClient.Options
-    ) throws(ConcordError) -> any ConcordTransport {
-        #if SocketTransport
-            if endpoints.allSatisfy({ $0.scheme == "http" }) {
-                return try SocketTransport(connectionsPerEndpoint: options.connectionsPerEndpoint)
-            }
-        #endif
-        #if URLSessionTransport || !SocketTransport
-            return URLSessionTransport(connectionsPerEndpoint: options.connectionsPerEndpoint)
-        #else
-            throw ConcordError(.invalidArgument, detail: "this build of Concord speaks http only, and no https")
-        #endif
-    }
-
     var streamsReplies: Bool { base.streamsReplies }
 
     func send(

@@ -104,7 +104,10 @@ import Testing
             "--name a --cluster a=127.0.0.1:7401 --advertise-peer 127.0.0.1:9",
             "differs from --cluster, which says a=127.0.0.1:7401"
         ),
-        ("--name d --join http://h:1,https://i:2", "--join https://i:2: members do not speak TLS"),
+        ("--tls-cert c", "--tls-cert is not enough for TLS"),
+        ("--tls-mode required", "--tls-mode is not enough for TLS"),
+        ("--peer-tls-cert c --peer-tls-key k", "--peer-tls-cert is not enough for TLS"),
+        ("--tls-dir d --advertise-client http://h:1", "--advertise-client http://h:1 must begin with https"),
         ("--cluster-secret-file /no/such/file", "cannot be read"),
         ("--cluster-secret-file /dev/null", "has 0 bytes: expected 16 to 4096"),
     ])

@@ -28,6 +28,7 @@ import Testing
         "ConcordCommandLine": [],
         "ConcordTool": [
             "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
+            "ConcordLinux",
         ],
         "ConcordBench": ["ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"],
         "ConcordSimulator": [

@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <sys/epoll.h>
 
+#include "concord_tls.h"
+
 // Event loop.
 int concord_epoll_create(void);
 int concord_epoll_add(int epoll, int descriptor, uint32_t events, uint64_t token);

@@ -7,9 +7,10 @@
     final class SocketConnection {
         let token: UInt64
         let endpoint: ConcordEndpoint
-        let socket: StreamSocket
+        var socket: StreamSocket
         /// Fallback addresses to try if connecting fails.
         let otherAddresses: ArraySlice<SocketAddress>
+        /// True until TCP and any TLS handshake are complete, so nothing of the request has been sent.
         var isConnecting = true
         var interest: Interest = .writable
         var exchange: SocketExchange?
@@ -50,7 +51,7 @@
                 case .moved: continue
                 case .blocked: return .waits([.readable, .writable])
                 case .ended: return .broken("the connection was closed")
-                case .failed(let code): return .broken("\(SystemError(code: code, operation: "send"))")
+                case .failed(let code): return .broken("\(socket.error(code, in: "send"))")
                 }
             }
             return .waits(.readable)
@@ -62,7 +63,7 @@
             case .moved: return progress(parser.parse(&input, isResponseToHead: exchange?.isResponseToHead ?? false))
             case .blocked: return continueSending()
             case .ended: return progress(parser.endOfInput(), atEnd: true)
-            case .failed(let code): return .broken("\(SystemError(code: code, operation: "receive"))")
+            case .failed(let code): return .broken("\(socket.error(code, in: "receive"))")
             }
         }
 

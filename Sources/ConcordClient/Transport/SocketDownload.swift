@@ -14,15 +14,12 @@
             _ request: TransportRequest, to endpoint: ConcordEndpoint, patience: Duration,
             _ take: @escaping @Sendable (DownloadPart) -> Bool
         ) async throws(TransportFailure) -> TransportReply {
-            guard endpoint.scheme == "http" else {
-                throw .notSent("the socket transport does not speak \(endpoint.scheme)")
-            }
             guard let bytes = SocketTransport.encode(request, to: endpoint) else {
                 throw .notSent("the method \(request.method) is not known")
             }
             let job = SocketDownload(
                 endpoint: endpoint, bytes: bytes, idleTimeoutMilliseconds: UInt64(max(1, patience / .milliseconds(1))),
-                gate: gate, take: take)
+                gate: gate, tls: tls, take: take)
             let result = await withTaskCancellationHandler {
                 await withCheckedContinuation { (continuation: SocketContinuation) in
                     do throws(SystemError) {
@@ -48,6 +45,7 @@
         private let bytes: [UInt8]
         private let idleTimeoutMilliseconds: UInt64
         private let gate: SocketGate
+        private let tls: SocketTLS
         private let take: @Sendable (DownloadPart) -> Bool
 
         /// The interval at which the waiting thread checks for cancellation.
@@ -55,12 +53,14 @@
 
         init(
             endpoint: ConcordEndpoint, bytes: [UInt8], idleTimeoutMilliseconds: UInt64, gate: SocketGate,
+            tls: SocketTLS,
             take: @escaping @Sendable (DownloadPart) -> Bool
         ) {
             self.endpoint = endpoint
             self.bytes = bytes
             self.idleTimeoutMilliseconds = idleTimeoutMilliseconds
             self.gate = gate
+            self.tls = tls
             self.take = take
         }
 
@@ -69,7 +69,7 @@
             let stream: BlockingStream
             do throws(SystemError) {
                 stream = try BlockingStream.connect(
-                    to: HostAndPort(host: endpoint.host, port: endpoint.port),
+                    to: HostAndPort(host: endpoint.host, port: endpoint.port), tls: tls.context(for: endpoint),
                     timeoutMilliseconds: idleTimeoutMilliseconds)
             } catch {
                 return .failure(.notSent("\(error)"))

@@ -5,17 +5,26 @@
     import Synchronization
 
     /// A transport that uses persistent socket connections, served by an event loop on a dedicated thread. It is about
-    /// ten times faster than `URLSessionTransport` on Linux, but supports only `http`.
+    /// ten times faster than `URLSessionTransport` on Linux, and uses OpenSSL for `https`.
     public final class SocketTransport: ConcordTransport {
         private let mailbox: Mailbox<SocketCommand>
         let gate: SocketGate
+        let tls: SocketTLS
         private let thread: Mutex<Thread?>
         private let nextExchange = Atomic<UInt64>(0)
 
         /// Creates the transport and starts its thread.
         /// - Parameter connectionsPerEndpoint: the connection limit per member. Further requests wait.
         /// - Throws: `invalidArgument` if a thread or file descriptor cannot be allocated.
-        public init(connectionsPerEndpoint: Int = 64) throws(ConcordError) {
+        public convenience init(connectionsPerEndpoint: Int = 64) throws(ConcordError) {
+            try self.init(connectionsPerEndpoint: connectionsPerEndpoint, tls: TLSOptions())
+        }
+
+        /// Creates a transport with its own authorities or a client certificate.
+        /// - Throws: `invalidArgument` also if one of the files cannot be used.
+        public init(connectionsPerEndpoint: Int = 64, tls options: TLSOptions) throws(ConcordError) {
+            let tls = try SocketTLS(options)
+            self.tls = tls
             do {
                 let loop = try EventLoop()
                 let mailbox = Mailbox<SocketCommand>(waking: loop.wakeup)
@@ -24,7 +33,8 @@
                 let thread = try Thread.start(name: "concord-client") {
                     guard let loop = handover.withLock({ $0.take() }) else { return }
                     let transportLoop = SocketTransportLoop(
-                        loop: loop, mailbox: mailbox, gate: gate, connectionsPerEndpoint: connectionsPerEndpoint)
+                        loop: loop, mailbox: mailbox, gate: gate, tls: tls,
+                        connectionsPerEndpoint: connectionsPerEndpoint)
                     transportLoop.run()
                 }
                 self.mailbox = mailbox
@@ -50,9 +60,6 @@
         public func send(
             _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration
         ) async throws(TransportFailure) -> TransportReply {
-            guard endpoint.scheme == "http" else {
-                throw .notSent("the socket transport does not speak \(endpoint.scheme)")
-            }
             guard let bytes = SocketTransport.encode(request, to: endpoint) else {
                 throw .notSent("the method \(request.method) is not known")
             }

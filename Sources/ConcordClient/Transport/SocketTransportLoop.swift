@@ -15,6 +15,7 @@
         private let loop: EventLoop
         private let mailbox: Mailbox<SocketCommand>
         private let gate: SocketGate
+        private let tls: SocketTLS
         private let connectionsPerEndpoint: Int
         private let scratch = ScratchBuffer()
         private var connections: [UInt64: SocketConnection] = [:]
@@ -29,11 +30,13 @@
         private var isClosed = false
 
         init(
-            loop: consuming EventLoop, mailbox: Mailbox<SocketCommand>, gate: SocketGate, connectionsPerEndpoint: Int
+            loop: consuming EventLoop, mailbox: Mailbox<SocketCommand>, gate: SocketGate, tls: SocketTLS,
+            connectionsPerEndpoint: Int
         ) {
             self.loop = loop
             self.mailbox = mailbox
             self.gate = gate
+            self.tls = tls
             self.connectionsPerEndpoint = connectionsPerEndpoint
         }
 
@@ -228,12 +231,21 @@
             guard let exchange = connection.exchange else {
                 preconditionFailure("a connecting socket has no exchange")
             }
-            if let error = connection.socket.connectionResult() {
+            do throws(SystemError) {
+                if connection.socket.isHandshaking {
+                    try connection.socket.continueTLS(scratch: scratch)
+                } else if let error = connection.socket.connectionResult() {
+                    throw error
+                } else if let context = try tls.context(for: connection.endpoint) {
+                    try connection.socket.startTLS(context, host: connection.endpoint.host)
+                }
+            } catch {
                 connections[connection.token] = nil
                 connect(exchange, connection.otherAddresses, lastFailure: "\(error)")
                 serveWaiting(connection.endpoint)
                 return
             }
+            if connection.socket.isHandshaking { return watch(connection, .readable) }
             connection.isConnecting = false
             handle(connection.startSending(exchange), of: connection)
         }

@@ -7,8 +7,10 @@ import ConcordHTTP
 struct HostRules: Sendable {
     /// The allowed host names, lowercased.
     private let names: [[UInt8]]
+    private let schemes: [String]
 
-    init(names: [String]) {
+    init(names: [String], schemes: [String]) {
+        self.schemes = schemes
         self.names = names.map { $0.utf8.map(\.asciiLowercased) }
     }
 
@@ -23,8 +25,8 @@ struct HostRules: Sendable {
         }
         guard let origin = request.headers.first("origin") else { return }
         let isOwn =
-            request.headers.count("origin") == 1 && origin.starts(with: "http://")
-            && origin.dropFirst(7).elementsEqual(host)
+            request.headers.count("origin") == 1
+            && schemes.contains { origin.elementsEqual(Array("\($0)://".utf8) + host) }
         guard isOwn else {
             throw Problem(
                 .originNotAllowed, "a page of another origin may not use this API: \(UTF8Text.quoted(origin))")

@@ -44,6 +44,8 @@ final class ClientConnection {
     var isReadyToWatch = false
     /// Whether parsing is paused because the output buffer is full.
     var isBackpressured = false
+    /// Whether reading is paused until the TLS handshake has its turn.
+    var isInHandshakeQueue = false
     var request = RequestRecord()
     /// The pending request while it waits for admission.
     var queuedRequest: Indirect<ReplicaRequest>?
@@ -77,6 +79,9 @@ final class ClientConnection {
     }
 
     var isInReserve: Bool { reserveDeadline != nil }
+
+    /// The common name of the verified client certificate, if there is one.
+    var certificateName: String? { socket.tls?.peer?.name }
 
     var isIdle: Bool {
         stage == .open && !hasRequestInFlight && output.isEmpty && input.isEmpty && parser.phase == .idle
@@ -120,7 +125,8 @@ final class ClientConnection {
         // While parsing is paused, reading stops once the input buffer reaches its limit.
         let keepsUp = !hasRequestInFlight && !isRunnable && !isBackpressured
         let takesMore = keepsUp || input.count < ServerLimits.inputBytesMax && !isReadPaused
-        if !hasPeerClosed, stage != .closing, takesMore, output.count < ServerLimits.outputBytesMax {
+        if !hasPeerClosed, !isInHandshakeQueue, stage != .closing, takesMore, output.count < ServerLimits.outputBytesMax
+        {
             wanted.insert(.readable)
         }
         if wanted == interest { return true }
@@ -161,6 +167,7 @@ final class ClientConnection {
     var deadline: UInt64 {
         if stage == .lingering { return phaseStart + 1000 }
         if let reserveDeadline { return reserveDeadline }
+        if socket.isHandshaking { return phaseStart + ServerLimits.clientHandshakeMilliseconds }
         if !output.isEmpty { return min(lastSent + ServerLimits.sendMilliseconds, backup?.deadline ?? .max) }
         if hasRequestInFlight { return .max }
         switch phase {

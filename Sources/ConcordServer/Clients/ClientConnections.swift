@@ -23,6 +23,9 @@ package final class ClientConnections {
     var finishedBackups: [FinishedBackup] = []
 
     var watches = WatchHub()
+    var tls: ServerTLS.Port?
+    var handshakes = HandshakeQueue()
+    var tlsFailures = LogThrottle(intervalMilliseconds: 10_000)
     package var limits = OverloadLimits()
     var admission = Admission()
     package internal(set) var buffered = BufferedBytes()
@@ -31,7 +34,7 @@ package final class ClientConnections {
     var renderMetrics: () -> [UInt8] = { [] }
 
     private let poller: Poller
-    private let endpoints: Endpoints
+    let endpoints: Endpoints
     private(set) var connections = SlotMap<ClientConnection>()
     let connectionsMax: Int
     /// The number of connections from each address, without those in the reserve.
@@ -60,7 +63,9 @@ package final class ClientConnections {
 
     package var count: Int { connections.count }
     /// Whether there is work to do without waiting for I/O.
-    var hasWork: Bool { !runnable.isEmpty || hasReadyWatch || !admission.queue.isEmpty && hasCapacity }
+    var hasWork: Bool {
+        !runnable.isEmpty || hasReadyWatch || !handshakes.isEmpty || !admission.queue.isEmpty && hasCapacity
+    }
     /// Whether any client still awaits a response. Ended watches do not count, since clients can resume them elsewhere.
     var isBusy: Bool {
         connections.elements.contains { !$0.isIdle && $0.stage != .lingering && !$0.hasEndedWatches }
@@ -90,6 +95,7 @@ package final class ClientConnections {
     package func handle(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
         guard let connection = connections[Token(rawValue: event.token).key] else { return }
         if event.isClosed && !connection.interest.contains(.readable) { return drop(connection, now: now) }
+        if connection.socket.isHandshaking { return queueHandshake(of: connection) }
         if event.isReadable && connection.interest.contains(.readable) {
             connection.isReadPaused = pausesReading(connection)
             if !connection.isReadPaused { receive(on: connection, scratch: scratch, now: now) }
@@ -282,6 +288,7 @@ package final class ClientConnections {
     }
 
     func take(_ request: HTTPRequest, on connection: ClientConnection, now: UInt64) {
+        if refusePlaintext(request, on: connection) { return }
         switch endpoints.decide(request, localMember: localMember) {
         case .respond(var reply):
             reply.fillMetrics(renderMetrics)
@@ -327,7 +334,7 @@ package final class ClientConnections {
         dirty.append(connection)
     }
 
-    private func markRunnable(_ connection: ClientConnection) {
+    func markRunnable(_ connection: ClientConnection) {
         guard !connection.isRunnable, connection.stage == .open, !connection.input.isEmpty || connection.isReadPaused
         else { return }
         connection.isRunnable = true

@@ -7,8 +7,10 @@ package enum DevCluster {
         package var port: UInt16
         package var membersCount: Int
         package var dataDirectory: String
+        package var isSecure: Bool
 
-        package init(port: UInt16, membersCount: Int, dataDirectory: String) {
+        package init(port: UInt16, membersCount: Int, dataDirectory: String, isSecure: Bool = false) {
+            self.isSecure = isSecure
             self.port = port
             self.membersCount = membersCount
             self.dataDirectory = dataDirectory
@@ -63,13 +65,14 @@ package enum DevCluster {
 
 private struct MemberProcess {
     let name: String
+    let scheme: String
     let clientPort: UInt16
     let arguments: [String]
     let logPath: String
     let process: ChildProcess
     var hasEnded = false
 
-    var url: String { "http://127.0.0.1:\(clientPort)" }
+    var url: String { "\(scheme)://127.0.0.1:\(clientPort)" }
     var command: String { "concordd \(arguments.joined(separator: " "))" }
 }
 
@@ -78,20 +81,28 @@ private struct MemberProcesses {
     private static let probeMilliseconds: UInt64 = 50
 
     private let options: DevCluster.Options
+    /// `nil` without `--secure`.
+    private let certificates: CertificateDirectory?
     private var members: [MemberProcess] = []
     private var isReady = false
     private var killsAt: UInt64?
 
     init(_ options: DevCluster.Options) throws(SystemError) {
         self.options = options
+        certificates = options.isSecure ? CertificateDirectory("\(options.dataDirectory)/tls") : nil
+        if let certificates, !certificates.hasAuthority { try certificates.createAuthorities() }
         let names = (0..<options.membersCount).map { String(UnicodeScalar(UInt8(ascii: "a") + UInt8($0))) }
         let ports = DevCluster.clientPorts(options)
         let list = zip(names, ports).map { "\($0)=127.0.0.1:\($1 + 1)" }.joined(separator: ",")
         for (name, port) in zip(names, ports) {
-            let arguments = [
+            var arguments = [
                 "serve", "--name", name, "--data", "\(options.dataDirectory)/\(name)", "--listen", "127.0.0.1:\(port)",
                 "--peer-listen", "127.0.0.1:\(port + 1)", "--cluster", list,
             ]
+            if let certificates {
+                try certificates.issueMember(name, hosts: [], days: 365)
+                arguments += ["--tls-dir", certificates.directory(ofMember: name)]
+            }
             let logPath = "\(options.dataDirectory)/\(name).log"
             let log = try Descriptor.appending(logPath)
             let process = try ChildProcess(
@@ -99,7 +110,9 @@ private struct MemberProcesses {
                 environment: ProcessEnvironment.entries.filter { !$0.hasPrefix("CONCORD_") },
                 standard: .init(error: log.number))
             members.append(
-                MemberProcess(name: name, clientPort: port, arguments: arguments, logPath: logPath, process: process))
+                MemberProcess(
+                    name: name, scheme: options.isSecure ? "https" : "http", clientPort: port, arguments: arguments,
+                    logPath: logPath, process: process))
         }
     }
 
@@ -110,13 +123,14 @@ private struct MemberProcesses {
                 "  \(member.name)  \(member.url)  process \(member.process.identifier)  log \(member.logPath)")
         }
         guard let first = members.first, let last = members.last else { return }
+        let curl = certificates.map { "curl --cacert \($0.authorityFile)" } ?? "curl"
         DevCluster.say(
             """
 
             Try:
-              curl -X PUT -d world \(first.url)/v1/kv/hello
-              curl \(last.url)/v1/kv/hello
-              curl \(first.url)/v1/cluster
+              \(curl) -X PUT -d world \(first.url)/v1/kv/hello
+              \(curl) \(last.url)/v1/kv/hello
+              \(curl) \(first.url)/v1/cluster
               kill -9 \(first.process.identifier)    (and write again, to another member)
 
             """)

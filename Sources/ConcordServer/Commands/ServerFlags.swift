@@ -69,6 +69,7 @@ package enum ServerFlags {
     static let port = Flag(
         "port", .integer(in: 1...65_000, "PORT"), default: "7400",
         help: "the first member's client port; its peer port is the next one, the next member's ports are 10 above")
+    static let secure = Switch("secure", help: "use TLS on all ports and require a token; both are created in --data")
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "how many members")
 
     static let serve = CommandDeclaration(
@@ -80,13 +81,13 @@ package enum ServerFlags {
             --cluster-id prevents its members from forming another one, even if their disks are wiped.
 
             The log is written to standard error, one JSON object per line. SIGTERM or Ctrl-C stops the member after \
-            it has answered the requests in flight.
+            it has answered the requests in flight. SIGHUP reloads its certificates.
             """,
         flags: [
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress,
-        ],
+        ] + tlsFlags,
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
             .init(
@@ -110,7 +111,7 @@ package enum ServerFlags {
             happens; members are not restarted automatically. Ctrl-C stops them all and keeps the data.
             """,
         flags: [
-            port, members,
+            port, members, secure,
             Flag("data", .path("DIR"), default: "./concord-data", help: "where the members keep their data and logs"),
         ],
         examples: [
@@ -214,9 +215,6 @@ package enum ServerFlags {
         guard arguments[join] == nil || arguments[ServerFlags.name] != nil else {
             throw usageError("--join needs --name: give the new member a name of its own")
         }
-        if let url = arguments[join]?.first(where: { $0.scheme != "http" }) {
-            throw usageError("--join \(url): members do not speak TLS yet, so name the plain port, as http://HOST:7400")
-        }
         let (client, peer) = (arguments[listen], arguments[peerListen])
         var configuration = ServerConfiguration(
             name: name, dataDirectory: arguments[data], listen: .init(host: client.host, port: client.port),
@@ -231,6 +229,7 @@ package enum ServerFlags {
             featureLevelMax: arguments[featureLevelMax].map { UInt16($0) },
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
         try readTraffic(from: arguments, into: &configuration)
+        configuration.tls = try tls(from: arguments)
         configuration.isNameDefault = arguments[ServerFlags.name] == nil
         if let path = arguments[previousSecretFile] { configuration.previousSecret = try secret(inFile: path) }
         if let validationError = configuration.validationError() { throw usageError(validationError) }
@@ -306,6 +305,7 @@ extension ServerFlags {
         guard base + 10 * (count - 1) + 1 <= Int(UInt16.max) else {
             throw UsageError(command: "concordd dev", .rule("--port \(base) leaves too few ports for \(count) members"))
         }
-        return DevCluster.Options(port: UInt16(base), membersCount: count, dataDirectory: arguments[data])
+        return DevCluster.Options(
+            port: UInt16(base), membersCount: count, dataDirectory: arguments[data], isSecure: arguments[secure])
     }
 }

@@ -13,6 +13,7 @@ internal import ConcordStorage
 final class ServerLoop {
     let poller: Poller
     let log: Logger
+    let tls: ServerTLS
     let storage: StorageThread
     let snapshots: SnapshotThread
     let peers: PeerNetwork
@@ -41,6 +42,7 @@ final class ServerLoop {
     struct Components {
         var poller: Poller
         var log: Logger
+        var tls: ServerTLS
         var storage: StorageThread
         var snapshots: SnapshotThread
         var peers: PeerNetwork
@@ -55,6 +57,7 @@ final class ServerLoop {
     init(_ components: Components, signals: StopSignals, now: UInt64) throws(SystemError) {
         poller = components.poller
         log = components.log
+        tls = components.tls
         storage = components.storage
         snapshots = components.snapshots
         peers = components.peers
@@ -68,6 +71,8 @@ final class ServerLoop {
         try components.poller.loop.watch(
             signals.source.descriptor.number, token: Token(.signals).rawValue, interest: .readable)
         self.signals = signals
+        clients.tls = tls.clients
+        peers.credentials.tls = tls.peers
         signals.loopDidStart()
         clients.renderMetrics = { [unowned self] in Array(MetricsPage(clients, replica).text.utf8) }
         awaitClusterToJoin()
@@ -110,6 +115,7 @@ final class ServerLoop {
         let isInputDrained = nextReady == ready.count && ready.count < EventLoop.readyMax - 1
         if !isInputDrained { peers.receiveFromMembers(scratch: scratch, now: now) }
         clients.serveQueue(isInputDrained: isInputDrained, now: now)
+        serveTLS(scratch: scratch)
         feedReplica()
         if nextReady == ready.count { replica.step(.pollCompleted) }
         perform(replica.takeEffects())
@@ -170,7 +176,7 @@ final class ServerLoop {
 
     private func handle(_ event: ReadyDescriptor) {
         switch Token(rawValue: event.token).kind {
-        case .clientListener: accept(clientListener) { clients.accept($0, now: now) }
+        case .clientListener: accept(clientListener) { clients.accept(secured($0), now: now) }
         case .peerListener: accept(peerListener) { peers.accept($0, now: now) }
         case .client: clients.handle(event, scratch: scratch, now: now)
         case .outbound: peers.handleOutbound(event, scratch: scratch, now: now)
@@ -341,7 +347,9 @@ final class ServerLoop {
 
     private func takeSignals() {
         while let signal = try? signals.source.next() {
-            if stop.isUnderWay {
+            if signal == .hangup {
+                reload()
+            } else if stop.isUnderWay {
                 if stop.elapsed(now: now) >= ServerLimits.duplicateSignalMilliseconds { exit = .success }
             } else {
                 log.info("stopping", [("signal", "\(signal)")])

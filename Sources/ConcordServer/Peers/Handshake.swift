@@ -14,6 +14,10 @@ package enum HandshakeFailure: Error, Equatable, Sendable {
     case otherCluster(theirs: ClusterID, own: ClusterID)
     /// The peer rejected the handshake for the given reason.
     case refused(HandshakeRefusal)
+    /// This member uses TLS and the peer does not.
+    case notTLS
+    /// The TLS handshake failed, or the certificate is that of another member.
+    case tls(String)
 }
 
 /// The reason sent to a rejected peer before closing. It is unauthenticated, so it is only a hint.
@@ -191,7 +195,7 @@ extension HandshakeFailure {
         case .otherVersion: .otherVersion
         case .ownID: .ownID
         case .wrongSecret: .wrongSecret
-        case .otherCluster, .refused: nil
+        case .otherCluster, .refused, .notTLS, .tls: nil
         }
     }
 
@@ -203,6 +207,8 @@ extension HandshakeFailure {
         case .ownID: "own_id"
         case .wrongSecret: "wrong_secret"
         case .otherCluster: "other_cluster"
+        case .notTLS: "no_tls"
+        case .tls: "tls"
         case .refused(let refusal): "refused_\(refusal)"
         }
     }
@@ -212,7 +218,12 @@ extension HandshakeFailure {
         switch self {
         case .malformed, .refused(.malformed):
             "received an invalid peer handshake: check that the address is a member's peer port (7401 by default) and "
-                + "not its client port"
+                + "not its client port, and that both members have TLS certificates or neither"
+        case .notTLS:
+            "the other side does not speak TLS: give every member a certificate, and use --peer-tls-mode optional "
+                + "until all have one"
+        case .tls(let reason):
+            "\(reason): every member needs a valid certificate in its own name from an authority in --peer-tls-ca"
         case .otherVersion(let oldest, let newest):
             "the peer speaks versions \(oldest) to \(newest) of the peer protocol, this build "
                 + "\(PeerHello.versions.lowerBound) to \(PeerHello.versions.upperBound): run builds of adjacent "

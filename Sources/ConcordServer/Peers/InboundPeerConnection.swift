@@ -21,6 +21,7 @@ final class InboundPeerConnection {
     let token: Token
     let deadline: UInt64
     private(set) var identity: PeerIdentity?
+    private let tls: ServerTLS.Port?
     private var handshake: Handshake
     private var input = ByteQueue()
     private var output = ByteQueue()
@@ -37,13 +38,15 @@ final class InboundPeerConnection {
             output: &output)
         try PeerSockets.tune(socket)
         try poller.loop.watch(socket.number, token: token.rawValue, interest: .readable)
+        tls = credentials.tls
+        socket.tls = tls.map { TLSSession(accepting: $0.source.current, allowsPlaintext: !$0.isRequired) }
         self.socket = socket
     }
 
     var isProven: Bool { identity != nil }
     var claimedIdentity: PeerIdentity? { handshake.claimedIdentity }
-    /// Whether a valid hello has arrived.
-    var hasGreeted: Bool { claimedIdentity != nil }
+    /// Whether a valid hello, of TLS or of the peer protocol, has arrived.
+    var hasGreeted: Bool { claimedIdentity != nil || socket.tls?.hasSentHello == true }
 
     /// Reads and processes up to `ServerLimits.receiveBytesPerTurn` bytes.
     /// - Returns: the reason to disconnect, or `nil` if the connection stays open.
@@ -67,6 +70,7 @@ final class InboundPeerConnection {
     private func process(into events: inout [Event]) -> DisconnectReason? {
         if identity == nil {
             let progress = handshake.receive(&input, output: &output)
+            if let failure = tls?.failure(of: socket.tls, claiming: claimedIdentity) { return .handshake(failure) }
             // The handshake is small enough to fit in the send buffer of a new connection.
             while !output.isEmpty {
                 guard case .moved = socket.send(from: &output) else { return .closed }

@@ -21,6 +21,8 @@ final class JoinThread: Sendable {
 
     struct Request: Sendable {
         var targets: [HostAndPort]
+        /// The contexts for the targets that speak TLS.
+        var tls: [HostAndPort: TLSContextSource]
         var addition: NewMemberDocument
         /// The boot count, which makes idempotency keys unique across restarts.
         var boot: UInt64
@@ -218,7 +220,8 @@ final class JoinThread: Sendable {
             with target: HostAndPort
         ) throws(SystemError) -> HTTPResponse {
             let deadline = SystemClock.monotonicMilliseconds() + JoinThread.answerMilliseconds
-            let stream = try BlockingStream.connect(to: target, timeoutMilliseconds: JoinThread.answerMilliseconds)
+            let stream = try BlockingStream.connect(
+                to: target, tls: request.tls[target]?.refreshed(), timeoutMilliseconds: JoinThread.answerMilliseconds)
             var head = "\(method) \(path) HTTP/1.1\r\nHost: \(target)\r\nConnection: close\r\n"
             for (name, value) in headers { head += "\(name): \(value)\r\n" }
             head += "Content-Length: \(body.count)\r\n\r\n"

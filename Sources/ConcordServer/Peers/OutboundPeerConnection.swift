@@ -11,7 +11,7 @@ final class OutboundPeerConnection {
         case established(PeerIdentity)
     }
 
-    let socket: StreamSocket
+    private(set) var socket: StreamSocket
     let token: Token
     private(set) var phase = Phase.connecting
     /// The deadline for connecting, and then for the handshake.
@@ -60,6 +60,9 @@ final class OutboundPeerConnection {
             } catch {
                 return .failed(error)
             }
+            if let tls = credentials.tls, (try? socket.startTLS(tls.source.current, host: nil)) == nil {
+                return .closed
+            }
             phase = .handshaking
             deadline = now + ServerLimits.handshakeMilliseconds
             handshake = Handshake(
@@ -86,6 +89,9 @@ final class OutboundPeerConnection {
         let received = socket.receive(into: &input, scratch: scratch)
         let progress = machine.receive(&input, output: &output)
         handshake = machine
+        if let failure = credentials.tls?.failure(of: socket.tls, claiming: machine.claimedIdentity) {
+            return .handshake(failure)
+        }
         switch progress {
         case .failed(let failure):
             // Make one attempt to send the refusal frame.
@@ -116,7 +122,7 @@ final class OutboundPeerConnection {
     /// Sends buffered output, and registers for writability if the socket would block.
     func flush() -> PeerDisconnectReason? {
         var blocked = false
-        while !output.isEmpty && !blocked {
+        while !output.isEmpty && !blocked && !socket.isHandshaking {
             switch socket.send(from: &output) {
             case .moved: break
             case .blocked, .ended: blocked = true
@@ -145,6 +151,7 @@ package struct PeerCredentials {
     var previousSecret: [UInt8]?
     /// The only cluster this member may join if it has none yet; `nil` allows any.
     var expectedCluster: ClusterID?
+    var tls: ServerTLS.Port?
 
     package init(identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]?, expectedCluster: ClusterID?) {
         self.identity = identity

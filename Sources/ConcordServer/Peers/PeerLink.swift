@@ -14,6 +14,8 @@ final class PeerLink {
     var isResolving = false
     /// Whether to dial with the previous cluster secret, because the peer has refused the current one.
     var usesPreviousSecret = false
+    /// Whether the next attempt goes without TLS, because it is optional and the peer does not speak it.
+    var usesPlaintext = false
     /// The peer that most recently completed a handshake at this address.
     var lastIdentity: PeerIdentity?
     /// Set while checking whether the peer has died, after its inbound connection closed.

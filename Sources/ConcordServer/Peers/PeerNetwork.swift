@@ -15,15 +15,16 @@ package final class PeerNetwork {
     /// Events for the replica. The event loop drains them every turn.
     package var events: [Event] = []
     var credentials: PeerCredentials
+    var handshakes = HandshakeQueue()
 
     private let poller: Poller
     private let log: Logger
     private let resolver: Resolver
     private var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private var random: SeededRandom
-    private var links: [PeerLink] = []
+    private(set) var links: [PeerLink] = []
     private var outboundConnections = SlotMap<OutboundPeerConnection>()
-    private var inbound = SlotMap<InboundPeerConnection>()
+    private(set) var inbound = SlotMap<InboundPeerConnection>()
     /// Inbound connections that have not completed the handshake, oldest first.
     private var unauthenticated: [InboundPeerConnection] = []
     private var linkByToken: [UInt64: PeerLink] = [:]
@@ -78,7 +79,7 @@ package final class PeerNetwork {
     // MARK: Timers
 
     package var nextDeadline: UInt64 {
-        var deadline = UInt64.max
+        var deadline = handshakes.isEmpty ? UInt64.max : 0
         for link in links {
             if let outbound = link.outbound {
                 deadline = min(deadline, outbound.deadline)
@@ -143,6 +144,7 @@ package final class PeerNetwork {
         let timeoutMilliseconds = link.probe?.connectMilliseconds ?? ServerLimits.connectMilliseconds
         var credentials = credentials
         if link.usesPreviousSecret, let previous = credentials.previousSecret { credentials.secret = previous }
+        if link.usesPlaintext { credentials.tls = nil }
         var failure: SystemError?
         let key = outboundConnections.reserve()
         do throws(SystemError) {
@@ -177,7 +179,10 @@ package final class PeerNetwork {
         }
         log.info(
             "peer_connected",
-            [("peer", .text(peer.name)), ("address", .text(link.address)), ("id", "\(peer.id)")])
+            [
+                ("peer", .text(peer.name)), ("address", .text(link.address)), ("id", "\(peer.id)"),
+                ("transport", link.usesPlaintext || credentials.tls == nil ? "plaintext" : "tls"),
+            ])
         events.append(.connected(peer))
     }
 
@@ -188,7 +193,7 @@ package final class PeerNetwork {
         link.outbound = nil
     }
 
-    private func finish(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) {
+    func finish(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) {
         let outbound = link.outbound
         closeOutbound(of: link)
         if end == .handshake(.refused(.wrongSecret)), credentials.previousSecret != nil {
@@ -196,6 +201,8 @@ package final class PeerNetwork {
             link.usesPreviousSecret.toggle()
             if link.usesPreviousSecret { return link.redialAtOnce(now: now) }
         }
+        link.usesPlaintext = end == .handshake(.notTLS) && credentials.tls?.isRequired == false
+        if link.usesPlaintext { return link.redialAtOnce(now: now) }
         let wasLongLived = outbound?.identity != nil && now >= (outbound?.establishedAt ?? now) + 1000
         report(link, end, outbound?.identity, now: now)
         if link.probe != nil, resolveProbe(link, end, now: now) { return }
@@ -257,6 +264,11 @@ package final class PeerNetwork {
 
     package func handleInbound(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
         guard let connection = inbound[Token(rawValue: event.token).key] else { return }
+        guard connection.socket.isHandshaking else { return receive(on: connection, scratch: scratch, now: now) }
+        handshakes.add(connection.token.key, hasStarted: connection.hasGreeted)
+    }
+
+    func receive(on connection: InboundPeerConnection, scratch: borrowing ScratchBuffer, now: UInt64) {
         let end = connection.receive(scratch: scratch, into: &inboundEvents)
         for event in inboundEvents {
             switch event {
@@ -301,8 +313,7 @@ package final class PeerNetwork {
         }
     }
 
-    private func finish(_ connection: InboundPeerConnection, _ end: InboundPeerConnection.DisconnectReason, now: UInt64)
-    {
+    func finish(_ connection: InboundPeerConnection, _ end: InboundPeerConnection.DisconnectReason, now: UInt64) {
         inbound.remove(connection.token.key)
         unauthenticated.removeAll { $0 === connection }
         switch end {

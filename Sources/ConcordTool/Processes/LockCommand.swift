@@ -156,7 +156,8 @@ extension Tool {
         // The lock's scope is cancelled with a fifth of the TTL left. The child gets half of that to shut down.
         let allowance = CommandProcess.Allowance(grace: ttl / 10) { lock.lease.remaining }
         process.start(
-            words, variables: locks.variables + [(name: "CONCORD_ENDPOINTS", value: endpoints)], allowance: allowance)
+            words, variables: locks.variables + options.tls.variables + [(name: "CONCORD_ENDPOINTS", value: endpoints)],
+            allowance: allowance)
         let ending = await withTaskCancellationHandler {
             await process.waitForEnd()
         } onCancel: {

@@ -53,6 +53,7 @@ enum RequestCorpus {
             "GET http://Localhost:7400/a?b HTTP/1.1\r\nHost: localhost:7400\r\n\r\n",
             "get /a?b host=localhost:7400 [] keep"
         ),
+        ("an absolute form with https", "GET https://h HTTP/1.1\r\nHost: h\r\n\r\n", "get  host=h [] keep"),
         ("an absolute form without a path", "GET HTTP://h HTTP/1.1\r\nHost: h\r\n\r\n", "get  host=h [] keep"),
         ("an asterisk form", "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n", "options * host=h [] keep"),
         ("an unknown method", "BREW /pot HTTP/1.1\r\nHost: h\r\n\r\n", "other /pot host=h [] keep"),

@@ -1,0 +1,19 @@
+/// The PEM files for `https` endpoints. They are read again for each new connection, so they can be replaced while the
+/// client runs. A member's certificate must always cover the host name or IP address of its endpoint.
+///
+/// Setting any of them requires the `SocketTransport` trait.
+public struct TLSOptions: Hashable, Sendable {
+    /// The authorities that verify the members. If `nil`, those of the system are used.
+    public var caFile: String?
+    /// A client certificate, followed by any intermediate authorities.
+    public var certificateFile: String?
+    /// The private key of `certificateFile`, without a passphrase.
+    public var keyFile: String?
+
+    /// Creates the options.
+    public init(caFile: String? = nil, certificateFile: String? = nil, keyFile: String? = nil) {
+        self.caFile = caFile
+        self.certificateFile = certificateFile
+        self.keyFile = keyFile
+    }
+}

@@ -1,0 +1,104 @@
+internal import CConcordLinux
+
+// Safe here and below: each class owns its OpenSSL object until deinit, and buffers are passed with their lengths.
+
+/// The facts of an X.509 certificate that Concord uses.
+package struct Certificate: Equatable, Sendable {
+    /// The subject's common name, if it has exactly one.
+    package let name: String?
+    /// The period of validity, in Unix seconds.
+    package let notBefore: Int64
+    package let notAfter: Int64
+    let keyDigest: [UInt8]?
+
+    /// The current time in Unix seconds.
+    package static var now: Int64 { Int64(SystemClock.wallMilliseconds() / 1000) }
+
+    static func all(in list: OpaquePointer) -> [Certificate] {
+        (0..<(unsafe concord_certificates_count(list))).map { index in
+            let name = unsafe OpenSSL.bytes(capacity: TLSLimits.nameBytesMax) {
+                unsafe concord_certificate_name(list, index, $0, $1)
+            }
+            return unsafe Certificate(
+                name: name.flatMap { String(validating: $0, as: UTF8.self) },
+                notBefore: concord_certificate_not_before(list, index),
+                notAfter: concord_certificate_not_after(list, index),
+                keyDigest: OpenSSL.bytes(capacity: 32) { unsafe concord_certificate_key_digest(list, index, $0, $1) })
+        }
+    }
+}
+
+/// One or more parsed certificates.
+@safe final class CertificateList {
+    let handle: OpaquePointer
+
+    init(_ file: PEMFile) throws(SystemError) {
+        let text = try file.text(containing: "CERTIFICATE")
+        guard let handle = unsafe concord_certificates_parse(text, Int32(text.count)) else {
+            throw file.failure("a certificate is damaged or incomplete (\(OpenSSL.lastError))")
+        }
+        unsafe self.handle = handle
+    }
+
+    deinit { unsafe concord_certificates_free(handle) }
+
+    var certificates: [Certificate] { unsafe Certificate.all(in: handle) }
+}
+
+@safe final class PrivateKey {
+    let handle: OpaquePointer
+
+    /// Generates an ECDSA key on P-256.
+    init() throws(SystemError) {
+        guard let handle = unsafe concord_key_generate() else { throw OpenSSL.failure("generate a key") }
+        unsafe self.handle = handle
+    }
+
+    init(_ file: PEMFile) throws(SystemError) {
+        let text = try file.text(containing: "PRIVATE KEY")
+        guard let handle = unsafe concord_key_parse(text, Int32(text.count)) else {
+            throw file.failure("the key is damaged or incomplete (\(OpenSSL.lastError))")
+        }
+        unsafe self.handle = handle
+    }
+
+    deinit { unsafe concord_key_free(handle) }
+}
+
+/// A certificate, followed by any intermediate authorities, and its private key.
+package struct TLSIdentity: Equatable, Sendable {
+    package var certificate: PEMFile
+    package var key: PEMFile
+
+    package init(certificate: PEMFile, key: PEMFile) {
+        self.certificate = certificate
+        self.key = key
+    }
+
+    /// Parses both files, and checks that they belong together and are valid at `now`.
+    func parse(now: Int64) throws(SystemError) -> (chain: CertificateList, key: PrivateKey) {
+        let (chain, parsedKey) = (try CertificateList(certificate), try PrivateKey(key))
+        guard unsafe concord_certificates_match_key(chain.handle, parsedKey.handle) != 0 else {
+            throw key.failure("the key does not belong to the first certificate in \(certificate.path)")
+        }
+        let own = chain.certificates[0]
+        guard now <= own.notAfter else { throw certificate.failure("the certificate has expired") }
+        guard now >= own.notBefore else {
+            throw certificate.failure("the certificate is not valid yet; check this machine's clock")
+        }
+        return (chain, parsedKey)
+    }
+}
+
+enum OpenSSL {
+    static var lastError: String { unsafe String(cString: concord_tls_error()) }
+
+    static func failure(_ operation: String) -> SystemError { SystemError(operation: operation, text: lastError) }
+
+    /// Returns the bytes that `fill` writes, or `nil` if it reports none.
+    static func bytes(capacity: Int, _ fill: (UnsafeMutablePointer<UInt8>, Int32) -> Int32) -> [UInt8]? {
+        var bytes = [UInt8](repeating: 0, count: capacity)
+        let count = unsafe fill(&bytes, Int32(capacity))
+        return count > 0 ? Array(bytes[..<Int(count)]) : nil
+    }
+}

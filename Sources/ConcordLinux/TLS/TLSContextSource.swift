@@ -1,0 +1,59 @@
+internal import Synchronization
+
+/// The paths of the files from which a context is made.
+package struct TLSFiles: Sendable {
+    package var identity: (certificate: String, key: String)?
+    package var authorities: String?
+
+    package init(identity: (certificate: String, key: String)? = nil, authorities: String? = nil) {
+        self.identity = identity
+        self.authorities = authorities
+    }
+}
+
+/// Holds the context of the last valid contents of a set of files.
+package final class TLSContextSource: Sendable {
+    private struct Contents: Equatable {
+        var identity: TLSIdentity?
+        var authorities: PEMFile?
+
+        init(_ files: TLSFiles) throws(SystemError) {
+            if let (certificate, key) = files.identity {
+                identity = try TLSIdentity(certificate: PEMFile(reading: certificate), key: PEMFile(reading: key))
+            }
+            if let path = files.authorities {
+                authorities = try PEMFile(reading: path, bytesMax: TLSLimits.authoritiesFileBytesMax)
+            }
+        }
+    }
+
+    private let purpose: TLSContext.Purpose
+    private let files: TLSFiles
+    private let loaded: Mutex<(contents: Contents, context: TLSContext)>
+
+    package init(_ purpose: TLSContext.Purpose, files: TLSFiles) throws(SystemError) {
+        let contents = try Contents(files)
+        let context = try TLSContext(purpose, identity: contents.identity, authorities: contents.authorities)
+        self.purpose = purpose
+        self.files = files
+        loaded = Mutex((contents, context))
+    }
+
+    package var current: TLSContext { loaded.withLock { $0.context } }
+
+    /// Reads the files again. If they are invalid, the current context stays.
+    /// - Returns: whether they have changed.
+    package func reload() throws(SystemError) -> Bool {
+        let contents = try Contents(files)
+        guard loaded.withLock({ $0.contents != contents }) else { return false }
+        let context = try TLSContext(purpose, identity: contents.identity, authorities: contents.authorities)
+        loaded.withLock { $0 = (contents, context) }
+        return true
+    }
+
+    /// Returns the context of the files as they are now, or the last valid one while they are being replaced.
+    package func refreshed() -> TLSContext {
+        _ = try? reload()
+        return current
+    }
+}

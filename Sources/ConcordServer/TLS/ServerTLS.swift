@@ -1,0 +1,109 @@
+internal import ConcordLinux
+internal import Synchronization
+
+/// A member's TLS contexts. A dedicated thread reloads them, because reading files can block.
+final class ServerTLS: Sendable {
+    struct Port: Sendable {
+        let name: String
+        let source: TLSContextSource
+        let isRequired: Bool
+    }
+
+    let clients: Port?
+    let peers: Port?
+    /// The contexts for the `https` URLs of `--join`.
+    let joinTargets: [HostAndPort: TLSContextSource]
+    private let reloadRequests: Wakeup
+    private let hasReloaded = Atomic<Bool>(false)
+    private let log: Logger
+
+    /// - Parameter wakeup: signalled after each reload.
+    init(_ configuration: TLSConfiguration, name: String, waking wakeup: Wakeup, log: Logger) throws(SystemError) {
+        clients = try configuration.clients.map { port throws(SystemError) in
+            Port(name: "client", source: try TLSContextSource(.server, files: port.files), isRequired: port.isRequired)
+        }
+        peers = try configuration.peers.map { port throws(SystemError) in
+            let source = try TLSContextSource(.peer(name: name), files: port.files)
+            return Port(name: "peer", source: source, isRequired: port.isRequired)
+        }
+        if configuration.joinTargets.isEmpty {
+            joinTargets = [:]
+        } else {
+            let source = try TLSContextSource(.client, files: TLSFiles(authorities: configuration.joinAuthorities))
+            joinTargets = Dictionary(uniqueKeysWithValues: configuration.joinTargets.map { ($0, source) })
+        }
+        reloadRequests = try Wakeup()
+        self.log = log
+        for port in ports where !port.isRequired {
+            log.warning(
+                "plaintext_accepted",
+                [("port", .text(port.name)), ("advice", "once everyone uses TLS, restart without the 'optional' mode")])
+        }
+        if !ports.isEmpty { _ = try Thread.start(name: "tls") { [self] in reloadForever(waking: wakeup) } }
+    }
+
+    private var ports: [Port] { [clients, peers].compactMap(\.self) }
+
+    /// When the certificates of each port expire, in Unix seconds.
+    var expiries: [(port: String, seconds: Int64)] { ports.map { ($0.name, $0.source.current.expiry) } }
+
+    func requestReload() { reloadRequests.signal() }
+
+    /// Returns whether the files have been read again since the last call.
+    func takeReload() -> Bool {
+        hasReloaded.load(ordering: .relaxed) && hasReloaded.exchange(false, ordering: .acquiring)
+    }
+
+    private func reloadForever(waking wakeup: Wakeup) {
+        var throttle = LogThrottle(intervalMilliseconds: 3_600_000)
+        while true {
+            warnAboutExpiry(&throttle)
+            _ = reloadRequests.wait(milliseconds: ServerLimits.certificateReloadMilliseconds)
+            ports.forEach(reload)
+            hasReloaded.store(true, ordering: .releasing)
+            wakeup.signal()
+        }
+    }
+
+    private func reload(_ port: Port) {
+        do throws(SystemError) {
+            if try port.source.reload() { log.info("tls_reloaded", [("port", .text(port.name))]) }
+        } catch {
+            log.warning(
+                "tls_reload_failed",
+                [
+                    ("port", .text(port.name)), ("reason", "\(error)"),
+                    ("advice", "the previous certificates stay in use: correct the files before this member restarts"),
+                ])
+        }
+    }
+
+    private func warnAboutExpiry(_ throttle: inout LogThrottle) {
+        for (port, expiry) in expiries {
+            let seconds = max(0, expiry - Certificate.now)
+            guard seconds < ServerLimits.certificateWarningSeconds,
+                throttle.admit(port, now: SystemClock.monotonicMilliseconds()) != nil
+            else { continue }
+            log.warning(
+                "certificate_expires",
+                [
+                    ("port", .text(port)), ("hours_left", .number(UInt64(seconds / 3600))),
+                    ("advice", "renew the certificate or its authority: once it has expired, nobody can connect"),
+                ])
+        }
+    }
+}
+
+extension Server {
+    static func loadTLS(
+        _ configuration: ServerConfiguration, name: String, waking wakeup: Wakeup, log: Logger
+    ) throws(StartFailure) -> ServerTLS {
+        do throws(SystemError) {
+            return try ServerTLS(configuration.tls, name: name, waking: wakeup, log: log)
+        } catch {
+            throw StartFailure(
+                exit: .configuration, reason: "\(error)",
+                advice: "correct the TLS files, or issue new ones with 'concord tls member'")
+        }
+    }
+}

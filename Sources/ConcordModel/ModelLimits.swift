@@ -24,6 +24,20 @@ package enum ModelLimits {
     package static let waitsPerExpiryMax = 1000
     /// The maximum number of nested operations in one command, which bounds the size of its stored outcome.
     package static let stepsPerCommandMax = 1000
+    /// The maximum number of comparisons in a transaction. Each costs one lookup.
+    package static let comparisonsMax = 1000
+    /// The maximum number of nodes that one step of a transaction lists, which equals the size of an ordinary page.
+    package static let listedPerStepMax = 1000
+    /// An entry is closed once its commands reach this `Operation.extraWork`, because it is applied in a single turn.
+    package static let extraWorkPerEntry = 1000
+    /// The maximum length of a topic's name, which is its key without the leading slash.
+    package static let topicNameBytesMax = 255
+    /// The most messages that a topic can retain, bounded because a single command deletes them all.
+    package static let messagesPerTopicMax: UInt64 = 100_000
+    /// The memory for the messages of all topics together.
+    package static let topicBytesMax: UInt64 = 256 << 20
+    /// The valid age limits of a topic: from a second, which is the resolution of expiry, to a year.
+    package static let topicAgeMilliseconds: ClosedRange<UInt64> = 1000...31_536_000_000
     /// The maximum number of fencing tokens per write, one for each lock the writer holds.
     package static let tokensPerCommandMax = 64
     /// The maximum cluster size, counting learners and both halves of a joint configuration. Raft has the same limit.

@@ -24,8 +24,8 @@ extension Replica {
         }
     }
 
-    /// - Returns: the entry's cost, which is the largest of its command, event and revision counts. `nil` if the entry
-    ///   was not applied, because this member is halting or watchers must first read this turn's changes.
+    /// - Returns: the entry's cost, which is the largest of its estimated work and its event and revision counts. `nil` if
+    ///   the entry was not applied, because this member is halting or watchers must first read this turn's changes.
     private mutating func apply(_ entry: Entry) -> Int? {
         precondition(entry.index == appliedIndex.next, "an entry was applied out of order")
         var commands: [Command] = []
@@ -48,8 +48,10 @@ extension Replica {
             return 1
         case .commands:
             let (eventsBefore, revisionBefore) = (state.eventsMade, state.revision.rawValue)
+            var work = commands.count
             for command in commands {
                 let outcome = state.apply(command)
+                work += command.operation.extraWork
                 if command.operation.isLeaderOnly { leaderOperationApplied() }
                 if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
                 if let origin = command.origin, origin.member == record.id.rawValue, origin.boot == record.boot {
@@ -57,8 +59,7 @@ extension Replica {
                 }
                 settleClaims()
             }
-            return max(
-                commands.count, Int(state.eventsMade - eventsBefore), Int(state.revision.rawValue - revisionBefore))
+            return max(work, Int(state.eventsMade - eventsBefore), Int(state.revision.rawValue - revisionBefore))
         }
     }
 

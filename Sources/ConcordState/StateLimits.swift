@@ -44,4 +44,21 @@ package enum StateLimits {
     package static let countedNodesMax: UInt64 = 2_000_000
     /// The number of sequential names to try when the next ones were already created explicitly.
     package static let sequentialTriesMax = 1000
+    /// The nodes that all reads of a transaction may return. Every member runs them in `apply`, and a replay must fit
+    /// in `stepsPerAnswerMax`.
+    package static let transactionReadNodesMax = 5000
+    /// The keys and values that all reads of a transaction may return, which equals the size of an ordinary page.
+    package static let transactionReadBytesMax = 4 << 20
+    /// The maximum number of topics, and of remembered deleted ones, so that one query can scan them all.
+    package static let topicsMax: UInt64 = 10_000
+    package static let topicTombstonesMax: UInt64 = 10_000
+    /// The overhead per topic counted towards `stateBytesMax`, in addition to its key.
+    package static let topicBytes: UInt64 = 256
+    /// The overhead per message counted towards `stateBytesMax` and `ModelLimits.topicBytesMax`, in addition to its
+    /// value and its topic's key.
+    package static let messageBytes: UInt64 = 160
+    /// The number of overage messages that one command evicts, small enough to apply in a turn.
+    package static let messagesPerExpiryMax: UInt64 = 500
+    /// Message deadlines are rounded up to a multiple of this, so that many messages share one expiry command.
+    package static let messageExpiryMilliseconds: UInt64 = 1000
 }

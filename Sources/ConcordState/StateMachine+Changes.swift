@@ -41,6 +41,8 @@ extension StateMachine {
         guard revision < self.revision else { return revision > self.revision }
         switch subject {
         case .lock(let lock): return lockView(lock).changeRevision > revision
+        // Readers of a topic compare offsets instead.
+        case .topic: return true
         case .node(let key):
             if let node = tree.nodes.record(key.bytes) { return node.modifyRevision > revision.rawValue }
             if let tombstone = tree.tombstones.record(key.bytes) {

@@ -5,7 +5,7 @@ import ConcordModel
 
 extension StateMachine {
     /// The bytes counted towards `stateBytesMax`.
-    package var stateBytes: UInt64 { tree.bytes + tree.leases.bytes + locks.bytes + guards.bytes }
+    package var stateBytes: UInt64 { tree.bytes + tree.leases.bytes + locks.bytes + guards.bytes + topics.bytes }
 
     func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
         ChangeContext(
@@ -27,7 +27,7 @@ extension StateMachine {
             needed = guards.locks(guarding: key, andBelow: false)
         case .pathGuard(let change): needed = guards.locks(guarding: change.path, andBelow: true)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease, .lock,
-            .service:
+            .service, .transaction, .topic:
             break
         }
         try guards.check(command.tokens, against: locks, needed: needed)

@@ -11,6 +11,7 @@ extension StateMachine {
     /// - The members, any pending membership change and the per-member outcomes are dropped.
     /// - Leases become non-renewable, because their owners' view may no longer be valid. Each expires after one more
     ///   full TTL, along with everything it owns.
+    /// - Topics keep their messages, and their offsets continue above the new revision.
     ///
     /// - Parameter revision: far above any revision the old cluster issued, so that none is reused.
     /// - Parameter epoch: far above any epoch the old cluster reached.
@@ -20,6 +21,7 @@ extension StateMachine {
         self.revision = revision
         locks.lastFreed = revision.rawValue
         tree.leases.endRenewals()
+        topics.resetForNewCluster(revision: revision.rawValue)
         tree.dropHistory(floor: revision.rawValue + 1)
         beginEntry(epoch: epoch, clock: clock)
         idempotency.forgetOrigins()

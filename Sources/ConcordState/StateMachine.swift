@@ -17,6 +17,7 @@ package struct StateMachine: Sendable {
     var tree = Tree()
     var locks = LockTable()
     var guards = GuardTable()
+    @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     var membership = Membership()
 
@@ -77,37 +78,26 @@ extension StateMachine {
     /// outcome is stored under the command's origin, including refusals, so that a refused write cannot succeed when it
     /// is resent.
     package mutating func apply(_ command: Command) -> Outcome {
-        apply(command, steps: []) { $0.perform(command) }
-    }
-
-    /// Applies a command that may have several results, with the same checks and deduplication as any other.
-    /// - Parameter steps: all operations nested in the command, including those that it may skip.
-    /// - Parameter perform: runs the command unless it is a duplicate. It returns at most one result per step after the
-    ///   command's own, and must refuse steps below feature level 3, whose images cannot hold their results.
-    package mutating func apply(
-        _ command: Command, steps: [Operation], perform: (inout StateMachine) -> Outcome
-    ) -> Outcome {
-        precondition(steps.count <= ModelLimits.stepsPerCommandMax, "a command has too many steps")
         let operation = command.operation
         if let requiredEpoch = command.requiredEpoch, requiredEpoch != epoch {
             return outcome(RefusalError(.otherTerm), of: operation)
         }
         guard let origin = command.origin else {
             let added = tree.history.next
-            let outcome = applyOnce(command, steps, perform)
+            let outcome = applyOnce(command)
             enforceRetention(added: tree.history.next - added)
             return outcome
         }
         switch idempotency.lookUp(origin) {
         case .refused(let refused): return outcome(refused, of: operation)
-        case .known(let stored): return replay(stored, of: operation, steps: steps)
+        case .known(let stored): return replay(stored, of: operation)
         case .fresh: break
         }
         if idempotency.isFull(origin) {
             return outcome(RefusalError(.superseded, number: StateLimits.originOpenMax), of: operation)
         }
         let added = tree.history.next
-        let outcome = applyOnce(command, steps, perform)
+        let outcome = applyOnce(command)
         idempotency.store(StoredOutcome(outcome), for: origin, clock: clock)
         enforceRetention(added: tree.history.next - added)
         return outcome
@@ -115,25 +105,23 @@ extension StateMachine {
 
     /// Returns the outcome stored under a command's origin, if any. A member needs this when it installs a snapshot
     /// instead of applying the command's entry.
-    package func storedOutcome(_ command: Command, steps: [Operation] = []) -> Outcome? {
+    package func storedOutcome(_ command: Command) -> Outcome? {
         guard let origin = command.origin, let stored = idempotency.stored(for: origin) else { return nil }
-        var outcome = replay(stored, of: command.operation, steps: steps)
+        var outcome = replay(stored, of: command.operation)
         outcome.replayed = stored.wasReplay
         return outcome
     }
 
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
-    private mutating func applyOnce(
-        _ command: Command, _ steps: [Operation], _ perform: (inout StateMachine) -> Outcome
-    ) -> Outcome {
+    private mutating func applyOnce(_ command: Command) -> Outcome {
         let operation = command.operation
         let lookupResult: IdempotencyTables.LookupResult
         // The capacity check comes before the results are known, so it assumes that every step runs.
-        let needed = StateLimits.idempotencyRecordBytes + UInt64(steps.count) * StateLimits.stepResultBytes
+        let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
         var hash: UInt128 = 0
         switch command.retry {
         case .none:
-            return perform(&self)
+            return perform(command)
         case .client(let call):
             hash = StateMachine.hash(of: operation)
             lookupResult = idempotency.lookUp(call, hash: hash, outcomeBytes: needed, clock: clock, settings)
@@ -143,10 +131,10 @@ extension StateMachine {
         }
         switch lookupResult {
         case .refused(let refused): return outcome(refused, of: operation)
-        case .known(let stored): return replay(stored, of: operation, steps: steps)
+        case .known(let stored): return replay(stored, of: operation)
         case .fresh: break
         }
-        let outcome = perform(&self)
+        let outcome = perform(command)
         switch command.retry {
         case .none: break
         case .client(let call): idempotency.store(StoredOutcome(outcome), for: call, hash: hash, clock: clock)
@@ -188,6 +176,8 @@ extension StateMachine {
             case .lease(let lease): return try perform(lease, wallMilliseconds: command.wallMilliseconds)
             case .lock(let lock): return try perform(lock, wallMilliseconds: command.wallMilliseconds)
             case .pathGuard(let pathGuard): return try perform(pathGuard, wallMilliseconds: command.wallMilliseconds)
+            case .transaction(let transaction): return perform(transaction, of: command)
+            case .topic(let topic): return try perform(topic, change)
             case .service(let service): done = try tree.perform(service, settings, change)
             }
             revision = Revision(change.revision)
@@ -248,6 +238,10 @@ extension StateMachine {
             case .node(let query): return try answer(query, &budget)
             case .list(let query): return try answer(query, &budget)
             case .coordination(let query): return .coordination(try answer(query, &budget))
+            case .topic(let query): return .topic(try topics.answer(query, &budget))
+            case .history(let query):
+                if let refusal = refusal(of: query.at) { return refusal }
+                return try tree.changes(query, &budget).map { .history($0) } ?? .notFound
             case .settings: return .settings(settings.all(at: featureLevel), featureLevel: featureLevel)
             }
         } catch {

@@ -39,14 +39,7 @@ extension Command {
                 Command.keyLengths.contains(key.count), "the idempotency key is empty or too long")
             writer.writeBytes(key)
         }
-        if !tokens.isEmpty {
-            precondition(tokens.count <= ModelLimits.tokensPerCommandMax, "too many fencing tokens to encode")
-            writer.write(UInt32(tokens.count))
-            for token in tokens {
-                writer.write(key: token.lock)
-                writer.write(token.token.rawValue)
-            }
-        }
+        if !tokens.isEmpty { LockToken.encodeList(tokens, into: &writer) }
         operation.encode(into: &writer)
     }
 
@@ -108,7 +101,16 @@ extension Command {
 }
 
 extension LockToken {
-    fileprivate static func decodeList(_ reader: inout ByteReader) throws(ByteError) -> [LockToken] {
+    static func encodeList(_ tokens: [LockToken], into writer: inout ByteWriter) {
+        precondition(tokens.count <= ModelLimits.tokensPerCommandMax, "too many fencing tokens to encode")
+        writer.write(UInt32(tokens.count))
+        for token in tokens {
+            writer.write(key: token.lock)
+            writer.write(token.token.rawValue)
+        }
+    }
+
+    static func decodeList(_ reader: inout ByteReader) throws(ByteError) -> [LockToken] {
         let count = try reader.readCount(limit: ModelLimits.tokensPerCommandMax, bytesEach: 12)
         guard count > 0 else { throw .invalid }
         var tokens: [LockToken] = []
@@ -138,6 +140,8 @@ extension ClientRequestID {
 /// The payload of a `commands` log entry: the commands batched in one turn of the leader's event loop.
 package struct CommandBatch: Sendable {
     package private(set) var count: UInt32 = 0
+    /// The sum of `Operation.extraWork` over the client commands.
+    package private(set) var extraWork = 0
     private var writer = ByteWriter()
 
     package init() {
@@ -151,6 +155,7 @@ package struct CommandBatch: Sendable {
     package mutating func append(_ command: EncodedCommand) {
         precondition(Int(count) < ModelLimits.commandsPerEntryMax, "more commands were batched than an entry holds")
         writer.writeBytes(command.bytes)
+        extraWork += command.extraWork
         count += 1
     }
 

@@ -13,6 +13,7 @@ package struct EncodedCommand: Equatable, Sendable {
     package let formatFeatureLevel: UInt16
     /// The feature level that a build must support to apply this command.
     package let requiredFeatureLevel: UInt16
+    package let extraWork: Int
 
     package init(_ command: Command) {
         var writer = ByteWriter()
@@ -37,6 +38,7 @@ package struct EncodedCommand: Equatable, Sendable {
         needsDiskSpace = command.operation.needsDiskSpace
         formatFeatureLevel = command.formatFeatureLevel
         requiredFeatureLevel = command.requiredFeatureLevel
+        extraWork = command.operation.extraWork
     }
 
     /// Overwrites the fixed-size origin in place. The command must already have an origin.

@@ -44,6 +44,8 @@ extension Operation {
         case 35...37: self = .lock(try LockOperation(kind: kind, decoding: &reader))
         case 38...39: self = .pathGuard(try GuardOperation(kind: kind, decoding: &reader))
         case 40...42: self = .service(try ServiceOperation(kind: kind, decoding: &reader))
+        case 43: self = .transaction(try Transaction(decoding: &reader))
+        case 44...47: self = .topic(try TopicOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
         guard reader.position == bodyEnd else { throw .invalid }
@@ -64,6 +66,8 @@ extension Operation {
         case .lock(let lock): lock.kindByte
         case .pathGuard(let pathGuard): pathGuard.kindByte
         case .service(let service): service.kindByte
+        case .transaction: 43
+        case .topic(let topic): topic.kindByte
         }
     }
 
@@ -96,6 +100,8 @@ extension Operation {
         case .lock(let lock): lock.encodeBody(into: &writer)
         case .pathGuard(let pathGuard): pathGuard.encodeBody(into: &writer)
         case .service(let service): service.encodeBody(into: &writer)
+        case .transaction(let transaction): transaction.encodeBody(into: &writer)
+        case .topic(let topic): topic.encodeBody(into: &writer)
         }
     }
 

@@ -9,16 +9,16 @@ extension Operation {
         case .changeSettings(let values): values.map(\.setting.featureLevel).max() ?? 1
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
         case .memberInfo: 2
-        case .lease, .lock, .pathGuard, .service: 3
+        case .lease, .lock, .pathGuard, .service, .transaction, .topic: 3
         }
     }
 
     /// Whether only the leader may propose this operation. It is never forwarded, and clients cannot request it.
     package var isLeaderOnly: Bool {
         switch self {
-        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits): true
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire): true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
-            .lease, .lock, .pathGuard, .service:
+            .lease, .lock, .pathGuard, .service, .transaction, .topic:
             false
         }
     }
@@ -27,9 +27,10 @@ extension Operation {
     package var isBulk: Bool {
         switch self {
         case .delete(let delete): delete.recursive
+        case .transaction(let transaction): transaction.stepsCount > 1 || transaction.containsWrite(where: \.isBulk)
         case .lease(.expire), .lease(.revoke): true
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
-            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service:
+            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic:
             false
         }
     }
@@ -38,7 +39,7 @@ extension Operation {
         switch self {
         case .changeMembers, .cancelMemberChange: true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
-            .lock, .pathGuard, .service:
+            .lock, .pathGuard, .service, .transaction, .topic:
             false
         }
     }
@@ -47,11 +48,12 @@ extension Operation {
     /// still accepted on a full disk as long as the current log segments have space.
     package var needsDiskSpace: Bool {
         switch self {
+        case .transaction(let transaction): transaction.containsWrite(where: \.needsDiskSpace)
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard(.set),
-            .service(.register):
+            .service(.register), .topic(.publish):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock, .pathGuard, .service:
+            .lock, .pathGuard, .service, .topic:
             false
         }
     }

@@ -105,4 +105,6 @@ package enum Operation: Equatable, Sendable {
     case lock(LockOperation)
     case pathGuard(GuardOperation)
     case service(ServiceOperation)
+    case transaction(Transaction)
+    case topic(TopicOperation)
 }

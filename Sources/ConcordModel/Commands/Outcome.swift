@@ -23,6 +23,22 @@ package struct OperationResult: Equatable, Sendable {
         case lockQueued = 12
         case lockReleased = 13
         case guardChanged = 14
+        /// All comparisons of a transaction held.
+        case comparisonsHeld = 15
+        case comparisonFailed = 16
+        /// A transaction read `node`.
+        case found = 17
+        /// A transaction read or listed a node that does not exist.
+        case missing = 18
+        /// A transaction listed `nodes`; `number` is 1 if more follow.
+        case listed = 19
+        /// Marks the step that caused a refusal. It appears only in stored outcomes.
+        case stepRefused = 20
+        /// `number` is the offset of the message.
+        case published = 21
+        case topicCreated = 22
+        case topicChanged = 23
+        case topicDeleted = 24
     }
 
     package var status: Status
@@ -35,6 +51,8 @@ package struct OperationResult: Equatable, Sendable {
     /// Depends on the operation: the sequence number, the new counter value, the membership change number, or the count
     /// of deleted nodes. See `Status` for leases and locks.
     package var number: Int64?
+    /// The nodes that a step of a transaction listed.
+    package var nodes: [Node]?
 
     package init(status: Status, key: Key, node: Node?, number: Int64? = nil) {
         self.status = status
@@ -97,10 +115,18 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case ownedByNewerLease = 31
     /// The parent is an ephemeral node, which cannot have children.
     case parentIsEphemeral = 32
+    /// The reads of a transaction return too many nodes or bytes; `number` is the limit that was exceeded.
+    case readsTooLarge = 33
+    /// A transaction would take so long that it would stall other requests.
+    case tooMuchWork = 34
+    /// The message alone exceeds the bytes that its topic retains, which are in `number`.
+    case messageTooLarge = 35
 }
 
 package struct Refusal: Equatable, Sendable {
     package var code: RefusalCode
+    /// The position of the step at which a transaction was refused.
+    package var step: UInt16?
     package var key: Key?
     /// The current node, if a condition failed.
     package var node: Node?

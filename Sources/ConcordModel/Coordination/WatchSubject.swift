@@ -8,10 +8,12 @@ package enum WatchSubject: Hashable, Sendable {
     case subtree(Key)
     /// The holder and the queue of a lock.
     case lock(Key)
+    /// The messages of a topic.
+    case topic(Key)
 
     package var key: Key {
         switch self {
-        case .node(let key), .children(let key), .subtree(let key), .lock(let key): key
+        case .node(let key), .children(let key), .subtree(let key), .lock(let key), .topic(let key): key
         }
     }
 
@@ -21,7 +23,7 @@ package enum WatchSubject: Hashable, Sendable {
         case .node(let watched): key == watched
         case .children(let watched): key.parent == watched
         case .subtree(let watched): key == watched || key.isBelow(watched)
-        case .lock: false
+        case .lock, .topic: false
         }
     }
 

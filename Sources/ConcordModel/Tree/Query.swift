@@ -4,6 +4,8 @@ package enum Query: Equatable, Sendable {
     case list(ListQuery)
     case settings
     case coordination(CoordinationQuery)
+    case history(HistoryQuery)
+    case topic(TopicQuery)
 }
 
 package struct NodeQuery: Equatable, Sendable {
@@ -81,6 +83,8 @@ package enum QueryResult: Equatable, Sendable {
     case page(ListPage)
     case settings([SettingValue], featureLevel: UInt16)
     case coordination(CoordinationAnswer)
+    case history(HistoryPage)
+    case topic(TopicAnswer)
     case notFound
     /// The requested revision has been compacted.
     case compacted(firstAvailable: Revision)

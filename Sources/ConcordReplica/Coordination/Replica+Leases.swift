@@ -123,8 +123,8 @@ extension Replica {
 
     // MARK: Expiry
 
-    /// Proposes the expiry of overdue leases and lock waits, with at most one such entry in flight. This runs before
-    /// client writes are proposed, so that heavy load cannot starve expiry.
+    /// Proposes the expiry of overdue leases, lock waits and messages, with at most one such entry in flight. This
+    /// runs before client writes are proposed, so that heavy load cannot starve expiry.
     mutating func proposeExpiries() {
         guard tracksLeases, mayShareState, raft?.transferTarget == nil,
             lastExpiry.term != raftStatus.term || appliedIndex >= lastExpiry.index
@@ -134,6 +134,7 @@ extension Replica {
         if !leases.isEmpty { operations.append(.lease(.expire(leases))) }
         let waits = state.overdueWaits(clock: raft?.clusterClock ?? 0, limit: ReplicaLimits.expiredChangesPerEntry)
         if !waits.isEmpty { operations.append(.lock(.expireWaits(waits))) }
+        if let due = state.nextMessageDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.topic(.expire)) }
         guard !operations.isEmpty else { return }
         var batch = CommandBatch()
         for operation in operations {
@@ -169,12 +170,15 @@ extension Replica {
         return leases
     }
 
-    /// The earliest time at which a lease or a lock wait may expire.
+    /// The earliest time at which a lease, a lock wait or a message may expire.
     var nextExpiryDeadline: UInt64 {
         guard tracksLeases else { return .max }
         var deadline = leaseDeadlines.untilNext.map { now + max($0, 1) } ?? .max
         if let wait = state.nextWaitDeadline, let clock = raft?.clusterClock {
             deadline = min(deadline, now + max(wait - min(wait, clock), 1))
+        }
+        if let due = state.nextMessageDeadline, let clock = raft?.clusterClock {
+            deadline = min(deadline, now + max(due - min(due, clock), 1))
         }
         return deadline
     }

@@ -62,6 +62,9 @@ struct PollTable: Sendable {
 extension Replica {
     /// Answers a poll whose read barrier has completed, or parks it until its subject changes.
     mutating func answerPoll(_ read: PendingRead, _ poll: Poll, stepsTaken: inout Int) {
+        if case .topic(.messages(let messages)) = poll.query {
+            return answerPoll(read, poll, for: messages, stepsTaken: &stepsTaken)
+        }
         let after = poll.after ?? state.revision
         if now >= poll.until || endsWaits || state.hasChanged(poll.subject, since: after) {
             return reply(read.request, .answer(state.answer(poll.query, stepsTaken: &stepsTaken)))
@@ -76,6 +79,7 @@ extension Replica {
     /// needed: the poll's first barrier guarantees that this state was current at some point after the request arrived.
     mutating func wakePolls() {
         let locks = state.takeChangedLocks()
+        let topics = state.takeChangedTopics()
         guard polls.count > 0 || tracksChanges, stateWasReplaced || state.revision > polls.notifiedRevision else {
             stateWasReplaced = false
             return
@@ -84,6 +88,7 @@ extension Replica {
         var subjects = stateWasReplaced ? nil : state.subjectsChanged(since: polls.notifiedRevision)
         stateWasReplaced = false
         subjects?.formUnion(locks.map { .lock($0) })
+        subjects?.formUnion(topics.map { .topic($0) })
         if tracksChanges {
             effects.changes = ChangedSubjects(
                 subjects: subjects, since: polls.notifiedRevision, mayBeEvicted: mustNotifyWatchers)

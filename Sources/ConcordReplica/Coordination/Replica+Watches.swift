@@ -11,6 +11,8 @@ package struct WatchRequest: Equatable, Sendable {
     package var after: Revision?
     /// Whether the watch starts with a listing of the current nodes.
     package var isInitial: Bool
+    /// Where to start if the subject is a topic.
+    package var from = TopicCursor.next
 
     package init(subject: WatchSubject, after: Revision?, isInitial: Bool) {
         self.subject = subject
@@ -24,6 +26,8 @@ package struct WatchStart: Sendable {
     /// Events start after this revision. The watcher already has the earlier changes, or gets them from `listing`.
     package var revision: Revision
     package var listing: WatchListing?
+    /// The first offset to send if the subject is a topic.
+    package var offset: UInt64?
     /// The watcher's revision is ahead of the cluster's, so it comes from another cluster or predates a restore.
     package var isDiverged = false
 
@@ -54,7 +58,7 @@ package struct WatchListing: Sendable {
         isBegun = true
         let scope: ListQuery.Scope
         switch subject {
-        case .node, .lock: return isFirst ? nodes : nil
+        case .node, .lock, .topic: return isFirst ? nodes : nil
         case .children: scope = .children
         case .subtree: scope = .subtree
         }

@@ -22,7 +22,7 @@ extension Replica {
             case .cluster: askPositions(for: read)
             case .backup: answerBackup(read)
             case .poll(let poll): answerPoll(read, poll, stepsTaken: &stepsTaken)
-            case .watch(let watches): reply(read.request, .watch(watches.map { start(of: $0) }))
+            case .watch(let watches): answerWatches(watches, of: read.request)
             case .lease(let lease, let remaining):
                 var answer = state.answer(.coordination(.lease(lease)), stepsTaken: &stepsTaken)
                 if case .coordination(.lease(var view)) = answer {

@@ -276,6 +276,7 @@ extension Replica {
 extension CommandBatch {
     fileprivate var isFull: Bool {
         byteCount >= ReplicaLimits.batchBytes || Int(count) == ModelLimits.commandsPerEntryMax
+            || extraWork >= ModelLimits.extraWorkPerEntry
     }
 }
 

@@ -49,7 +49,8 @@ extension Operation {
                 (HistoryTerm.condition, delete.condition.history),
             ]
             return ("delete", delete.key, HistoryTerm.map(fields))
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease, .lock,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+            .topic, .lease, .lock,
             .pathGuard, .service:
             return nil
         }

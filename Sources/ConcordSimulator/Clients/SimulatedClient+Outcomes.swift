@@ -241,7 +241,8 @@ extension Operation {
             let digits = Array(String(number).utf8)
             let zeros = [UInt8](repeating: UInt8(ascii: "0"), count: max(0, Int(create.width) - digits.count))
             return Key(create.parent.bytes + [Key.separator] + create.prefix + zeros + digits)
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease, .lock,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+            .topic, .lease, .lock,
             .pathGuard, .service:
             return nil
         }
@@ -253,7 +254,8 @@ extension Operation {
         case .put(let put): put.value?.count ?? 0
         case .createSequential(let create): create.value?.count ?? 0
         case .increment: 20
-        case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
+        case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
+            .transaction, .topic, .lease,
             .lock, .pathGuard, .service:
             0
         }
@@ -276,7 +278,8 @@ extension Operation {
             switch self {
             case .put, .createSequential: valueBytesMost
             case .increment: String(result.number ?? 0).utf8.count
-            case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
+            case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
+                .transaction, .topic, .lease,
                 .lock, .pathGuard, .service:
                 0
             }

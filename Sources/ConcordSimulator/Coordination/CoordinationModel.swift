@@ -193,7 +193,9 @@ extension Operation {
         case .increment(let increment): increment.key.isHidden
         case .createSequential(let create): create.parent.isHidden
         case .delete(let delete): delete.key.isHidden
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo: false
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+            .topic:
+            false
         }
     }
 

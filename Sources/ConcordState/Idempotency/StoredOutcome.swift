@@ -66,6 +66,7 @@ struct StoredOutcome: Equatable, Sendable {
             verdict = .refused(refusal.code)
             number = refusal.number
             setting = refusal.setting
+            if let step = refusal.step { stepResults = [StepResult(number: nil, status: .stepRefused, step: step)] }
         }
     }
 }
@@ -86,6 +87,19 @@ extension Operation {
         return code == .parentNotFound ? target?.parent : target
     }
 
+    var stepsCount: Int { if case .transaction(let transaction) = self { transaction.stepsCount } else { 0 } }
+
+    /// Returns the key reported in a refusal, which for a transaction is that of the refused step.
+    fileprivate func namedKey(refusal code: RefusalCode, step: UInt16?) -> Key? {
+        guard let step, case .transaction(let transaction) = self else { return namedKey(refusal: code) }
+        switch transaction.step(at: step) {
+        case .write(let operation, _): return operation.namedKey(refusal: code)
+        case .get(let key): return key
+        case .list(let listing): return listing.key
+        case nil: return nil
+        }
+    }
+
     /// The key the operation acts on; `nil` if it has none.
     private var target: Key? {
         switch self {
@@ -97,8 +111,9 @@ extension Operation {
         case .lock(.release(let lock, _, _)): lock
         case .pathGuard(let change): change.path
         case .service(let change): change.instance.key
+        case .topic(let change): change.topic
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock(.expireWaits):
+            .lock(.expireWaits), .transaction:
             nil
         }
     }
@@ -110,7 +125,9 @@ extension OperationResult.Status {
         switch self {
         case .created, .replaced, .deleted: false
         case .settingsChanged, .memberChangeBegun, .memberChangeCancelled, .memberInfoChanged, .leaseGranted,
-            .leaseEnded, .lockGranted, .lockHeldAlready, .lockQueued, .lockReleased, .guardChanged:
+            .leaseEnded, .lockGranted, .lockHeldAlready, .lockQueued, .lockReleased, .guardChanged, .comparisonsHeld,
+            .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
+            .topicDeleted:
             true
         }
     }
@@ -123,49 +140,44 @@ extension RefusalCode {
 
 extension StateMachine {
     /// Builds the outcome of a refusal from the current state.
-    func outcome(_ refused: RefusalError, of operation: Operation) -> Outcome {
+    func outcome(_ refused: RefusalError, of operation: Operation, step: UInt16? = nil) -> Outcome {
         var refusal = Refusal(
-            refused.code, key: operation.namedKey(refusal: refused.code), number: refused.number,
+            refused.code, key: operation.namedKey(refusal: refused.code, step: step), number: refused.number,
             setting: refused.setting)
         if refused.code.showsNode, let key = refusal.key {
             refusal.node = tree.currentVersion(key.bytes, key.bytes.count)?.node(key: key, withValue: true)
         }
         refusal.lock = refused.lock
+        refusal.step = step
         if refused.code == .lockHeld, let lock = refusal.key { refusal.holder = lockView(lock).holder }
         return Outcome(revision: revision, verdict: .refused(refusal))
     }
 
     /// Rebuilds the original outcome for a retry, reading its nodes from the history at the original revision.
-    func replay(_ stored: StoredOutcome, of operation: Operation, steps: [Operation]) -> Outcome {
-        // All results share one budget, so that a replay never costs more than a query.
+    func replay(_ stored: StoredOutcome, of operation: Operation) -> Outcome {
         var budget = StepBudget()
         let revision = stored.revision
         var outcome = Outcome(revision: Revision(revision), verdict: .applied([]), replayed: true)
-        func result(_ status: OperationResult.Status, _ number: Int64?, of operation: Operation?) -> OperationResult {
-            let key = operation?.namedKey(status: status, number: number) ?? .root
-            var result = OperationResult(status: status, key: key, node: nil, number: number)
-            guard operation != nil, !status.isWithoutNode else { return result }
-            let found =
-                status == .deleted
-                ? deletedNode(key, at: revision, &budget) : node(key, at: revision, withValue: false, &budget)
-            result.node = found.node
-            if found.isOmitted { outcome.valuesOmitted = true }
-            return result
-        }
         switch stored.verdict {
         case .applied(let status):
-            var results = [result(status, stored.number.map { Int64(bitPattern: $0) }, of: operation)]
-            for stored in stored.stepResults {
-                // An image may name any step, because it does not contain the command.
-                let step = Int(stored.step) < steps.count ? steps[Int(stored.step)] : nil
-                var next = result(stored.status, stored.number, of: step)
-                next.step = stored.step
-                results.append(next)
+            let number = stored.number.map { Int64(bitPattern: $0) }
+            let key = operation.namedKey(status: status, number: number)
+            var result = OperationResult(status: status, key: key, node: nil, number: number)
+            var steps: [OperationResult] = []
+            if case .transaction(let transaction) = operation {
+                (steps, outcome.valuesOmitted) = replaySteps(stored, of: transaction)
+            } else if !status.isWithoutNode {
+                (result.node, outcome.valuesOmitted) =
+                    status == .deleted
+                    ? deletedNode(key, at: revision, &budget) : node(key, at: revision, withValue: false, &budget)
             }
-            outcome.verdict = .applied(results)
+            outcome.verdict = .applied([result] + steps)
         case .refused(let code):
+            let step = stored.stepResults.first?.step
             var refusal = Refusal(
-                code, key: operation.namedKey(refusal: code), number: stored.number, setting: stored.setting)
+                code, key: operation.namedKey(refusal: code, step: step), number: stored.number, setting: stored.setting
+            )
+            refusal.step = step
             if code.showsNode, let key = refusal.key {
                 (refusal.node, outcome.valuesOmitted) = node(key, at: revision, withValue: true, &budget)
             }

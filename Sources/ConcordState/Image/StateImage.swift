@@ -32,10 +32,15 @@ package enum StateImage {
         case lock = 9
         case waiter = 10
         case pathGuard = 11
+        case topic = 12
+        case message = 13
 
-        /// Returns the record kinds that a format version contains.
+        /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
+        var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }
+
+        /// Returns the counted record kinds that a format version contains.
         static func all(in version: UInt16) -> [Kind] {
-            allCases.filter { version >= 3 || $0.rawValue <= Kind.outcome.rawValue }
+            allCases.filter { version >= 3 ? $0.isCounted : $0.rawValue <= Kind.outcome.rawValue }
         }
     }
 

@@ -77,6 +77,8 @@ package struct StateImageReader: Sendable {
                 try enter(.pathGuard)
                 try checkAscending(to: pathGuard.key)
                 state.guards.restore(pathGuard)
+            case .topic(let topic): try take(topic)
+            case .message(let message): try take(message)
             }
         }
     }
@@ -98,12 +100,14 @@ package struct StateImageReader: Sendable {
 
     private mutating func enter(_ kind: StateImage.Kind) throws(StateImageError) {
         if kind != section {
-            guard kind.rawValue > section.rawValue, counts.count > Int(kind.rawValue) - 1 else {
+            let isKnown = kind.isCounted ? counts.count > Int(kind.rawValue) - 1 : state.featureLevel >= 3
+            guard kind.rawValue > section.rawValue, isKnown else {
                 throw .inconsistent("a record out of order")
             }
             section = kind
             lastKey = nil
         }
+        guard kind.isCounted else { return }
         guard counts[Int(kind.rawValue) - 1] > 0 else { throw .inconsistent("more records than declared") }
         counts[Int(kind.rawValue) - 1] -= 1
     }
@@ -133,6 +137,18 @@ package struct StateImageReader: Sendable {
         }
         hash = globals.hash
         counts += globals.counts
+    }
+
+    private mutating func take(_ topic: TopicRecord) throws(StateImageError) {
+        try enter(.topic)
+        try checkAscending(to: topic.key)
+        try state.topics.restore(topic, revision: state.revision.rawValue)
+    }
+
+    private mutating func take(_ message: MessageRecord) throws(StateImageError) {
+        try enter(.message)
+        try checkAscending(to: message.key)
+        try state.topics.restore(message, revision: state.revision.rawValue)
     }
 
     private mutating func take(_ event: HistoryEvent) throws(StateImageError) {

@@ -31,6 +31,8 @@ enum StateImageRecord {
     case lock(LockRecord)
     case waiter(LockWaiterRecord)
     case pathGuard(GuardRecord)
+    case topic(TopicRecord)
+    case message(MessageRecord)
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         guard let kind = StateImage.Kind(rawValue: try reader.readUInt8()) else { throw .invalid }
@@ -49,6 +51,8 @@ enum StateImageRecord {
         case .lock: self = .lock(try LockRecord(decoding: &reader))
         case .waiter: self = .waiter(try LockWaiterRecord(decoding: &reader))
         case .pathGuard: self = .pathGuard(try GuardRecord(decoding: &reader))
+        case .topic: self = .topic(try TopicRecord(decoding: &reader))
+        case .message: self = .message(try MessageRecord(decoding: &reader))
         }
     }
 }
@@ -303,7 +307,7 @@ extension OutcomeRecord {
             wasReplay: flags & StateImage.OutcomeFlag.wasReplay != 0)
         if flags & StateImage.OutcomeFlag.hasStepResults != 0 {
             let count = try reader.readCount(limit: ModelLimits.stepsPerCommandMax, bytesEach: 4)
-            guard count > 0, case .applied = verdict else { throw .invalid }
+            guard count > 0 else { throw .invalid }
             outcome.stepResults.reserveCapacity(count)
             for _ in 0..<count { outcome.stepResults.append(try StoredOutcome.StepResult(decoding: &reader)) }
         }

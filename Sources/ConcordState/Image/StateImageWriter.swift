@@ -18,6 +18,8 @@ package struct StateImageWriter: Sendable {
     private var lock: OrderedIndex<LockRecord>.Cursor
     private var waiter: OrderedIndex<LockWaiterRecord>.Cursor
     private var pathGuard: OrderedIndex<GuardRecord>.Cursor
+    private var topic: OrderedIndex<TopicRecord>.Cursor
+    private var message: OrderedIndex<MessageRecord>.Cursor
 
     package init(_ state: StateMachine) {
         self.state = state
@@ -32,6 +34,8 @@ package struct StateImageWriter: Sendable {
         lock = state.locks.locks.start
         waiter = state.locks.waiters.start
         pathGuard = state.guards.records.start
+        topic = state.topics.records.start
+        message = state.topics.messages.start
     }
 
     /// Returns the next piece, or `nil` at the end. A piece holds whole records and may exceed `bytes` by one record.
@@ -40,7 +44,7 @@ package struct StateImageWriter: Sendable {
         var writer = ByteWriter(capacity: Swift.min(bytes, 1 << 20))
         while writer.bytes.count < bytes, let current = section {
             if !writeRecord(of: current, into: &writer) {
-                section = StateImage.Kind(rawValue: current.rawValue + 1)
+                section = StateImage.Kind.allCases.first { $0.rawValue > current.rawValue }
             }
         }
         return writer.bytes.isEmpty ? nil : writer.bytes
@@ -93,7 +97,8 @@ package struct StateImageWriter: Sendable {
             record.encode(into: &writer)
             sum &+= StateHash.digest(of: record)
             state.idempotency.outcomes.advance(&outcome)
-        case .lease, .lock, .waiter, .pathGuard: return writeCoordinationRecord(of: kind, into: &writer)
+        case .lease, .lock, .waiter, .pathGuard, .topic, .message:
+            return writeCoordinationRecord(of: kind, into: &writer)
         }
         return true
     }
@@ -122,6 +127,16 @@ extension StateImageWriter {
             record.encode(into: &writer)
             sum &+= StateHash.digest(of: record)
             state.guards.records.advance(&pathGuard)
+        case .topic:
+            guard let record = state.topics.records.record(at: topic) else { return false }
+            record.encode(into: &writer)
+            sum &+= StateHash.digest(of: record)
+            state.topics.records.advance(&topic)
+        case .message:
+            guard let record = state.topics.messages.record(at: message) else { return false }
+            record.encode(into: &writer)
+            sum &+= StateHash.digest(of: record)
+            state.topics.messages.advance(&message)
         case .globals, .node, .directory, .event, .origin, .client, .outcome:
             preconditionFailure("the record kind is not a coordination record")
         }

@@ -21,6 +21,8 @@ enum StateHash {
         static let lock: UInt64 = 10
         static let waiter: UInt64 = 11
         static let pathGuard: UInt64 = 12
+        static let topic: UInt64 = 13
+        static let message: UInt64 = 14
     }
 
     static func digest(of node: NodeRecord) -> UInt128 {
@@ -167,6 +169,29 @@ enum StateHash {
         return stream.finish()
     }
 
+    static func digest(of topic: TopicRecord) -> UInt128 {
+        var stream = SipHashStream()
+        stream.add(Tag.topic)
+        stream.add(topic.waitingOffset)
+        stream.add(topic.startOffset)
+        stream.add(topic.nextOffset)
+        stream.add(topic.retention?.messages ?? 0)
+        stream.add(topic.retention?.bytes ?? 0)
+        stream.add(topic.retention?.ageMilliseconds ?? 0)
+        stream.add(topic.key, from: 0, count: topic.key.count)
+        return stream.finish()
+    }
+
+    static func digest(of message: MessageRecord) -> UInt128 {
+        var stream = SipHashStream()
+        stream.add(Tag.message)
+        stream.add(message.revision)
+        stream.add(message.clock)
+        stream.add(message.key, from: 0, count: message.key.count)
+        stream.add(message.value, from: 0, count: message.value.count)
+        return stream.finish()
+    }
+
     private static func add(_ counters: ChildCounters, to stream: inout SipHashStream) {
         stream.add(counters.childRevision)
         stream.add(counters.childVersion)
@@ -178,7 +203,7 @@ extension StateMachine {
     /// The sum of the digests of all replicated records, maintained incrementally by `apply`.
     package var stateHash: UInt128 {
         tree.digest &+ tree.history.digest &+ idempotency.digest &+ membership.digest &+ globalsDigest
-            &+ tree.leases.digest &+ locks.digest &+ guards.digest
+            &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest
     }
 
     /// Recomputes the state hash from every record. A result that differs from `stateHash` indicates memory corruption.
@@ -203,7 +228,11 @@ extension StateMachine {
 
     private func recomputedCoordinationDigest() -> UInt128 {
         tree.leases.records.sum(StateHash.digest) &+ locks.locks.sum(StateHash.digest)
-            &+ locks.waiters.sum(StateHash.digest) &+ guards.records.sum(StateHash.digest)
+            &+ locks.waiters.sum(StateHash.digest) &+ guards.records.sum(StateHash.digest) &+ recomputedTopicsDigest()
+    }
+
+    private func recomputedTopicsDigest() -> UInt128 {
+        topics.records.sum(StateHash.digest) &+ topics.messages.sum(StateHash.digest)
     }
 
     /// The recomputed digest of the state outside the tables: the globals and the membership.

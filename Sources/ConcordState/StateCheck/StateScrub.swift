@@ -3,7 +3,7 @@
 /// A pass works on a copy-on-write copy of the state. Records written during the pass are checked by the next one.
 package struct StateScrub: Sendable {
     private enum Section: CaseIterable {
-        case nodes, directories, events, outcomes, origins, clients, leases, locks, waiters, guards
+        case nodes, directories, events, outcomes, origins, clients, leases, locks, waiters, guards, topics, messages
     }
 
     private let state: StateMachine
@@ -22,6 +22,8 @@ package struct StateScrub: Sendable {
     private var lock: OrderedIndex<LockRecord>.Cursor
     private var waiter: OrderedIndex<LockWaiterRecord>.Cursor
     private var pathGuard: OrderedIndex<GuardRecord>.Cursor
+    private var topic: OrderedIndex<TopicRecord>.Cursor
+    private var message: OrderedIndex<MessageRecord>.Cursor
 
     package init(_ state: StateMachine) {
         self.state = state
@@ -37,6 +39,8 @@ package struct StateScrub: Sendable {
         lock = state.locks.locks.start
         waiter = state.locks.waiters.start
         pathGuard = state.guards.records.start
+        topic = state.topics.records.start
+        message = state.topics.messages.start
     }
 
     /// The number of records in a full pass.
@@ -75,6 +79,8 @@ package struct StateScrub: Sendable {
         case .locks: state.locks.locks.count
         case .waiters: state.locks.waiters.count
         case .guards: state.guards.records.count
+        case .topics: state.topics.records.count
+        case .messages: state.topics.messages.count
         }
     }
 
@@ -122,6 +128,14 @@ package struct StateScrub: Sendable {
             guard let record = state.guards.records.record(at: pathGuard) else { return nil }
             state.guards.records.advance(&pathGuard)
             return (StateHash.digest(of: record), record.key.count)
+        case .topics:
+            guard let record = state.topics.records.record(at: topic) else { return nil }
+            state.topics.records.advance(&topic)
+            return (StateHash.digest(of: record), Int(record.countedBytes))
+        case .messages:
+            guard let record = state.topics.messages.record(at: message) else { return nil }
+            state.topics.messages.advance(&message)
+            return (StateHash.digest(of: record), Int(record.countedBytes))
         }
     }
 }

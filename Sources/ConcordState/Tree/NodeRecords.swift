@@ -37,6 +37,7 @@ struct Body: Sendable {
     var valueCount: Int { bytes.count - keyCount - (hasLease ? Body.leaseBytes : 0) }
     var key: Key { Key(Array(bytes[..<keyCount])) }
     var value: [UInt8]? { hasValue ? Array(bytes[keyCount..<keyCount + valueCount]) : nil }
+    var valueSlice: ArraySlice<UInt8>? { hasValue ? bytes[keyCount..<keyCount + valueCount] : nil }
     /// The owning lease; `nil` for a persistent node.
     var lease: LeaseID? { hasLease ? LeaseID(recordKey: bytes[(bytes.count - Body.leaseBytes)...]) : nil }
 

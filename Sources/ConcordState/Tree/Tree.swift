@@ -242,9 +242,8 @@ extension Tree {
 
     /// Records the last number used for a sequential child.
     mutating func setSequence(_ number: UInt64, of parent: Key) {
-        guard let location = directories.find(parent.bytes) else {
-            preconditionFailure("the parent of a sequential node has no directory record")
-        }
+        // The record is missing if a transaction created and deleted the only child.
+        let location = directories.find(parent.bytes) ?? makeDirectory(parent.bytes, parent.bytes.count)
         let (removed, added) = directories.update(location) { directory in
             let removed = directory.digest
             directory.sequence = number

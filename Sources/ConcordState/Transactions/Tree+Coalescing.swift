@@ -1,0 +1,32 @@
+import ConcordModel
+
+extension Tree {
+    /// Reduces the changes since `original` to one event per path, which leads directly to the path's final state.
+    mutating func coalesceChanges(since original: Tree, _ change: ChangeContext) {
+        let numbers = original.history.next..<history.next
+        let hasRepeats = numbers.contains { number in numbers.contains(history.events.read(number) { $0.previousOfKey })
+        }
+        guard hasRepeats else { return }
+        let keys = Set(numbers.map { history.events[$0].body.key }).sorted()
+        let target = self
+        self = original
+        // Children sort after their parents, so they are removed first and created last.
+        for key in keys.reversed() where target.nodes.find(key.bytes) == nil && nodes.find(key.bytes) != nil {
+            remove(key, change)
+        }
+        for key in keys {
+            guard let node = target.nodes.record(key.bytes) else { continue }
+            if let location = nodes.find(key.bytes) {
+                replace(location, key, value: node.body.value, lease: node.body.lease, change)
+            } else {
+                create(key, value: node.body.value, lease: node.body.lease, isCounted: node.isCounted, change)
+            }
+        }
+        for key in keys + keys.compactMap(\.parent) where sequence(of: key) != target.sequence(of: key) {
+            setSequence(target.sequence(of: key), of: key)
+        }
+    }
+
+    /// Returns the last number used for a sequential child of `parent`; 0 if there was none.
+    func sequence(of parent: Key) -> UInt64 { directories.record(parent.bytes)?.sequence ?? 0 }
+}

@@ -1,0 +1,45 @@
+import ConcordModel
+
+extension Tree {
+    /// Returns one page of a node's changes, or `nil` if the node neither exists nor appears in the history.
+    func changes(_ query: HistoryQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> HistoryPage? {
+        let key = query.key.bytes
+        guard var number = nodes.record(key)?.lastEvent ?? tombstones.record(key)?.lastEvent else { return nil }
+        if let at = query.at?.rawValue { number = try lastEvent(of: key, at: at, newest: number, &budget) }
+        var page = HistoryPage(events: [], oldestRevision: Revision(Swift.max(history.floor, 1)), next: nil)
+        var bytes = 0
+        while history.events.contains(number) {
+            var event = history.events[number]
+            guard page.events.count < query.limit, bytes < query.bytesMax else {
+                page.next = Revision(event.revision)
+                break
+            }
+            try budget.spend(StateLimits.stepsPerNode)
+            if !query.withValues { event.after = event.after.map { Body(key: key, value: nil, lease: $0.lease) } }
+            page.events.append(Tree.event(event))
+            bytes += key.count + (event.after?.valueCount ?? 0)
+            number = event.previousOfKey
+        }
+        return page
+    }
+
+    /// Returns the number of a key's last event at or before `revision`.
+    private func lastEvent(of key: [UInt8], at revision: UInt64, newest: UInt64, _ budget: inout StepBudget)
+        throws(StepBudgetExceeded) -> UInt64
+    {
+        // A cursor names a revision that changed the key, so later pages are found without walking the earlier ones.
+        var number = history.firstNumber(after: revision) - 1
+        while history.events.contains(number), history.events.read(number, { $0.revision }) == revision {
+            try budget.spend(1)
+            let body = history.events[number].body
+            if body.keyCount == key.count, body.bytes.starts(with: key) { return number }
+            number -= 1
+        }
+        number = newest
+        while history.events.contains(number), history.events.read(number, { $0.revision }) > revision {
+            try budget.spend(1)
+            number = history.events.read(number) { $0.previousOfKey }
+        }
+        return number
+    }
+}

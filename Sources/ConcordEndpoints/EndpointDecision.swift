@@ -46,6 +46,10 @@ package struct PendingReply: Sendable {
         case memberChange
         case coordination(CoordinationReply)
         case watch([WatchedSubject])
+        case transaction(TransactionShape)
+        /// A read that `waits` is not refused if the topic does not exist yet.
+        case topic(waits: Bool)
+        case history(withValues: Bool)
 
         var isMemberChange: Bool {
             if case .memberChange = self { true } else { false }

@@ -1,5 +1,5 @@
 import ConcordAPI
-import ConcordHTTP
+package import ConcordHTTP
 
 package enum EndpointLimits {
     /// The timeout for requests that do not specify one.
@@ -21,6 +21,9 @@ package enum EndpointLimits {
     package static let keepAliveBytesMax = 256 << 10
     /// The body limit of a service registration (with metadata) or a lock request (with the holder's value).
     package static let registrationBytesMax = 64 << 10
+    /// A transaction may carry several values, so its body may exceed that of any other request.
+    package static let largeBody = HTTPLargeBody(
+        path: Resource.transaction.template, bytesMax: ParsedTransaction.bytesMax)
     /// Proxies reject a weight of 0 and sum weights in 32 bits.
     static let instanceWeights: ClosedRange<UInt64> = 1...1_000_000
     /// The most nodes that `?recursive&batch` deletes per revision. This equals the default limit for one command.

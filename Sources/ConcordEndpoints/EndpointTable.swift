@@ -27,6 +27,9 @@ enum Resource: UInt8, Sendable {
     case service
     case instance
     case draining
+    case transaction
+    case topics
+    case topic
     case watch
 
     var template: StaticString {
@@ -55,6 +58,9 @@ enum Resource: UInt8, Sendable {
         case .service: "/v1/services/{name}"
         case .instance: "/v1/services/{name}/{instance}"
         case .draining: "/v1/services/{name}/{instance}/drain"
+        case .transaction: "/v1/txn"
+        case .topics: "/v1/topics"
+        case .topic: "/v1/topics/{name}"
         }
     }
 
@@ -67,7 +73,7 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .metrics,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -83,6 +89,8 @@ enum Resource: UInt8, Sendable {
             self = .lock
         } else if path.starts(with: "/v1/guards/") {
             self = .pathGuard
+        } else if path.starts(with: "/v1/topics/") {
+            self = .topic
         } else if path.starts(with: "/v1/leases/") {
             let names = path.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).dropFirst(3)
             guard names.count == 1 || names.count == 2 && names.last?.equals("keepalive") == true else { return nil }
@@ -119,6 +127,12 @@ enum Action: UInt8, Sendable {
     case checkLive
     case checkReady
     case readMetrics
+    case transact
+    case publish
+    case readTopic
+    case setRetention
+    case deleteTopic
+    case listTopics
     case grantLease
     case keepAlive
     case keepAliveMany
@@ -144,11 +158,12 @@ enum Action: UInt8, Sendable {
     var takesBody: Bool {
         switch self {
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
-            .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany:
+            .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention:
             true
         case .readNode, .deleteNode, .readCluster, .cancelMemberChange, .readSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .releaseLock,
-            .readLock, .listLocks, .readGuard, .removeGuard, .deregister, .readService, .listServices, .readMetrics,
+            .readLock, .listLocks, .readGuard, .removeGuard, .readTopic, .deleteTopic, .listTopics, .deregister,
+            .readService, .listServices, .readMetrics,
             .watch:
             false
         }
@@ -186,6 +201,14 @@ struct Endpoint: Sendable {
         Endpoint(.head, .node, .readNode, .inState(.kv, .read), .reading),
         Endpoint(.get, .root, .readNode, .inState(.kv, .read), .reading),
         Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .lease, .timeout]),
+        Endpoint(.post, .transaction, .transact, .inState(.kv, .read), [.timeout]),
+        Endpoint(.post, .topic, .publish, .inState(.topics, .write), [.timeout]),
+        Endpoint(
+            .get, .topic, .readTopic, .inState(.topics, .read),
+            [.from, .follow, .wait, .limit, .progress, .consistency, .minRevision, .timeout]),
+        Endpoint(.put, .topic, .setRetention, .inState(.topics, .admin), [.timeout]),
+        Endpoint(.delete, .topic, .deleteTopic, .inState(.topics, .admin), [.timeout]),
+        Endpoint(.get, .topics, .listTopics, .inState(.topics, .read), [.prefix, .limit, .next, .timeout]),
         Endpoint(.get, .cluster, .readCluster, .inState(.cluster, .read), [.timeout]),
         Endpoint(.post, .leader, .moveLeadership, .inState(.cluster, .write), [.timeout]),
         Endpoint(.post, .change, .changeMembers, .inState(.cluster, .admin), [.timeout]),

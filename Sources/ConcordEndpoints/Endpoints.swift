@@ -46,12 +46,19 @@ package struct Endpoints: Sendable {
         if endpoint.method != .get { try request.checkContentHeaders() }
         switch endpoint.action {
         case .readNode:
+            if parameters.flags.contains(.history) { return try readHistory(request, parameters) }
             return parameters.flags.contains(.children)
                 ? try list(request, parameters) : try readNode(request, parameters)
         case .putNode: return try put(request, parameters)
         case .createSequential: return try createSequential(request, parameters)
         case .increment: return try increment(request, parameters)
         case .deleteNode: return try delete(request, parameters)
+        case .transact: return try transact(request, parameters)
+        case .publish: return try publish(request, parameters)
+        case .readTopic: return try readTopic(request, parameters)
+        case .setRetention: return try setRetention(request, parameters)
+        case .deleteTopic: return try deleteTopic(request, parameters)
+        case .listTopics: return try listTopics(request, parameters)
         case .readCluster: return readCluster(request, parameters)
         case .moveLeadership: return try moveLeadership(request, parameters)
         case .changeMembers: return try changeMembers(request, parameters)

@@ -30,3 +30,14 @@ package struct HTTPLimits: Equatable, Sendable {
         self.bodyBytesMax = bodyBytesMax
     }
 }
+
+/// A path whose POST requests have their own body limit.
+package struct HTTPLargeBody: Sendable {
+    let path: StaticString
+    let bytesMax: Int
+
+    package init(path: StaticString, bytesMax: Int) {
+        self.path = path
+        self.bytesMax = bytesMax
+    }
+}

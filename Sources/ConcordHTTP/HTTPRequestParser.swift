@@ -29,6 +29,7 @@ package enum HTTPRequestProgress: Sendable {
 package struct HTTPRequestParser: Sendable {
     /// May be changed between requests.
     package var limits: HTTPLimits
+    private let largeBody: HTTPLargeBody?
     private var stage = Stage.head
     private var head = HTTPHeadReader()
     private var line = HTTPRequestLine.none
@@ -44,8 +45,9 @@ package struct HTTPRequestParser: Sendable {
         case finished
     }
 
-    package init(limits: HTTPLimits = HTTPLimits()) {
+    package init(limits: HTTPLimits = HTTPLimits(), largeBody: HTTPLargeBody? = nil) {
         self.limits = limits
+        self.largeBody = largeBody
     }
 
     package var phase: HTTPParsePhase {
@@ -106,13 +108,22 @@ package struct HTTPRequestParser: Sendable {
                 let headers = head.takeHead(&input, byteCount: byteCount)
                 head = HTTPHeadReader()
                 sawEmptyLine = false
-                let framing = try HTTPFraming(request: headers, line: line, limits: limits)
+                let framing = try HTTPFraming(request: headers, line: line, limits: bodyLimits(headers))
                 request = HTTPRequest(
                     method: line.method, headers: headers, pathRange: line.path, queryRange: line.query, body: [],
                     keepAlive: framing.keepAlive)
                 return framing
             }
         }
+    }
+
+    private func bodyLimits(_ headers: HTTPHeaders) -> HTTPLimits {
+        guard line.method == .post, let largeBody, headers.head.matches(largeBody.path, in: line.path) else {
+            return limits
+        }
+        var limits = limits
+        limits.bodyBytesMax = largeBody.bytesMax
+        return limits
     }
 
     private mutating func readBody(
@@ -143,6 +154,7 @@ package struct HTTPRequestParser: Sendable {
             stage = .sized(remaining: remaining - count)
             return count == remaining ? finishRequest() : .needMore
         case .chunked:
+            let limits = request.map { bodyLimits($0.headers) } ?? limits
             let complete = try chunks.read(&input, into: &body, limits: limits)
             return complete ? finishRequest() : .needMore
         case .head, .finished:

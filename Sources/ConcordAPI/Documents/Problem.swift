@@ -18,6 +18,8 @@ package struct Problem: Error, Equatable, Sendable {
     package var revision: UInt64?
     /// The index of the failed operation within a transaction.
     package var index: Int?
+    /// For a topic that cannot be read from the requested offset, the nearest offset that can.
+    package var offset: UInt64?
     /// The current node, if a condition failed.
     package var node: NodeDocument?
     /// Whether this is a replayed error whose node, present in the original reply, is no longer retained.
@@ -49,7 +51,7 @@ extension Problem: Codable {
     private enum CodingKeys: String, CodingKey {
         case type, title, status, detail, code, retryable
         case retryAfterMilliseconds = "retry_after_ms"
-        case outcome, path, revision, index, node
+        case outcome, path, revision, index, offset, node
         case valuesOmitted = "values_omitted"
     }
 
@@ -66,6 +68,7 @@ extension Problem: Codable {
             index: try members.decodeIfPresent(Int.self, forKey: .index),
             node: try members.decodeIfPresent(NodeDocument.self, forKey: .node))
         word = try members.decode(String.self, forKey: .code)
+        offset = try members.decodeIfPresent(UInt64.self, forKey: .offset)
         valuesOmitted = try members.decodeIfPresent(Bool.self, forKey: .valuesOmitted) ?? false
     }
 
@@ -82,6 +85,7 @@ extension Problem: Codable {
         try members.encodeIfPresent(path, forKey: .path)
         try members.encodeIfPresent(revision, forKey: .revision)
         try members.encodeIfPresent(index, forKey: .index)
+        try members.encodeIfPresent(offset, forKey: .offset)
         try members.encodeIfPresent(node, forKey: .node)
         if valuesOmitted { try members.encode(true, forKey: .valuesOmitted) }
     }

@@ -103,3 +103,35 @@ package struct OmittedNodeDocument: Codable, Equatable, Sendable {
         case deletedCount = "deleted_count"
     }
 }
+
+/// A page of `?history`, newest change first.
+package struct HistoryDocument: Decodable, Equatable, Sendable {
+    package struct Entry: Decodable, Equatable, Sendable {
+        package var event: EventDocument
+        package var revision: UInt64
+        /// Milliseconds since 1970 on the member that received the write.
+        package var timeMilliseconds: UInt64
+
+        private enum CodingKeys: String, CodingKey {
+            case revision
+            case timeMilliseconds = "time_ms"
+        }
+
+        package init(from decoder: any Decoder) throws {
+            event = try EventDocument(from: decoder)
+            let members = try decoder.container(keyedBy: CodingKeys.self)
+            revision = try members.decode(UInt64.self, forKey: .revision)
+            timeMilliseconds = try members.decode(UInt64.self, forKey: .timeMilliseconds)
+        }
+    }
+
+    package var events: [Entry]
+    /// Changes before this revision have been compacted.
+    package var oldestRevision: UInt64
+    package var next: String?
+
+    private enum CodingKeys: String, CodingKey {
+        case events, next
+        case oldestRevision = "oldest_revision"
+    }
+}

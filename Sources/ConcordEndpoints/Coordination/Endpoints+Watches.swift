@@ -100,7 +100,7 @@ extension Endpoints {
             timeoutMilliseconds: parameters.timeoutMilliseconds, PendingReply(.watch([watched]), key, request))
     }
 
-    private func refuseOldProtocol(_ request: HTTPRequest) throws(Problem) {
+    func refuseOldProtocol(_ request: HTTPRequest) throws(Problem) {
         guard request.isHTTP10 else { return }
         throw Problem(.invalidRequest, "a watch is streamed and needs HTTP/1.1; use wait instead")
     }

@@ -8,7 +8,7 @@ package import ConcordModel
 /// quotes.
 package enum WatchLines {
     package enum End: String, Sendable {
-        case compacted, diverged, stopping
+        case compacted, diverged, stopping, deleted
     }
 
     package static func initial(_ node: Node, withValue: Bool, id: [UInt8]?, into writer: inout ByteWriter) {
@@ -23,19 +23,25 @@ package enum WatchLines {
         end(revision, into: &writer)
     }
 
-    package static func progress(_ revision: Revision, into writer: inout ByteWriter) {
+    /// - Parameter next: for a topic, the offset at which to continue.
+    package static func progress(
+        _ revision: Revision, next: UInt64? = nil, hasMore: Bool = false, into writer: inout ByteWriter
+    ) {
         begin("progress", nil, into: &writer)
-        end(revision, into: &writer)
+        if hasMore { writer.writeRaw(",\"more\":true") }
+        end(revision, next: next, into: &writer)
     }
 
     package static func noLeader(into writer: inout ByteWriter) { writer.writeRaw("{\"type\":\"no_leader\"}\n") }
 
-    package static func end(_ reason: End, _ revision: Revision, id: [UInt8]?, into writer: inout ByteWriter) {
+    package static func end(
+        _ reason: End, _ revision: Revision, next: UInt64? = nil, id: [UInt8]?, into writer: inout ByteWriter
+    ) {
         begin("end", id, into: &writer)
         writer.writeRaw(",\"reason\":\"")
         writer.writeRaw([UInt8](reason.rawValue.utf8))
         writer.writeRaw("\"")
-        end(revision, into: &writer)
+        end(revision, next: next, into: &writer)
     }
 
     private static func begin(_ type: StaticString, _ id: [UInt8]?, into writer: inout ByteWriter) {
@@ -47,7 +53,11 @@ package enum WatchLines {
         writer.writeRaw(id)
     }
 
-    private static func end(_ revision: Revision, into writer: inout ByteWriter) {
+    private static func end(_ revision: Revision, next: UInt64? = nil, into writer: inout ByteWriter) {
+        if let next {
+            writer.writeRaw(",\"next\":")
+            writer.writeJSONNumber(next)
+        }
         writer.writeRaw(",\"revision\":")
         writer.writeJSONNumber(revision.rawValue)
         writer.writeRaw("}\n")
@@ -130,9 +140,16 @@ extension WatchLines {
         writer.writeRaw("]}\n")
     }
 
-    private static func write(_ event: Event, withValue: Bool, into writer: inout ByteWriter) {
+    /// - Parameter isDated: whether to include the event's revision and time, as a node's history does.
+    static func write(_ event: Event, withValue: Bool, isDated: Bool = false, into writer: inout ByteWriter) {
         writer.writeRaw(event.kind == .put ? "{\"type\":\"put\",\"path\":" : "{\"type\":\"delete\",\"path\":")
         writer.writeJSONStringLossy(event.key.isRoot ? [Key.separator] : event.key.bytes)
+        if isDated {
+            writer.writeRaw(",\"revision\":")
+            writer.writeJSONNumber(event.revision.rawValue)
+            writer.writeRaw(",\"time_ms\":")
+            writer.writeJSONNumber(event.wallMilliseconds)
+        }
         if withValue, event.kind == .put {
             writer.writeRaw(",")
             writer.writeJSONValueMember(event.value)

@@ -30,10 +30,11 @@ enum Parameter: UInt8, CaseIterable, Sendable {
     case from
     case initial
     case progress
+    case history
+    case follow
     // These are part of the API but are not implemented yet.
     case kind
     case ttl
-    case history
 
     var name: StaticString {
         switch self {
@@ -58,6 +59,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
         case .wait: "wait"
         case .after: "after"
         case .history: "history"
+        case .follow: "follow"
         case .token: "token"
         case .prefix: "prefix"
         case .tag: "tag"
@@ -115,16 +117,18 @@ struct ParameterSet: OptionSet, Sendable {
     static let from = ParameterSet(.from)
     static let initial = ParameterSet(.initial)
     static let progress = ParameterSet(.progress)
+    static let history = ParameterSet(.history)
+    static let follow = ParameterSet(.follow)
 
     /// The parameters accepted when reading a node or listing its children.
     static let reading: ParameterSet = [
         .raw, .revision, .consistency, .minRevision, .children, .values, .recursive, .count, .limit, .next, .timeout,
-        .wait, .after,
+        .wait, .after, .history,
     ]
     /// The parameters that are valid only for a listing.
     static let listing: ParameterSet = [.values, .recursive, .count, .limit, .next]
     static let unsupported: ParameterSet = [
-        ParameterSet(.kind), ParameterSet(.ttl), ParameterSet(.history),
+        ParameterSet(.kind), ParameterSet(.ttl),
     ]
 
     var members: [Parameter] { Parameter.allCases.filter { contains(ParameterSet($0)) } }

@@ -28,6 +28,8 @@ struct QueryParameters {
     private(set) var path: [UInt8]?
     private(set) var scope: [UInt8]?
     private(set) var from: Revision?
+    /// The `from` parameter of a topic.
+    private(set) var cursor = TopicCursor.oldest
     private(set) var progressMilliseconds: UInt64?
     private(set) var timeoutMilliseconds: UInt64 = EndpointLimits.timeoutMillisecondsDefault
 
@@ -56,12 +58,14 @@ struct QueryParameters {
         }
         present.insert(member)
         let value = try equals.map { equals throws(Problem) in try QueryParameters.decode(piece[(equals + 1)...]) }
+        if parameter == .from, endpoint.resource == .topic { return try setCursor(value ?? []) }
         try set(parameter, value)
     }
 
     private mutating func set(_ parameter: Parameter, _ value: ArraySlice<UInt8>?) throws(Problem) {
         switch parameter {
-        case .raw, .children, .values, .recursive, .count, .parents, .directory, .draining, .watch, .initial:
+        case .raw, .children, .values, .recursive, .count, .parents, .directory, .draining, .watch, .initial, .history,
+            .follow:
             if try QueryParameters.flag(value, parameter) { flags.insert(ParameterSet(parameter)) }
         case .batch:
             try setBatch(value)
@@ -104,8 +108,18 @@ struct QueryParameters {
                 EndpointLimits.progressRange.contains(milliseconds)
             else { throw QueryParameters.malformed(parameter, "a duration from 100ms to 10s") }
             progressMilliseconds = milliseconds
-        case .kind, .ttl, .history:
+        case .kind, .ttl:
             throw QueryParameters.malformed(parameter, "omitted: it is not supported yet")
+        }
+    }
+
+    private mutating func setCursor(_ value: ArraySlice<UInt8>) throws(Problem) {
+        if let offset = DecimalText.number(value), (1..<DecimalText.limit).contains(offset) {
+            cursor = .offset(offset)
+        } else if value.equals("next") {
+            cursor = .next
+        } else if !value.equals("oldest") {
+            throw QueryParameters.malformed(.from, "an offset of at least 1, oldest or next")
         }
     }
 

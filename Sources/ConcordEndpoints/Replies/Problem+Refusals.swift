@@ -96,7 +96,7 @@ extension Problem {
                 "too much has changed since this revision, or there is too much to count; read at a newer revision, or "
                     + "list page by page instead of counting",
                 path: pending.key.text)
-        case .notFound, .node, .page, .settings, .coordination:
+        case .notFound, .node, .page, .settings, .coordination, .history, .topic:
             self.init(.notFound, "there is no such node", path: pending.key.text)
         }
     }
@@ -163,8 +163,21 @@ extension Problem {
         case .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
             .ownedByNewerLease, .parentIsEphemeral:
             self.init(ofCoordination: refusal, path: path)
+        case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
         case .memberInfoOutdated, .otherTerm:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
+        }
+    }
+
+    /// The error for a transaction or a message that is too large.
+    private init(ofSize refusal: Refusal, path: String) {
+        let limit = refusal.number ?? 0
+        switch refusal.code {
+        case .readsTooLarge:
+            self.init(
+                .limitExceeded, "the reads return too many nodes or bytes (more than \(limit)); read less", path: path)
+        case .tooMuchWork: self.init(.limitExceeded, "the transaction would stall other requests; split it", path: path)
+        default: self.init(.tooLarge, "the topic retains only \(limit) bytes; raise its retention", path: path)
         }
     }
 
@@ -211,7 +224,7 @@ extension Problem {
         case .sequential:
             "the next sequential names are already taken, or the client has already marked this seq as done"
         case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings,
-            .memberChange, .coordination, .watch:
+            .memberChange, .coordination, .watch, .transaction, .topic, .history:
             "the client has already marked this seq as done; never reuse a seq"
         }
     }

@@ -10,6 +10,8 @@ extension ReplyWriter {
     // MARK: Writes
 
     func write(_ outcome: Outcome, for pending: PendingReply, into writer: inout ByteWriter) {
+        if case .transaction(let shape) = pending.kind { return write(outcome, shape, for: pending, into: &writer) }
+        if case .topic = pending.kind { return write(topic: outcome, for: pending, into: &writer) }
         switch outcome.verdict {
         case .refused(let refusal) where refusal.code == .lockHeld:
             write(lockHeld: refusal, for: pending, into: &writer)
@@ -58,7 +60,7 @@ extension ReplyWriter {
             let count = UInt64(clamping: result.number ?? 1)
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
         case .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .coordination,
-            .watch:
+            .watch, .transaction, .topic, .history:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         }
     }
@@ -116,9 +118,13 @@ extension ReplyWriter {
             write(json: JSONDocument.encode(SettingsDocument(values, featureLevel: featureLevel)), into: &writer)
         case (.coordination(let answer), .coordination(let reply)):
             write(answer, for: reply, key: pending.key, into: &writer)
+        case (.history(let page), .history(let withValues)):
+            write(page, withValues: withValues, key: pending.key, into: &writer)
+        case (.topic(let answer), .topic), (.topic(let answer), .watch):
+            write(answer, for: pending, into: &writer)
         case (.notFound, _), (.compacted, _), (.futureRevision, _), (.tooMuchWork, _):
             write(Problem(unanswered: answer, for: pending), into: &writer)
-        case (.node, _), (.page, _), (.settings, _), (.coordination, _):
+        case (.node, _), (.page, _), (.settings, _), (.coordination, _), (.history, _), (.topic, _):
             writeMismatch(into: &writer)
         }
     }
@@ -160,20 +166,28 @@ extension ReplyWriter {
                 writer.writeRaw(",\"count\":")
                 writer.writeJSONNumber(page.count)
             } else {
-                writer.writeRaw(",\"nodes\":[")
-                for (index, node) in page.nodes.enumerated() {
-                    if index > 0 { writer.write(UInt8(ascii: ",")) }
-                    writer.writeNodeDocument(node, withValue: shape.detail == .values)
-                }
-                writer.write(UInt8(ascii: "]"))
-                if page.hasMore, let last = page.nodes.last {
-                    let cursor = ListCursor(revision: page.revision, after: last.key)
-                    writer.writeRaw(",\"next\":\"")
-                    writer.writeRaw(cursor.text(key: key, shape: shape))
-                    writer.write(UInt8(ascii: "\""))
-                }
+                write(page.nodes, hasMore: page.hasMore, at: page.revision, shape, key: key, into: &writer)
             }
             writer.write(UInt8(ascii: "}"))
+        }
+    }
+
+    /// Writes the members `nodes` and, if more follow, `next`.
+    func write(
+        _ nodes: [Node], hasMore: Bool, at revision: Revision, _ shape: ListShape, key: Key,
+        into writer: inout ByteWriter
+    ) {
+        writer.writeRaw(",\"nodes\":[")
+        for (index, node) in nodes.enumerated() {
+            if index > 0 { writer.write(UInt8(ascii: ",")) }
+            writer.writeNodeDocument(node, withValue: shape.detail == .values)
+        }
+        writer.write(UInt8(ascii: "]"))
+        if hasMore, let last = nodes.last {
+            let cursor = ListCursor(revision: revision, after: last.key)
+            writer.writeRaw(",\"next\":\"")
+            writer.writeRaw(cursor.text(key: key, shape: shape))
+            writer.write(UInt8(ascii: "\""))
         }
     }
 

@@ -182,7 +182,7 @@ extension Endpoints {
         return request.body
     }
 
-    private func refuseIfMatch(_ request: HTTPRequest) throws(Problem) {
+    func refuseIfMatch(_ request: HTTPRequest) throws(Problem) {
         guard request.headers.first("if-match") == nil else {
             throw Problem(.invalidRequest, "If-Match is only for writes; a read takes If-None-Match")
         }

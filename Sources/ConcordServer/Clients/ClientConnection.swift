@@ -18,7 +18,7 @@ final class ClientConnection {
     let socket: StreamSocket
     let token: Token
     let host: RemoteHost?
-    var parser = HTTPRequestParser()
+    var parser = HTTPRequestParser(largeBody: EndpointLimits.largeBody)
     var input = ByteQueue()
     var output = ByteQueue()
     var stage = Stage.open

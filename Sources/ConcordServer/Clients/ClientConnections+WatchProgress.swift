@@ -78,7 +78,7 @@ extension ClientConnections {
         if isOutage {
             WatchLines.noLeader(into: &writer)
         } else {
-            WatchLines.progress(replica.revision, into: &writer)
+            WatchLines.progress(replica.revision, next: connection.watches.all.first?.offset, into: &writer)
         }
         connection.output.write { $0.writeChunk(writer.bytes) }
         markDirty(connection)

@@ -55,6 +55,11 @@ extension ClientConnections {
             group.append(connection)
             streams.append(WatchStream(group, start))
             watches.progress.expect(at: now + watched.progressMilliseconds)
+            guard let offset = start.offset else { continue }
+            // A subscriber needs its offset to resume, even if the stream breaks before the first message.
+            var line = ByteWriter()
+            WatchLines.progress(start.revision, next: offset, into: &line)
+            connection.output.write { $0.writeChunk(line.bytes) }
         }
         connection.watches = WatchedStreams(streams)
         watches.count += 1
@@ -160,7 +165,7 @@ extension ClientConnections {
     ) {
         guard connection.watches.contains(where: { $0 === stream }) else { return }
         var writer = ByteWriter()
-        WatchLines.end(reason, stream.revision, id: stream.group.watched.id, into: &writer)
+        WatchLines.end(reason, stream.revision, next: stream.offset, id: stream.group.watched.id, into: &writer)
         connection.output.write { $0.writeChunk(writer.bytes) }
         markDirty(connection)
         let others = connection.watches.all.filter { $0 !== stream }

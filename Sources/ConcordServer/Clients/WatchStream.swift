@@ -49,6 +49,7 @@ final class WatchGroup {
     private(set) var connections: [ClientConnection] = []
     /// The most recent batch, cached because most watchers are at the same revision.
     private var latest: WatchBatch?
+    private var latestMessages: MessageBatch?
 
     init(_ watched: WatchedSubject) {
         self.watched = watched
@@ -98,10 +99,20 @@ final class WatchGroup {
         return latest.after == revision && (isCurrent || !isWhole && latest.through > revision) ? latest : nil
     }
 
-    var hasBatch: Bool { latest != nil }
+    /// Returns the messages of the watched topic from `offset` on.
+    func messages(from offset: UInt64, _ replica: Replica) -> MessageBatch {
+        if let latestMessages, latestMessages.from == offset, latestMessages.revision == replica.revision {
+            return latestMessages
+        }
+        let batch = MessageBatch(of: watched.subject.key, from: offset, replica)
+        latestMessages = batch
+        return batch
+    }
+
+    var hasBatch: Bool { latest != nil || latestMessages != nil }
 
     /// Releases the cached batch.
-    func forgetBatch() { latest = nil }
+    func forgetBatch() { (latest, latestMessages) = (nil, nil) }
 }
 
 /// A single watch: a cursor into the event history that every member keeps. It advances only when its connection has
@@ -122,6 +133,8 @@ final class WatchStream {
     /// All changes up to this revision have been written to the output buffer.
     private(set) var revision: Revision
     private var sending: Sending?
+    /// For a topic, the offset of the next message to send, which is the cursor instead of `revision`.
+    private(set) var offset: UInt64?
     private var partsSent: UInt32 = 0
     /// Whether the subject may have changed since `revision`. If false, the watcher is up to date with this member.
     private(set) var isBehind = true
@@ -131,6 +144,7 @@ final class WatchStream {
     init(_ group: WatchGroup, _ start: WatchStart) {
         self.group = group
         revision = start.revision
+        offset = start.offset
         sending = start.listing.map { .listing(Listing($0)) }
     }
 
@@ -148,7 +162,7 @@ final class WatchStream {
     /// Captures all pending events in a batch, so that compaction cannot discard them.
     /// - Returns: false if some have already been compacted.
     func captureEvents(_ replica: Replica, _ budget: CaptureBudget) -> Bool {
-        guard isBehind, sending == nil else { return true }
+        guard isBehind, sending == nil, offset == nil else { return true }
         // Without budget, the watcher keeps reading from the history and may find it compacted.
         if budget.isExhausted, group.cachedBatch(after: revision, replica, isWhole: true) == nil { return true }
         guard let batch = group.batch(after: revision, replica, isWhole: true) else { return false }
@@ -165,6 +179,11 @@ final class WatchStream {
 
     /// Returns the next part of the stream.
     func advance(_ replica: Replica) -> Step {
+        if let offset {
+            let batch = group.messages(from: offset, replica)
+            (self.offset, revision, isBehind) = (batch.next, batch.revision, batch.hasMore)
+            return batch.step
+        }
         switch sending {
         case .listing(let listing): return .lines(next(of: listing))
         case .batch(let batch): return .lines(next(of: batch, replica))

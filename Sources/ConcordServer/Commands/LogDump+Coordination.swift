@@ -2,7 +2,7 @@ internal import ConcordAPI
 internal import ConcordBytes
 internal import ConcordModel
 
-// JSON output for lease, lock, guard and service operations.
+// JSON output for lease, lock, guard, service and topic operations.
 
 extension LogDump {
     static func write(_ owner: NodeOwner, into writer: inout ByteWriter) {
@@ -91,6 +91,23 @@ extension LogDump {
         writeText("service", operation.instance.service, into: &writer)
         writeText("instance", operation.instance.id, into: &writer)
         write(lease, into: &writer)
+    }
+
+    static func write(_ operation: TopicOperation, into writer: inout ByteWriter) {
+        switch operation {
+        case .publish(_, let value):
+            begin("publish", into: &writer)
+            writer.writeRaw(",")
+            writer.writeJSONValueMember(value)
+        case .retain(_, let retention):
+            begin("set_retention", into: &writer)
+            writeNumber("messages", retention.messages, into: &writer)
+            writeNumber("bytes", retention.bytes, into: &writer)
+            if let age = retention.ageMilliseconds { writeNumber("age_ms", age, into: &writer) }
+        case .delete: begin("delete_topic", into: &writer)
+        case .expire: begin("expire_messages", into: &writer)
+        }
+        if let topic = operation.topic { writeText("topic", Array(topic.bytes.dropFirst()), into: &writer) }
     }
 
     private static func begin(_ name: StaticString, into writer: inout ByteWriter) {

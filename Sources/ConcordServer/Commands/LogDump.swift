@@ -96,7 +96,7 @@ enum LogDump {
         writer.writeRaw("}")
     }
 
-    private static func write(_ operation: Operation, into writer: inout ByteWriter) {
+    static func write(_ operation: Operation, into writer: inout ByteWriter) {
         switch operation {
         case .put(let put):
             begin("put", put.key, put.condition, into: &writer)
@@ -148,6 +148,8 @@ enum LogDump {
         case .lock(let lock): write(lock, into: &writer)
         case .pathGuard(let pathGuard): write(pathGuard, into: &writer)
         case .service(let service): write(service, into: &writer)
+        case .transaction(let transaction): write(transaction, into: &writer)
+        case .topic(let topic): write(topic, into: &writer)
         }
     }
 
@@ -161,7 +163,7 @@ enum LogDump {
         writeText("build", [UInt8](memberInfo.info.build.utf8), into: &writer)
     }
 
-    private static func begin(
+    static func begin(
         _ name: StaticString, _ key: Key, _ condition: Condition, into writer: inout ByteWriter
     ) {
         writer.writeRaw(",\"operation\":\"")

@@ -7,7 +7,7 @@ extension SimulatedClient.PendingOperation {
     /// The function, key and argument to record in the history, or `nil` if the model does not cover the operation.
     var recorded: (function: String, key: Key, argument: HistoryValue)? {
         switch action {
-        case .cluster, .read(.settings), .read(.coordination): return nil
+        case .cluster, .read(.settings), .read(.coordination), .read(.history), .read(.topic): return nil
         case .read(.node(let query)): return ("get", query.key, HistoryTerm.map([(HistoryTerm.at, query.at?.history)]))
         case .read(.list(let query)):
             let scope: HistoryValue = query.scope == .children ? HistoryTerm.children : HistoryTerm.subtree

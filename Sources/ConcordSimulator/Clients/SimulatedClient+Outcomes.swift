@@ -166,7 +166,7 @@ extension SimulatedClient {
         case .idempotencyConflict, .superseded, .otherTerm, .invalidRequest, .memberChangeUnderWay, .memberKnown,
             .memberNotFound, .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow,
             .memberInfoOutdated, .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken,
-            .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral:
+            .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge:
             return .problem("\(operation) was refused: \(refusal)")
         }
         return .answered(HistoryTerm.refused(word), revision: outcome.revision, shown: shown)
@@ -315,7 +315,7 @@ extension ClientObservations.Answer {
             case .invalidRequest, .superseded, .otherTerm, .memberChangeUnderWay, .memberKnown, .memberNotFound,
                 .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow, .memberInfoOutdated,
                 .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
-                .ownedByNewerLease, .parentIsEphemeral:
+                .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge:
                 .impossible
             }
     }

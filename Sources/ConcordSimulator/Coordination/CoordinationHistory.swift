@@ -163,7 +163,7 @@ struct CoordinationHistory {
     mutating func recordWatch(_ watcher: Watcher, after: Revision?, isInitial: Bool, begun position: Int) {
         let scope: HistoryValue
         switch watcher.subject {
-        case .node, .lock: scope = HistoryTerm.node
+        case .node, .lock, .topic: scope = HistoryTerm.node
         case .children: scope = HistoryTerm.children
         case .subtree: scope = HistoryTerm.subtree
         }

@@ -1,0 +1,130 @@
+import ConcordBytes
+
+/// Reads a large request in one pass, as strictly as `StrictJSON`. The caller names the type that must come next, so
+/// reading stops at the first value that the schema does not allow and nothing is built for it.
+struct JSONCursor {
+    private let bytes: [UInt8]
+    private var position = 0
+
+    init(_ bytes: [UInt8]) throws(Problem) {
+        guard !bytes.isEmpty else { throw Problem(JSONError(.empty, at: 0)) }
+        guard UTF8Text.isValid(bytes) else { throw Problem(JSONError(.notUTF8, at: 0)) }
+        self.bytes = bytes
+    }
+
+    mutating func finish() throws(Problem) {
+        guard peek() == nil else { throw Problem(JSONError(.trailingBytes, at: position)) }
+    }
+
+    /// Reads an object, calling `value` to read each member.
+    /// - Returns: the names of the members.
+    @discardableResult
+    mutating func object<Name: RawRepresentable<String> & CaseIterable & Equatable>(
+        _: Name.Type, _ value: (Name, inout JSONCursor) throws(Problem) -> Void
+    ) throws(Problem) -> [Name] {
+        guard take("{") else { throw expected("an object") }
+        var seen: [Name] = []
+        if take("}") { return seen }
+        repeat {
+            let name = try word(Name.self, "member")
+            guard !seen.contains(name) else { throw Problem(JSONError(.duplicateMember, at: position)) }
+            seen.append(name)
+            guard take(":") else { throw expected("a colon") }
+            try value(name, &self)
+        } while take(",")
+        guard take("}") else { throw expected("a comma or }") }
+        return seen
+    }
+
+    /// Reads an array of up to `limit` elements.
+    /// - Parameter excess: the error for a longer array.
+    mutating func array<Element>(
+        limit: Int, excess: @autoclosure () -> Problem, _ element: (Int, inout JSONCursor) throws(Problem) -> Element
+    ) throws(Problem) -> [Element] {
+        guard take("[") else { throw expected("an array") }
+        var elements: [Element] = []
+        if take("]") { return elements }
+        repeat {
+            guard elements.count < limit else { throw excess() }
+            elements.append(try element(elements.count, &self))
+        } while take(",")
+        guard take("]") else { throw expected("a comma or ]") }
+        return elements
+    }
+
+    /// Reads a string that must be one of a fixed set.
+    mutating func word<Word: RawRepresentable<String> & CaseIterable>(_: Word.Type, _ noun: String) throws(Problem)
+        -> Word
+    {
+        let text = try string()
+        if let word = Word(rawValue: String(decoding: text, as: UTF8.self)) { return word }
+        let known = Word.allCases.map(\.rawValue).joined(separator: ", ")
+        throw Problem(.invalidRequest, "unknown \(noun) \(UTF8Text.quoted(text[...])); use one of \(known)")
+    }
+
+    mutating func string() throws(Problem) -> [UInt8] {
+        guard peek() == UInt8(ascii: "\"") else { throw expected("a string") }
+        var scan = JSONStringScan(bytes: bytes, position: position)
+        defer { position = scan.position }
+        do {
+            try scan.scan()
+            let text = bytes[position + 1..<scan.position - 1]
+            guard text.contains(UInt8(ascii: "\\")) else { return Array(text) }
+            (scan.position, scan.decoded) = (position, [])
+            try scan.scan()
+            return scan.decoded ?? []
+        } catch {
+            throw Problem(error)
+        }
+    }
+
+    mutating func integer() throws(Problem) -> Int64 {
+        guard let first = peek(), first.isASCIIDigit || first == UInt8(ascii: "-") else { throw expected("a number") }
+        var scan = JSONNumberScan(bytes: bytes, position: position)
+        do { try scan.check() } catch { throw Problem(error) }
+        guard let number = Int64(String(decoding: bytes[position..<scan.position], as: UTF8.self)) else {
+            throw expected("a whole number")
+        }
+        position = scan.position
+        return number
+    }
+
+    mutating func unsigned() throws(Problem) -> UInt64 {
+        guard peek() != UInt8(ascii: "-") else { throw expected("a number that is not negative") }
+        return try integer().magnitude
+    }
+
+    mutating func bool() throws(Problem) -> Bool {
+        if take("true") { return true }
+        guard take("false") else { throw expected("true or false") }
+        return false
+    }
+
+    /// Consumes a token if it comes next.
+    mutating func take(_ token: StaticString) -> Bool {
+        guard peek() != nil, bytes[position...].starts(with: token) else { return false }
+        position += token.utf8CodeUnitCount
+        return true
+    }
+
+    /// Skips white space and returns the next byte.
+    mutating func peek() -> UInt8? {
+        while position < bytes.count {
+            switch bytes[position] {
+            case 0x20, 0x09, 0x0A, 0x0D: position += 1
+            default: return bytes[position]
+            }
+        }
+        return nil
+    }
+
+    private func expected(_ what: String) -> Problem {
+        position < bytes.count
+            ? Problem(.invalidRequest, "expected \(what) at byte \(position)")
+            : Problem(JSONError(.unexpectedEnd, at: position))
+    }
+}
+
+extension Problem {
+    fileprivate init(_ error: JSONError) { self.init(.invalidRequest, error.detail) }
+}

@@ -46,6 +46,15 @@ enum ClientLimits {
     /// The most permits a semaphore can have. A waiter lists all holders in one page, which holds at most 1,000 nodes.
     static let permitsMax = 1000
 
+    // MARK: Recipes
+
+    /// The most nodes in one page of a listing.
+    static let pageNodesMax = 1000
+    /// The most steps in a transaction, and thus the most parties that a barrier can release at once.
+    static let recipeStepsMax = 1000
+    /// How many free items a worker lists, so that workers that collide on the oldest can spread over the others.
+    static let queueCandidatesCount = 8
+
     // MARK: Watches and services
 
     /// How long a member holds a long poll open when nothing changes.

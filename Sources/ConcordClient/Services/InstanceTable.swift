@@ -47,7 +47,7 @@ final class InstanceTable: Sendable {
             }
             state.isReady = true
             defer { state.waiters = [:] }
-            return Array(state.waiters.values)
+            return state.waiters.sorted { $0.key < $1.key }.map(\.value)
         }
         for waiter in waiters { waiter.resume(returning: .success(())) }
     }
@@ -56,7 +56,7 @@ final class InstanceTable: Sendable {
     func fail(_ error: ConcordError) {
         let waiters = state.withLock { state in
             defer { state.waiters = [:] }
-            return Array(state.waiters.values)
+            return state.waiters.sorted { $0.key < $1.key }.map(\.value)
         }
         for waiter in waiters { waiter.resume(returning: .failure(error)) }
     }

@@ -37,6 +37,12 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         }
     }
 
+    /// Waits until one long poll for a change after `revision` is answered, with or without a change.
+    mutating func pollOnce(after revision: UInt64) async throws(ConcordError) {
+        known = revision
+        while try await poll() == nil {}
+    }
+
     private mutating func first() async throws(ConcordError) -> Element {
         let request = TransportRequest(method: "GET", target: target.text)
         let element: Element

@@ -1,0 +1,56 @@
+extension ConcordClient {
+    /// Campaigns in an election and runs `body` while this process leads.
+    ///
+    /// If leadership is lost, `body` is cancelled before anyone else can lead. The process then campaigns again, and
+    /// runs `body` anew when it wins. The call ends when `body` ends while still leading, or when the task is cancelled.
+    ///
+    /// ```swift
+    /// try await concord.withLeadership(of: "/elections/scheduler", as: "10.0.0.7:80") { term in
+    ///     while true { try await scheduler.runDueJobs(fence: term.token) }
+    /// }
+    /// ```
+    ///
+    /// An election is a lock, so the rules of `withLock` apply, and ``holders(of:)`` follows the leader.
+    /// - Parameter candidate: published to observers while this process leads, for example its address.
+    /// - Throws: any error thrown by `body` while it leads; a common error if the cluster is unavailable at the start.
+    ///   Later outages are waited out.
+    @discardableResult
+    public func withLeadership<Result>(
+        of election: String, as candidate: ConcordValue, ttl: Duration = .seconds(10),
+        isolation: isolated (any Actor)? = #isolation, _ body: (ConcordLock) async throws -> sending Result
+    ) async throws -> sending Result {
+        _ = try RequestTarget("/v1/locks", path: election)
+        // Wrong endpoints fail here, instead of looking like an outage for ever. The first campaign reuses the lease.
+        leases.giveBack(try await leases.take(ttl))
+        while true {
+            var term: ConcordLock?
+            do {
+                return try await withLock(election, value: candidate, ttl: ttl, isolation: isolation) { lock in
+                    term = lock
+                    do {
+                        return try await body(lock)
+                    } catch let error as ConcordError where [.staleToken, .guarded, .leaseExpired].contains(error.code)
+                    {
+                        // A refused write can reveal a revoked lease before the next keep-alive does.
+                        if await isDeposed(lock) { lock.lease.kept.lose() }
+                        throw error
+                    }
+                }
+            } catch let error as ConcordError {
+                let isLoss = error.code == .leaseExpired && term?.lease.kept.isLost == true
+                guard isLoss || term == nil && error.isTransient else { throw error }
+                try LeaseScope.requireValid()
+                try await backOff()
+            }
+        }
+    }
+
+    private func isDeposed(_ lock: ConcordLock) async -> Bool {
+        var holders = holders(of: lock.path).makeAsyncIterator()
+        do {
+            return try await holders.next()??.token != lock.token
+        } catch {
+            return false
+        }
+    }
+}

@@ -201,6 +201,22 @@ void concord_command_finish(int ends_group) {
     if (guard > 0) while (waitpid(guard, NULL, 0) < 0 && errno == EINTR) {}
 }
 
+static void clear(struct words *words) {
+    for (size_t index = 0; index < words->count; index += 1) free(words->list[index]);
+    free(words->list);
+    *words = (struct words){0};
+}
+
+void concord_command_reset(void) {
+    clear(&arguments);
+    clear(&variables);
+    if (guard_writer >= 0) close(guard_writer);
+    if (terminal >= 0) close(terminal);
+    guard_writer = terminal = -1;
+    guard = had_terminal = 0;
+    kill_time = INT64_MAX;
+}
+
 int concord_local_address(const char *host, const char *port, char *text, int capacity) {
     struct addrinfo hints = {.ai_socktype = SOCK_DGRAM}, *found;
     if (getaddrinfo(host, port, &hints, &found) != 0) return -EHOSTUNREACH;

@@ -3,12 +3,12 @@ import ConcordCommandLine
 /// A command line, split into concord's own arguments and the child command after `--`, if any.
 struct CommandLineParts {
     let result: ParseResult
-    /// True for `concord lock` and `concord service register`, which run a child command.
+    /// True for the commands that run a child command, such as `concord lock`.
     let runsCommand: Bool
     /// The child command and its arguments.
     let words: [String]
 
-    private static let runners = [["lock"], ["service", "register"]]
+    private static let runners = [["lock"], ["elect"], ["semaphore"], ["service", "register"]]
 
     init(_ arguments: [String], environment: [String: String]) {
         let program = ToolDeclaration.program
@@ -24,7 +24,7 @@ struct CommandLineParts {
         result = program.parse(arguments, environment: environment)
         runsCommand = CommandLineParts.runsCommand(result)
         if runsCommand, case .run(let parsed) = result {
-            words = [parsed[ToolDeclaration.command]]
+            words = parsed[ToolDeclaration.optionalCommand].map { [$0] } ?? []
         } else {
             words = []
         }
@@ -32,7 +32,7 @@ struct CommandLineParts {
 
     private static func runsCommand(_ result: ParseResult) -> Bool {
         switch result {
-        case .run(let parsed): runners.contains(parsed.command)
+        case .run(let parsed): runners.contains(parsed.command) && !ToolDeclaration.observesElection(parsed)
         case .refused(let error): runners.contains { error.command == (["concord"] + $0).joined(separator: " ") }
         case .show: false
         }

@@ -10,6 +10,7 @@ package struct Console: Sendable {
     /// Whether a write to standard output has failed, in which case a streaming command must stop.
     package var hasOutputFailed: @Sendable () -> Bool
     package var style: TerminalStyle
+    package var errorStyle: TerminalStyle
     package var outputIsTerminal: Bool
     package var errorIsTerminal: Bool
 
@@ -17,13 +18,14 @@ package struct Console: Sendable {
         write: @escaping @Sendable ([UInt8]) -> Void, writeError: @escaping @Sendable (String) -> Void,
         readInput: @escaping @Sendable () throws -> [UInt8],
         hasOutputFailed: @escaping @Sendable () -> Bool = { false }, style: TerminalStyle = .plain,
-        outputIsTerminal: Bool = false, errorIsTerminal: Bool = false
+        errorStyle: TerminalStyle = .plain, outputIsTerminal: Bool = false, errorIsTerminal: Bool = false
     ) {
         self.write = write
         self.writeError = writeError
         self.readInput = readInput
         self.hasOutputFailed = hasOutputFailed
         self.style = style
+        self.errorStyle = errorStyle
         self.outputIsTerminal = outputIsTerminal
         self.errorIsTerminal = errorIsTerminal
     }
@@ -36,6 +38,7 @@ package struct Console: Sendable {
             readInput: { try FileHandle.standardInput.readChunk() },
             hasOutputFailed: { StandardStream.outputFailure != nil },
             style: .of(.output, environment: environment),
+            errorStyle: .of(.error, environment: environment),
             outputIsTerminal: StandardStream.output.isTerminal,
             errorIsTerminal: StandardStream.error.isTerminal)
     }

@@ -114,7 +114,7 @@ extension Tool {
                 Tool.number(member.lag), member.build ?? "?", Tool.number(member.featureLevel),
                 isForeign ? "other cluster" : member.error ?? (member.ready ? "ready" : "not ready"),
             ]
-            table.append(cells.map(Tool.sanitized))
+            table.append(cells.map(Tool.sanitized), lastCell: cells.last == "ready" ? .green : .red)
         }
         let level = output.featureLevel.map { ", feature level \($0)" } ?? ""
         let heading = output.cluster.map { "cluster \($0)\(level)\n" } ?? ""

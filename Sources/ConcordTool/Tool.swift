@@ -28,6 +28,10 @@ package struct Tool: Sendable {
         of arguments: [String], environment: [String: String], console: Console,
         transport: (any ConcordTransport)? = nil
     ) async -> Int32 {
+        if arguments.count == 2, arguments[0] == CompletionScript.request {
+            await complete(arguments[1], environment, console, transport)
+            return ExitCode.success.rawValue
+        }
         let line = CommandLineParts(arguments, environment: environment)
         switch line.result {
         case .show(let text):
@@ -40,6 +44,10 @@ package struct Tool: Sendable {
             }
             return line.runsCommand ? wrapperFailure : ExitCode.usage.rawValue
         case .run(let parsed):
+            if parsed.command == ["completion"] {
+                console.print(CompletionScript.text(for: parsed[ToolDeclaration.shell]))
+                return ExitCode.success.rawValue
+            }
             var usedTransport: ToolTransport?
             do throws(ConcordError) {
                 let tool = try Tool(parsed, environment, console, transport)
@@ -54,7 +62,7 @@ package struct Tool: Sendable {
         }
     }
 
-    private init(
+    init(
         _ parsed: ParsedArguments, _ environment: [String: String], _ console: Console,
         _ transport: (any ConcordTransport)?
     ) throws(ConcordError) {
@@ -92,7 +100,7 @@ package struct Tool: Sendable {
             console.writeError(ToolJSON.text(of: ErrorOutput(error: ErrorOutput.Facts(error))) + "\n")
         } else {
             let command = (["concord"] + parsed.command).joined(separator: " ")
-            console.writeError("\(command): \(sanitized(error.description))\n")
+            console.writeError("\(console.errorStyle.red(command + ":")) \(sanitized(error.description))\n")
         }
     }
 
@@ -104,6 +112,8 @@ package struct Tool: Sendable {
         case "ls": try await list()
         case "tree": try await tree()
         case "status": try await status()
+        case "top": try await top()
+        case "elect": try await observeElection()
         case "leader": try await leader()
         case "member": try await member()
         case "tls": issueCertificates()
@@ -118,9 +128,14 @@ package struct Tool: Sendable {
         }
     }
 
-    /// Runs `lock` or `service register` with the child command in `words`.
+    /// Runs a command that wraps the child command in `words`.
     private func run(_ words: [String]) async throws(ConcordError) -> Int32 {
-        parsed.command == ["lock"] ? try await lock(words) : try await register(words)
+        switch parsed.command.first {
+        case "lock": try await run(words, holding: .lock)
+        case "elect": try await elect(words)
+        case "semaphore": try await run(words, holding: .permit(limit: parsed[ToolDeclaration.permits]))
+        default: try await register(words)
+        }
     }
 
     var isJSON: Bool { parsed[ToolDeclaration.json] }
@@ -132,7 +147,7 @@ package struct Tool: Sendable {
     /// Prints `detail` to standard error and returns `code`.
     func fail(_ detail: String, code: ExitCode = .failure) -> ExitCode {
         let command = (["concord"] + parsed.command).joined(separator: " ")
-        console.writeError("\(command): \(Tool.sanitized(detail))\n")
+        console.writeError("\(console.errorStyle.red(command + ":")) \(Tool.sanitized(detail))\n")
         return code
     }
 

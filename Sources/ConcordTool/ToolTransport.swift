@@ -73,7 +73,8 @@ final class ToolTransport: ConcordTransport {
     func endLeases(at endpoints: [ConcordEndpoint], within timeout: Duration) async {
         let clock = ContinuousClock()
         let deadline = clock.now + timeout
-        for lease in leases.withLock({ $0 }) {
+        // The newest lease comes first, because the earlier ones of a long campaign have already ended.
+        for lease in leases.withLock({ $0.sorted(by: >) }) {
             for endpoint in endpoints where clock.now < deadline {
                 let request = TransportRequest(method: "DELETE", target: "/v1/leases/\(lease)")
                 let patience = min(deadline - clock.now, timeout / 2)

@@ -15,7 +15,7 @@ void concord_command_add_argument(const char *word);
 // Adds `NAME=value` to the child's environment, overriding any inherited value.
 void concord_command_add_variable(const char *entry);
 // Starts the child and a watchdog process, which kills the child's group if this process dies or stalls. Call it only
-// once. Returns -(10000 + errno) if `exec` fails.
+// once per `concord_command_reset`. Returns -(10000 + errno) if `exec` fails.
 int concord_command_start(void);
 // Sets the watchdog's deadline, relative to now. The child's group is killed unless the deadline is extended in time.
 void concord_command_allow(int64_t milliseconds);
@@ -28,6 +28,8 @@ int concord_command_poll(int *code);
 // Reaps the exited child and stops the watchdog. With `ends_group`, waits for the rest of the child's process group and
 // kills it at the deadline.
 void concord_command_finish(int ends_group);
+// Forgets the finished child, its arguments and its variables, so that another can be started.
+void concord_command_reset(void);
 
 // Suspends this process, as Ctrl-Z does, until it receives SIGCONT.
 void concord_stop_like_terminal(void);

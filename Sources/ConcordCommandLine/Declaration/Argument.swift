@@ -1,6 +1,7 @@
 /// The type-erased description of a positional argument.
 package struct ArgumentDeclaration: Sendable {
     package let name: String
+    package let placeholder: String
     package let help: String
     package let isRequired: Bool
     package let read: @Sendable (String) -> FlagDeclaration.ParsedValue
@@ -33,7 +34,7 @@ extension ArgumentDeclaration {
     fileprivate init<Value: Sendable>(
         _ name: String, _ parser: ValueParser<Value>, isRequired: Bool, help: String
     ) {
-        self.init(name: name, help: help, isRequired: isRequired) { text in
+        self.init(name: name, placeholder: parser.placeholder, help: help, isRequired: isRequired) { text in
             parser.parse(text).map { .value($0) } ?? .invalid(expectation: parser.expectation)
         }
     }

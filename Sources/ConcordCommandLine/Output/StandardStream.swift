@@ -24,6 +24,14 @@ package enum StandardStream: Int32, Sendable {
 
     package var isTerminal: Bool { isatty(rawValue) == 1 }
 
+    /// The size of the terminal, or `nil` if the stream is not a terminal or reports no size.
+    package var terminalSize: (columns: Int, rows: Int)? {
+        var size = winsize()
+        // Safe: the request fills one `winsize`, which outlives the call.
+        guard unsafe ioctl(rawValue, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0, size.ws_row > 0 else { return nil }
+        return (Int(size.ws_col), Int(size.ws_row))
+    }
+
     package func write(_ text: String) {
         write([UInt8](text.utf8))
     }

@@ -5,9 +5,15 @@ package struct TextTable: Sendable {
         case right
     }
 
+    package enum Colour: Sendable {
+        case green
+        case red
+    }
+
     private let titles: [String]
     private let alignments: [Alignment]
     private var rows: [[String]] = []
+    private var colours: [Colour?] = []
 
     package init(_ columns: [(title: String, alignment: Alignment)]) {
         titles = columns.map(\.title)
@@ -15,12 +21,13 @@ package struct TextTable: Sendable {
     }
 
     /// Appends a row, which must have one cell per column.
-    package mutating func append(_ cells: [String]) {
+    package mutating func append(_ cells: [String], lastCell colour: Colour? = nil) {
         precondition(cells.count == titles.count, "a row must have one cell per column")
         rows.append(cells)
+        colours.append(colour)
     }
 
-    /// Renders the table without trailing spaces. The header is bold if `style` allows it.
+    /// Renders the table without trailing spaces. The header is bold and cells are coloured if `style` allows it.
     package func text(_ style: TerminalStyle = .plain) -> String {
         var widths = titles.map(\.count)
         for row in rows {
@@ -28,7 +35,14 @@ package struct TextTable: Sendable {
                 widths[column] = max(widths[column], cell.count)
             }
         }
-        let lines = [style.bold(line(titles, widths))] + rows.map { line($0, widths) }
+        var lines = [style.bold(line(titles, widths))]
+        for (row, colour) in zip(rows, colours) {
+            var text = line(row, widths)
+            if let colour, let cell = row.last, text.hasSuffix(cell) {
+                text = text.dropLast(cell.count) + (colour == .green ? style.green(cell) : style.red(cell))
+            }
+            lines.append(text)
+        }
         return lines.map { $0 + "\n" }.joined()
     }
 

@@ -46,6 +46,8 @@ final class CommandProcess: Sendable {
         var endsGroup = false
         /// Whether SIGTERM has been sent to the child.
         var isTerminated = false
+        /// Whether a signal has asked this process to stop. SIGHUP to a running child usually means "reload" instead.
+        var isStopRequested = false
         var onSignal: @Sendable (Int32) -> Bool = { _ in false }
     }
 
@@ -104,6 +106,17 @@ final class CommandProcess: Sendable {
             }
         }
         concord_command_wake()
+    }
+
+    /// Forgets the child that has exited, so that `start` can be called again.
+    /// - Returns: false if a signal has asked this process to stop.
+    func prepareRestart() -> Bool {
+        state.withLock { state in
+            guard !state.isRunning, !state.isStopRequested else { return false }
+            state = State(onSignal: state.onSignal)
+            concord_command_reset()
+            return true
+        }
     }
 
     /// Waits for the child to exit.
@@ -180,6 +193,7 @@ final class CommandProcess: Sendable {
         let isEnd = [SIGHUP, SIGINT, SIGQUIT, SIGTERM].contains(signal)
         let (isRunning, onSignal) = state.withLock { state in
             if isEnd, !state.isRunning, state.ending == nil, state.interruption == nil { state.interruption = signal }
+            if isEnd, signal != SIGHUP || !state.isRunning { state.isStopRequested = true }
             return (state.isRunning, state.onSignal)
         }
         if isEnd, onSignal(signal) { return }

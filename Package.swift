@@ -78,10 +78,11 @@ let package = Package(
             ["ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordDNS", ["ConcordAPI"]),
+        module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
         module(
             "ConcordEndpoints",
-            ["ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordModel", "ConcordBytes"]),
+            ["ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordModel", "ConcordBytes", "ConcordConsole"]),
         module(
             "ConcordServer",
             [
@@ -152,7 +153,7 @@ let package = Package(
             "ConcordEndpointsTests",
             [
                 "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState",
-                "ConcordRaft", "ConcordModel", "ConcordBytes",
+                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordConsole",
             ]),
         tests(
             "ConcordServerTests",

@@ -15,6 +15,7 @@ package struct ImmediateReply: Sendable {
     enum Content: Sendable {
         case problem(Problem)
         case json([UInt8])
+        case console([UInt8], type: StaticString)
         case metrics([UInt8])
     }
 

@@ -19,6 +19,7 @@ package struct Endpoints: Sendable {
         do throws(Problem) {
             try hostRules.check(request)
             guard let resource = Resource(request.path) else {
+                if let reply = console(request) { return .respond(reply) }
                 throw Problem(
                     .notFound, "there is no such endpoint; the tree is under /v1/kv, the member at /v1/status")
             }

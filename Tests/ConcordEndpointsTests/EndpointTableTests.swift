@@ -93,7 +93,7 @@ import Testing
 
     @Test func `unknown paths return 404`() {
         for path in [
-            "/", "/v1", "/v1/", "/v2/kv/a", "/v1/kvs", "/v1/KV/a", "//v1/kv/a", "/v1/%6bv/a", "/v1/status/",
+            "/v1", "/v1/", "/v2/kv/a", "/v1/kvs", "/v1/KV/a", "//v1/kv/a", "/v1/%6bv/a", "/v1/status/",
             "/v1/cluster/x",
             "/metrics", "/livez/", "/v1/%73tatus",
         ] {
@@ -102,10 +102,10 @@ import Testing
             #expect(answer?.problem?.code == .notFound)
         }
         #expect(api.answer("OPTIONS *")?.status == 404)
-        #expect(api.answer("GET http://localhost:7400")?.status == 404)
     }
 
     @Test func `an absolute-form target reaches the same endpoint`() {
+        #expect(api.answer("GET http://localhost:7400")?.status == 200)
         #expect(api.answer("GET http://localhost:7400/livez")?.status == 200)
     }
 

@@ -17,7 +17,10 @@ import Testing
         "ConcordHTTP": ["ConcordBytes"],
         "ConcordDNS": ["ConcordAPI"],
         "ConcordLinux": ["CConcordLinux", "ConcordBytes"],
-        "ConcordEndpoints": ["ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordModel", "ConcordBytes"],
+        "ConcordConsole": [],
+        "ConcordEndpoints": [
+            "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordModel", "ConcordBytes", "ConcordConsole",
+        ],
         "ConcordServer": [
             "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",

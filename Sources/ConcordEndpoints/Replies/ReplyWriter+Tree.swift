@@ -146,6 +146,8 @@ extension ReplyWriter {
         guard let value = node.value else { return writer.writeNoBody() }
         // Prevent browsers from sniffing the value as HTML and executing it.
         writer.writeHeader("Content-Type", "application/octet-stream")
+        // Otherwise a browser would run a stored value as a script of the console's origin.
+        writer.writeHeader("X-Content-Type-Options", "nosniff")
         writer.writeHeader("X-Content-Type-Options", "nosniff")
         finish(value, into: &writer)
     }

@@ -1,0 +1,57 @@
+/// Leases and what they own.
+let leasesJS: StaticString = #"""
+    import { segment, write } from './api.js';
+    import { dialog } from './dialogs.js';
+    import { address, card, duration, facts, h, heading, leaseLink, link, searchBox, table, text } from './dom.js';
+    import { action } from './session.js';
+    import { Pager } from './view.js';
+
+    // A lease's ID is the revision of its grant.
+    const grantRevision = (lease) => String(BigInt(`0x${lease}`));
+
+    function revoke(lease) {
+      dialog({
+        title: `Revoke lease ${lease}?`, action: 'Revoke', isDestructive: true,
+        content: h('p', 'Its nodes are deleted, its locks are released and its service instances are removed.'),
+        async submit() {
+          await write('DELETE', `v1/leases/${lease}`);
+          location.hash = address('leases');
+          return 'Revoked';
+        },
+      });
+    }
+
+    function leasePage(view, id) {
+      async function load() {
+        const lease = await view.get(`v1/leases/${segment(id)}`);
+        const meter = h('meter', { value: lease.remaining_ms, max: lease.ttl_ms, 'aria-hidden': 'true' });
+        const paths = (page, list) => table(['Path'], list.map((path) => [link(page, path)]), 'None.');
+        return [
+          card(null,
+            h('div.row', h('h2', 'Lease'),
+              action('Revoke', ['leases', 'write'], () => revoke(lease.lease), { class: 'bad' })),
+            facts({
+              TTL: duration(lease.ttl_ms), 'Granted at revision': grantRevision(lease.lease),
+              Remaining: [meter, ' ', duration(lease.remaining_ms)],
+            })),
+          card('Ephemeral nodes', paths('tree', lease.nodes)),
+          card('Locks held or awaited', paths('locks', lease.locks)),
+        ];
+      }
+      return [heading([link('leases', '', 'Leases'), text(id)]), view.live(load)];
+    }
+
+    export function leasesPage(view) {
+      if (view.subject !== '/') return leasePage(view, view.subject.slice(1));
+      const pager = new Pager(view);
+      async function load() {
+        const listing = await pager.read('v1/leases', 'leases');
+        const rows = listing.leases
+          .map(({ lease, ttl_ms: ttl }) => [leaseLink(lease), duration(ttl), grantRevision(lease)]);
+        return card(null, table(['Lease', 'TTL', 'Granted at revision'], rows, 'There are no leases.'),
+          listing.controls());
+      }
+      const open = (id) => location.assign(address('leases', id.trim() && id.trim().padStart(16, '0')));
+      return [heading(['Leases'], searchBox('Go to a lease by its ID', '', open)), view.live(load)];
+    }
+    """#

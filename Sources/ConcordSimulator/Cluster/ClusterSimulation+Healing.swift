@@ -4,6 +4,7 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordState
+import ConcordStorage
 
 // The last phase of a run: a quorum is healed and must make progress while the other members stay faulty.
 

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordRaft
 import ConcordReplica
 import ConcordState

@@ -4,6 +4,7 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordState
+import ConcordStorage
 
 /// Simulates a whole cluster on one thread in virtual time, with network, disk, clock and process faults. The same plan
 /// always produces the same run.

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordStorage
 
 // Injects the planned faults and ends them.
 

@@ -1,5 +1,4 @@
 package import ConcordBytes
-package import ConcordStorage
 
 /// An in-memory directory that loses, tears and reorders unsynced writes like the worst real disks, and fails on
 /// demand. The same seed produces the same failures.
@@ -37,8 +36,8 @@ package final class SimulatedDisk: Disk {
     package private(set) var isOff = false
 
     /// Counts of the errors caused by injected faults or by the capacity limit.
-    private(set) var injectedIOErrors = 0
-    private(set) var injectedFullErrors = 0
+    package private(set) var injectedIOErrors = 0
+    package private(set) var injectedFullErrors = 0
     /// The number of operations that failed because the disk was full.
     package var fullErrorsReturned: Int { injectedFullErrors }
     private var lastMadeError: DiskError?
@@ -112,13 +111,13 @@ package final class SimulatedDisk: Disk {
     // MARK: Direct access to files
 
     /// The names of all files, in no particular order.
-    var names: [String] { Array(visibleNames.keys) }
+    package var names: [String] { Array(visibleNames.keys) }
 
     /// The name under which each open handle was opened.
-    var openFiles: [String] { handles.values.map(\.name).sorted() }
+    package var openFiles: [String] { handles.values.map(\.name).sorted() }
 
     /// The open files that have been removed or replaced. On a real disk, they would still take up space.
-    var removedOpenFiles: [String] {
+    package var removedOpenFiles: [String] {
         handles.values.filter { handle in !visibleNames.values.contains { $0 === handle.file } }.map(\.name).sorted()
     }
 
@@ -168,7 +167,7 @@ package final class SimulatedDisk: Disk {
     }
 
     /// Flips a random bit in the last written block of the files whose names start with `prefix`.
-    func rotEnd(of prefix: String, using random: inout SeededRandom) -> (file: String, offset: Int)? {
+    package func rotEnd(of prefix: String, using random: inout SeededRandom) -> (file: String, offset: Int)? {
         let files = visibleNames.filter { $0.key.hasPrefix(prefix) && $0.value.visible.contains { $0 != 0 } }
         guard let (name, file) = files.max(by: { $0.key < $1.key }),
             let last = file.visible.lastIndex(where: { $0 != 0 })
@@ -334,7 +333,7 @@ package final class SimulatedDisk: Disk {
     }
 
     /// Whether `error` is the last error that this disk injected. Each error can be claimed only once.
-    func claimInjectedError(_ error: DiskError) -> Bool {
+    package func claimInjectedError(_ error: DiskError) -> Bool {
         defer { lastMadeError = nil }
         return error == lastMadeError
     }

@@ -1,23 +1,31 @@
 /// A priority queue of events, ordered by virtual time and then by insertion order.
-struct EventQueue<Event> {
-    private struct Scheduled {
-        var time: UInt64
-        var number: UInt64
+@usableFromInline package struct EventQueue<Event> {
+    @usableFromInline struct Scheduled {
+        @usableFromInline var time: UInt64
+        @usableFromInline var number: UInt64
         /// The event's index in `events`. Events are stored outside the heap because they are expensive to move.
-        var slot: Int32
+        @usableFromInline var slot: Int32
 
-        func comesBefore(_ other: Scheduled) -> Bool {
+        @inlinable init(time: UInt64, number: UInt64, slot: Int32) {
+            self.time = time
+            self.number = number
+            self.slot = slot
+        }
+
+        @inlinable func comesBefore(_ other: Scheduled) -> Bool {
             time != other.time ? time < other.time : number < other.number
         }
     }
 
     /// A binary heap.
-    private var heap: [Scheduled] = []
-    private var events: [Event?] = []
-    private var free: [Int32] = []
-    private var lastNumber: UInt64 = 0
+    @usableFromInline var heap: [Scheduled] = []
+    @usableFromInline var events: [Event?] = []
+    @usableFromInline var free: [Int32] = []
+    @usableFromInline var lastNumber: UInt64 = 0
 
-    mutating func schedule(_ event: Event, at time: UInt64) {
+    @inlinable package init() {}
+
+    @inlinable package mutating func schedule(_ event: Event, at time: UInt64) {
         lastNumber += 1
         let scheduled = Scheduled(time: time, number: lastNumber, slot: keep(event))
         heap.append(scheduled)
@@ -29,7 +37,7 @@ struct EventQueue<Event> {
         heap[child] = scheduled
     }
 
-    mutating func next() -> (time: UInt64, event: Event)? {
+    @inlinable package mutating func next() -> (time: UInt64, event: Event)? {
         guard let first = heap.first else { return nil }
         let last = heap.removeLast()
         if !heap.isEmpty { sink(last) }
@@ -38,7 +46,7 @@ struct EventQueue<Event> {
         return (first.time, event)
     }
 
-    private mutating func keep(_ event: Event) -> Int32 {
+    @inlinable mutating func keep(_ event: Event) -> Int32 {
         guard let slot = free.popLast() else {
             events.append(event)
             return Int32(events.count - 1)
@@ -48,7 +56,7 @@ struct EventQueue<Event> {
     }
 
     /// Sifts `scheduled` down from the vacant root.
-    private mutating func sink(_ scheduled: Scheduled) {
+    @inlinable mutating func sink(_ scheduled: Scheduled) {
         var parent = 0
         while true {
             var child = 2 * parent + 1

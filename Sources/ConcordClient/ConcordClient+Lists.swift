@@ -119,6 +119,7 @@ public struct NodeSequence: AsyncSequence, Sendable {
 
         /// Returns the next node, or `nil` after the last one.
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(ConcordError) -> ConcordNode? {
+            try LeaseScope.requireValid()
             while position == page.count {
                 guard !isDone else { return nil }
                 let fetched = try await client.listPage(path, options, cursor: next)

@@ -89,12 +89,13 @@ extension ConcordClient {
             let claim = LockClaim(
                 executor: executor, path: path, value: value, lease: lease, deadline: deadline, triesOnce: triesOnce)
             do throws(ConcordError) {
-                guard let token = try await claim.run() else {
+                let token = try await claim.run()
+                // An enclosing scope may have ended during the wait.
+                try LeaseScope.requireValid()
+                guard let token else {
                     leases.giveBack(lease)
                     return nil
                 }
-                // An enclosing scope may have ended during the wait.
-                try LeaseScope.requireValid()
                 return ConcordLock(path: path, token: token, lease: ConcordLease(lease, client: self))
             } catch {
                 if error.code == .lockTimeout { leases.giveBack(lease) } else { leases.end(lease) }

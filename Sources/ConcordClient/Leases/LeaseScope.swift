@@ -59,6 +59,8 @@ extension LeaseScope {
                 }
             throw lease.expired(bodyOutcome)
         }
+        // The process may have been paused during the release.
+        if let outer = LeaseScope.current.first(where: \.lease.hasEnded) { throw outer.lease.expired(.returned) }
         return handover.take()
     }
 }
@@ -79,5 +81,12 @@ final class Handover<Value>: Sendable {
         }
         guard let taken else { preconditionFailure("a result is taken only once") }
         return taken
+    }
+}
+
+extension ConcordClient {
+    /// Runs `body` as if no scope enclosed the current task, so that the tasks it starts inherit no lease.
+    package static func outsideScopes<Value>(_ body: () -> Value) -> Value {
+        LeaseScope.$current.withValue([], operation: body)
     }
 }

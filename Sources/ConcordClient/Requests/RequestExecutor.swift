@@ -50,6 +50,8 @@ struct RequestExecutor: Sendable {
         if let writeID = progress.writeID {
             session.endWrite(writeID, answered: progress.hasFinalReply)
         }
+        // Callers such as `getIfPresent` report this error as a successful read.
+        if case .failure(let error) = result, error.code == .notFound { try LeaseScope.requireValid() }
         let reply = try result.get()
         try LeaseScope.requireValid(afterWrite: call.isWrite)
         return reply

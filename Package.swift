@@ -51,6 +51,7 @@ let package = Package(
         .executable(name: "concord-jepsen", targets: ["concord-jepsen"]),
         .executable(name: "concord-sim", targets: ["concord-sim"]),
         .library(name: "ConcordClient", targets: ["ConcordClient", "ConcordModel"]),
+        .library(name: "ConcordTestKit", targets: ["ConcordTestKit"]),
     ],
     traits: [
         .trait(
@@ -64,6 +65,7 @@ let package = Package(
     targets: [
         .target(name: "CConcordLinux", linkerSettings: [.linkedLibrary("ssl"), .linkedLibrary("crypto")]),
         .target(name: "CConcordProcess"),
+        .target(name: "CConcordTasks"),
         module("ConcordBytes"),
         module("ConcordModel", ["ConcordBytes"]),
         module("ConcordAPI", ["ConcordModel", "ConcordBytes"]),
@@ -97,6 +99,12 @@ let package = Package(
                 .target(name: "ConcordHTTP", condition: socketsOnly),
                 .target(name: "ConcordLinux", condition: socketsOnly),
                 .target(name: "ConcordBytes", condition: socketsOnly),
+            ]),
+        module(
+            "ConcordTestKit",
+            [
+                "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
+                "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks",
             ]),
         module("ConcordCommandLine"),
         module(
@@ -176,6 +184,7 @@ let package = Package(
         optimizedTests("ConcordCheckerTests", ["ConcordChecker"]),
         tests("ConcordHarnessTests", ["ConcordHarness", "ConcordChecker", "ConcordCommandLine"]),
         tests("ConcordClientTests", ["ConcordClient", "ConcordAPI", "ConcordModel"]),
+        tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(
             "ConcordBenchTests",

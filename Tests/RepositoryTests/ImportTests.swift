@@ -28,6 +28,10 @@ import Testing
         ],
         // HTTP, Linux and Bytes are used only with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],
+        "ConcordTestKit": [
+            "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
+            "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks",
+        ],
         "ConcordCommandLine": [],
         "ConcordTool": [
             "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
@@ -56,6 +60,7 @@ import Testing
         "ConcordLinux": ["Glibc", "Synchronization"],
         "ConcordServer": ["Synchronization"],
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
+        "ConcordTestKit": ["Foundation", "Synchronization"],
         "ConcordTool": ["Foundation", "Synchronization"],
         "ConcordBench": ["Foundation", "Synchronization"],
         // These provide terminal and file output on every platform that the client library supports.

@@ -30,6 +30,7 @@ import Testing
         "Sources/ConcordTool/Processes/CommandCalls.swift",
         // The standard library has no safe API for running an executor's jobs.
         "Sources/ConcordClient/Leases/KeeperExecutor.swift",
+        "Sources/ConcordTestKit/Engine/SeededExecutor.swift",
         // Receives a raw input buffer from libFuzzer.
         "Tests/Fuzz/Shared/EntryPoint.swift",
     ]

@@ -11,6 +11,7 @@ final class KeptLease: Sendable {
     let id: String
     let ttl: Duration
     private let now: @Sendable () -> Duration
+    private let usesThreads: Bool
     private let state: Mutex<State>
 
     private struct State {
@@ -34,10 +35,11 @@ final class KeptLease: Sendable {
     }
 
     /// - Parameter sent: the time at which the grant request was first sent.
-    init(id: String, ttl: Duration, sent: Duration, revision: UInt64, now: @escaping @Sendable () -> Duration) {
+    init(id: String, ttl: Duration, sent: Duration, revision: UInt64, environment: ClientEnvironment) {
         self.id = id
         self.ttl = ttl
-        self.now = now
+        self.now = environment.now
+        self.usesThreads = environment.usesThreads
         self.state = Mutex(State(end: sent + ttl, revision: revision))
     }
 
@@ -73,14 +75,19 @@ final class KeptLease: Sendable {
             defer { (state.onLoss, state.onChange) = (nil, nil) }
             return [state.onLoss, state.onChange]
         }
-        for handler in handlers { KeptLease.call(handler) }
+        for handler in handlers { call(handler) }
     }
 
     /// Calls a handler on a separate thread. Handlers cancel tasks, which runs application code that may block. That
     /// must delay neither the renewal of other leases nor the caller that detected the loss.
-    private static func call(_ handler: (@Sendable () -> Void)?) {
-        // Serial queues do not use the cooperative pool, whose threads may all be blocked.
-        if let handler { DispatchQueue(label: "concord-lease").async(execute: handler) }
+    private func call(_ handler: (@Sendable () -> Void)?) {
+        guard let handler else { return }
+        if usesThreads {
+            // Serial queues do not use the cooperative pool, whose threads may all be blocked.
+            DispatchQueue(label: "concord-lease").async(execute: handler)
+        } else {
+            Task.detached { handler() }
+        }
     }
 
     /// Extends the lease after a member acknowledges the keep-alive sent at time `sent`.
@@ -92,7 +99,7 @@ final class KeptLease: Sendable {
             state.revision = revision
             return revision > state.changeKnown ? state.onChange : nil
         }
-        KeptLease.call(onChange)
+        call(onChange)
     }
 
     /// Calls `handler` once on another thread when the lease is lost, or immediately if it is already lost.

@@ -16,6 +16,8 @@ final class LeaseKeeper: Sendable {
         var renewals: [Renewal] = []
         var inFlight = 0
         var hasThread = false
+        /// The sleep between two turns, if the keeper runs as a task.
+        var timer: Task<Void, Never>?
     }
 
     /// The time and target member of a lease's next keep-alive.
@@ -40,8 +42,11 @@ final class LeaseKeeper: Sendable {
             defer { state.hasThread = true }
             return !state.hasThread
         }
-        if needsThread { startThread() } else { jobs.wake() }
+        if needsThread { start() } else { wake() }
     }
+
+    /// The leases that are being renewed.
+    var leases: [KeptLease] { state.withLock { $0.renewals.map(\.lease) } }
 
     /// Stops renewing the lease.
     func drop(_ lease: KeptLease) {
@@ -56,7 +61,11 @@ final class LeaseKeeper: Sendable {
 
     // MARK: Renewal thread
 
-    private func startThread() {
+    private func start() {
+        guard executor.environment.usesThreads else {
+            Task.detached { await self.runAsTask() }
+            return
+        }
         let thread = Thread { self.run() }
         thread.name = "concord-leases"
         thread.start()
@@ -69,12 +78,24 @@ final class LeaseKeeper: Sendable {
         }
     }
 
+    /// All tasks share one thread here, so `wake` cannot run between a turn and the start of its timer.
+    private func runAsTask() async {
+        while let pause = turn() {
+            let timer = Task { await executor.environment.sleep(pause) }
+            state.withLock { $0.timer = timer }
+            await timer.value
+        }
+    }
+
+    private func wake() {
+        if executor.environment.usesThreads { jobs.wake() } else { state.withLock { $0.timer }?.cancel() }
+    }
+
     /// Sends the keep-alives that are due and marks overdue leases as lost.
     /// - Returns: how long to sleep, or `nil` if no work remains and the thread can exit.
     private func turn() -> Duration? {
         let now = executor.environment.now()
-        let kept = state.withLock { $0.renewals.map(\.lease) }
-        for lease in kept { lease.loseIfDue() }
+        for lease in leases { lease.loseIfDue() }
         let (due, next) = state.withLock { state -> ([(KeptLease, Int)], Duration?) in
             state.renewals.removeAll { $0.lease.retireIfUnwanted(at: now) }
             guard !state.renewals.isEmpty || state.inFlight > 0 else {
@@ -108,7 +129,7 @@ final class LeaseKeeper: Sendable {
         let request = TransportRequest(method: "POST", target: "/v1/leases/\(lease.id)/keepalive")
         // A reply after the cutoff would be too late to save the lease.
         let timeout = max(.milliseconds(1), lease.cutoff - now)
-        Task(executorPreference: jobs) { [self] in
+        Task(executorPreference: executor.environment.usesThreads ? jobs : nil) { [self] in
             do throws(TransportFailure) {
                 let endpoint = executor.ring.endpoints[member]
                 let reply = try await executor.transport.send(request, to: endpoint, timeout: timeout)
@@ -117,6 +138,7 @@ final class LeaseKeeper: Sendable {
                 retry(lease, after: error)
             }
             state.withLock { $0.inFlight -= 1 }
+            wake()
         }
     }
 

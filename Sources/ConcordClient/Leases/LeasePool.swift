@@ -4,7 +4,7 @@ import Synchronization
 /// Provides each scope with an exclusive lease, and keeps a few idle leases alive for reuse.
 final class LeasePool: Sendable {
     let executor: RequestExecutor
-    private let keeper: LeaseKeeper
+    let keeper: LeaseKeeper
     private let idle = Mutex<[KeptLease]>([])
 
     init(executor: RequestExecutor) {
@@ -51,7 +51,8 @@ final class LeasePool: Sendable {
                 RequestExecutor.Call(request: request, isWrite: true, needsNewerBuild: true))
             let document = try reply.decode(LeaseDocument.self)
             let lease = KeptLease(
-                id: document.lease, ttl: ttl, sent: sent, revision: document.revision, now: executor.environment.now)
+                id: document.lease, ttl: ttl, sent: sent, revision: document.revision,
+                environment: executor.environment)
             guard !lease.isLost else {
                 end(lease)
                 continue
@@ -108,5 +109,23 @@ extension TransportRequest {
     static func json(_ method: String, _ target: String, _ body: [UInt8]) -> TransportRequest {
         TransportRequest(
             method: method, target: target, headers: [(name: "Content-Type", value: "application/json")], body: body)
+    }
+}
+
+extension ConcordClient {
+    /// Makes `owner` lose its leases at once, and revokes them through this client.
+    package func revokeLeases(of owner: ConcordClient) {
+        for lease in owner.leases.keeper.leases { revoke(lease) }
+    }
+
+    /// Makes the owner of `lease` lose it at once, and revokes it through this client.
+    package func revoke(_ lease: ConcordLease) {
+        // After its scope has ended, the underlying lease may belong to another scope.
+        if !lease.hasEnded { revoke(lease.kept) }
+    }
+
+    private func revoke(_ lease: KeptLease) {
+        lease.lose()
+        leases.end(lease)
     }
 }

@@ -9,6 +9,9 @@ package struct ClientEnvironment: Sendable {
     package var accepts: @Sendable (_ host: String, _ port: UInt16) async -> Bool
     /// The longest time the lease renewal thread may sleep without checking `now`.
     package var keeperPauseMax: Duration
+    /// Whether the library may start and block threads. In virtual time it may not: everything runs in tasks, which
+    /// share one thread.
+    package var usesThreads = true
 
     package init(
         now: @escaping @Sendable () -> Duration, sleep: @escaping @Sendable (Duration) async -> Void,

@@ -21,7 +21,7 @@ final class WatchStream: Sendable {
                     request, to: endpoint, patience: .milliseconds(ClientLimits.watchSilenceMilliseconds)
                 ) { part in
                     guard case .bytes(let bytes) = part else { return true }
-                    return lines.append(bytes)
+                    return lines.append(bytes, mayBlock: executor.environment.usesThreads)
                 }
                 lines.end(.success(reply))
             } catch {
@@ -60,8 +60,10 @@ private final class LineQueue: Sendable {
     private let state = Mutex(State())
     private let spaceAvailable = DispatchSemaphore(value: 0)
 
-    /// - Returns: false if the reader has gone away.
-    func append(_ bytes: [UInt8]) -> Bool {
+    /// - Parameter mayBlock: if false, a full queue ends the download, and the reader resumes on a new connection.
+    /// - Returns: false if the download must stop.
+    func append(_ bytes: [UInt8], mayBlock: Bool) -> Bool {
+        guard mayBlock || !state.withLock({ $0.isWriterWaiting }) else { return false }
         let (reader, mustWait) = state.withLock { state in
             guard state.end == nil else { return (nil as CheckedContinuation<Void, Never>?, false) }
             for part in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
@@ -78,7 +80,7 @@ private final class LineQueue: Sendable {
             return (state.hasEvent ? state.reader.take() : nil, state.isWriterWaiting)
         }
         reader?.resume()
-        if mustWait { spaceAvailable.wait() }
+        if mustWait, mayBlock { spaceAvailable.wait() }
         return state.withLock { $0.end == nil }
     }
 

@@ -1,0 +1,84 @@
+import ConcordBytes
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordState
+import ConcordStorage
+
+/// The parts of a member that outlive its process: its host and its disk.
+final class Member {
+    static let build = "virtual"
+
+    let host: Host
+    let timeline: Timeline
+    /// `nil` while the member is down.
+    private(set) var server: MemberServer?
+    let disk: SimulatedDisk
+    private unowned let world: World
+
+    init(_ host: Host, in world: World) {
+        self.host = host
+        self.world = world
+        timeline = world.timeline
+        disk = SimulatedDisk(seed: timeline.random.next())
+    }
+
+    var clientURL: String { "http://\(host.name):1" }
+    var peerAddress: String { "\(host.name):2" }
+
+    /// The other members that are up and on this side of the network.
+    var peers: [MemberServer] {
+        world.members.filter { $0 !== self && $0.host.reaches(host) }.compactMap(\.server)
+    }
+
+    /// Recovers from the disk and connects to the other members.
+    func start() {
+        guard server == nil else { return }
+        timeline.note(host, "starts")
+        disk.restart()
+        let id = MemberID(UInt128(timeline.random.next()) << 64 | UInt128(timeline.random.next()))
+        let server = Member.onDisk {
+            let data = try DataDirectory.open(
+                disk, newMember: id, name: host.name, segmentBytes: TestKitLimits.segmentBytes)
+            return MemberServer(self, try replica(from: data), data, SnapshotWorker(data.snapshots, on: disk))
+        }
+        self.server = server
+        server.greetPeers()
+        for peer in peers { peer.greet(server) }
+        server.turn(.pollCompleted)
+    }
+
+    func kill() {
+        guard let server = server.take() else { return }
+        timeline.note(host, "is killed")
+        disk.kill()
+        server.closeConnections()
+        host.resume()
+    }
+
+    private func replica(from data: DataDirectory<SimulatedDisk>) throws -> Replica {
+        let snapshot = try data.snapshot.map { newest in
+            RestoredSnapshot(
+                snapshot: newest, state: try StateMachine.restored(from: newest, on: disk),
+                older: data.snapshots.kept.first { $0.identity.index < newest.identity.index })
+        }
+        return Replica(
+            ReplicaStart(
+                record: data.member.record, hardState: data.recovered.hardState, released: data.recovered.released,
+                entries: data.recovered.entries, snapshot: snapshot,
+                snapshots: SnapshotSettings(logBytes: TestKitLimits.snapshotLogBytes),
+                stateChecks: StateCheckSettings(stepMilliseconds: TestKitLimits.scrubStepMilliseconds),
+                listed: world.members.map { ListedMember(name: $0.host.name, peerAddress: $0.peerAddress) },
+                peerAddress: peerAddress, clientURL: clientURL, build: Member.build, raft: RaftSettings(),
+                seed: timeline.random.next(), now: timeline.milliseconds))
+    }
+
+    /// Runs storage operations, which cannot fail because the kit injects no disk faults.
+    static func onDisk<Value>(_ body: () throws -> Value) -> Value {
+        do {
+            return try body()
+        } catch {
+            preconditionFailure("storage failed on a disk without faults: \(error)")
+        }
+    }
+}

@@ -25,12 +25,12 @@ final class SimulatedFile {
             dirty.insert(sector)
             lost.remove(sector)
         }
-        if visible.count < end { visible.append(contentsOf: repeatElement(0, count: end - visible.count)) }
+        if visible.count < end { visible.appendZeros(end - visible.count) }
         visible.replaceSubrange(offset..<end, with: bytes)
     }
 
     func synchronize() {
-        durable.append(contentsOf: repeatElement(0, count: visible.count - durable.count))
+        durable.appendZeros(visible.count - durable.count)
         for sector in dirty { store(content(of: sector, in: visible), in: sector) }
         forgetDirty()
     }
@@ -39,7 +39,7 @@ final class SimulatedFile {
     func synchronizePartly(using random: inout SeededRandom) {
         for sector in dirty.sorted() where random.chance(percent: 50) {
             let end = min(visible.count, (sector + 1) * SimulatedFile.sectorBytes)
-            if durable.count < end { durable.append(contentsOf: repeatElement(0, count: end - durable.count)) }
+            if durable.count < end { durable.appendZeros(end - durable.count) }
             store(content(of: sector, in: visible), in: sector)
             dirty.remove(sector)
             between[sector] = nil
@@ -57,7 +57,7 @@ final class SimulatedFile {
         for sector in lost {
             let range = self.range(of: sector, in: visible)
             var old = content(of: sector, in: durable)
-            old.append(contentsOf: repeatElement(0, count: range.count - old.count))
+            old.appendZeros(range.count - old.count)
             visible.replaceSubrange(range, with: old)
         }
         lost = []
@@ -75,7 +75,7 @@ final class SimulatedFile {
                 case 1: grown
                 default: random.chance(percent: 50) ? grown : Int(random.below(UInt64(grown) + 1))
                 }
-            durable.append(contentsOf: repeatElement(0, count: kept))
+            durable.appendZeros(kept)
         }
         for sector in dirty.sorted() {
             let old = content(of: sector, in: durable)
@@ -153,4 +153,9 @@ package struct SectorLosses: Equatable, Sendable {
         torn += other.torn
         reordered += other.reordered
     }
+}
+
+extension [UInt8] {
+    /// Avoids `repeatElement`, which is very slow in the debug builds that use the test kit.
+    fileprivate mutating func appendZeros(_ count: Int) { self += [UInt8](repeating: 0, count: count) }
 }

@@ -148,7 +148,9 @@ package struct SectorLosses: Equatable, Sendable {
     package var torn = 0
     package var reordered = 0
 
-    mutating func add(_ other: SectorLosses) {
+    package init() {}
+
+    package mutating func add(_ other: SectorLosses) {
         lost += other.lost
         torn += other.torn
         reordered += other.reordered

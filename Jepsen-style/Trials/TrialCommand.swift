@@ -59,6 +59,12 @@ package struct TrialCommand {
             try await CrowdTrial(
                 clientsCount: arguments[TrialDeclaration.clients], time: arguments[TrialDeclaration.time]
             ).run(on: cluster, random, &report)
+        case "broadcast":
+            try await BroadcastTrial(
+                publishersCount: arguments[TrialDeclaration.publishers],
+                subscribersCount: arguments[TrialDeclaration.subscribers],
+                messagesCount: arguments[TrialDeclaration.messages], killsCount: arguments[TrialDeclaration.leaderKills]
+            ).run(on: cluster, random, &report)
         case "leases":
             try LeasesTrial(
                 leasesCount: arguments[TrialDeclaration.leases], ttl: arguments[TrialDeclaration.ttl],

@@ -51,7 +51,7 @@ extension Tool {
     }
 
     /// Resolves a VALUE argument: `-`, `@FILE` or the value itself.
-    private func readValue(_ text: String) throws(FileReadError) -> ConcordValue {
+    func readValue(_ text: String) throws(FileReadError) -> ConcordValue {
         guard text == "-" || text.hasPrefix("@") else { return ConcordValue(text) }
         let file = text == "-" ? text : String(text.dropFirst())
         var bytes: [UInt8] = []

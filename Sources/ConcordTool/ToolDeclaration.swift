@@ -71,7 +71,8 @@ package enum ToolDeclaration {
             .init("--endpoints http://10.0.0.1:7400,http://10.0.0.2:7400 status", "Check a remote cluster"),
         ],
         subcommands: [
-            get, put, remove, list, tree, watch, lock, elect, semaphore, guardPath, lease, service, status, top, member,
+            get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, elect, semaphore, guardPath,
+            lease, service, status, top, member,
             leader, snapshot,
             importFiles, exportFiles, tls, completion,
         ])

@@ -90,6 +90,8 @@ import Testing
                         revision: Revision(9), childRevision: Revision(1), nodes: [EndpointFixture.node("/a/b")],
                         count: 1,
                         hasMore: true)))
+        case .read(.history, _, _): .answer(.notFound)
+        case .read(.topic, _, _): .answer(.topic(.futureOffset(next: 3)))
         case .read(.settings, _, _): .answer(.settings([], featureLevel: 1))
         case .read(.coordination(let query), _, _): .answer(.coordination(EndpointFixture.answer(to: query)))
         case .poll(let query, _, _, let minimum, _): result(.read(query, .linearizable, minimum: minimum))

@@ -27,6 +27,7 @@ import Testing
         (.lockNotClaimed, 404, .notFound), (.guarded, 403, .guarded), (.staleToken, 409, .staleToken),
         (.ownerNotSpecified, 409, .conflict), (.ownedByNewerLease, 409, .conflict),
         (.parentIsEphemeral, 409, .conflict),
+        (.readsTooLarge, 429, .limitExceeded), (.tooMuchWork, 429, .limitExceeded), (.messageTooLarge, 413, .tooLarge),
     ]
 
     @Test func `each refusal maps to a status and an error code`() throws {

@@ -219,7 +219,7 @@ import Testing
     }
 
     @Test func `unimplemented parameters are reported as unsupported`() {
-        for parameter in ["kind=container", "ttl=10m", "history"] {
+        for parameter in ["kind=container", "ttl=10m"] {
             for line in ["GET /v1/kv/a?\(parameter)", "PUT /v1/kv/a?\(parameter)", "GET /v1/kv?children&\(parameter)"] {
                 #expect(api.answer(line)?.problem?.code == .unsupported, "\(line)")
             }

@@ -74,7 +74,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
                 status: .deleted, key: delete.key, node: delete.batch == 1 ? nil : ApiFixture.node(delete.key),
                 number: 3))
     case .write(.lease(.expire), _, _), .write(.lock(.expireWaits), _, _), .write(.raiseFeatureLevel, _, _),
-        .write(.memberInfo, _, _):
+        .write(.memberInfo, _, _), .write(.topic(.expire), _, _):
         preconditionFailure("a client request produced a leader-only operation")
     case .write(.lease, _, _):
         return applied(OperationResult(status: .leaseGranted, key: .root, node: nil, number: 5000))
@@ -85,6 +85,11 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         let holder = LockHolder(lease: request.lease, token: Revision(7), value: request.value)
         let refusal = Refusal(.lockHeld, key: request.lock, number: 2, holder: holder)
         return .outcome(Outcome(revision: Revision(71), verdict: .refused(refusal)))
+    case .write(.transaction, _, _): return applied(OperationResult(status: .comparisonsHeld, key: .root, node: nil))
+    case .write(.topic, _, _): return applied(OperationResult(status: .published, key: .root, node: nil, number: 3))
+    case .read(.topic, _, _): return .answer(.topic(.compacted(first: 3, isDeleted: false)))
+    case .read(.history, _, _):
+        return .answer(.history(HistoryPage(events: [], oldestRevision: Revision(1), next: nil)))
     case .write(.pathGuard, _, _): return applied(OperationResult(status: .guardChanged, key: .root, node: nil))
     case .write(.service(let service), _, _):
         let node = ApiFixture.node(service.instance.key)

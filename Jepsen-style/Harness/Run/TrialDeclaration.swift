@@ -38,6 +38,13 @@ package enum TrialDeclaration {
         "pairs", .integer(in: 0...4000), default: "400",
         help: "How many pairs of 0.1 s windows are measured, with and without a watcher that never reads.")
 
+    package static let publishers = Flag(
+        "publishers", .integer(in: 1...200), default: "20", help: "How many clients publish.")
+    package static let subscribers = Flag(
+        "subscribers", .integer(in: 1...200), default: "20", help: "How many clients follow the topic.")
+    package static let messages = Flag(
+        "messages", .integer(in: 100...100_000), default: "20000", help: "How many messages are published in all.")
+
     private static let common: [any FlagProtocol] = [seed, store, program]
 
     static let command = CommandDeclaration(
@@ -47,7 +54,7 @@ package enum TrialDeclaration {
             .init("trial frozen-holder", "A hundred late writes by frozen lock holders"),
             .init("trial crowd --clients 20 --time 10s", "A small crowd at one lock"),
         ],
-        subcommands: [frozenHolder, crowd, leasesTrial, watchersTrial])
+        subcommands: [frozenHolder, crowd, leasesTrial, watchersTrial, broadcast])
 
     private static let frozenHolder = CommandDeclaration(
         "frozen-holder", summary: "A lock holder that was frozen past its lease writes to the guarded node.",
@@ -72,6 +79,15 @@ package enum TrialDeclaration {
             and their nodes are gone on every member.
             """,
         flags: [leases, ttl, late, leaderKills] + common)
+
+    private static let broadcast = CommandDeclaration(
+        "broadcast", summary: "Many clients publish to and follow one topic, while leaders and then all members die.",
+        discussion: """
+            Passes if every subscriber receives the same sequence, with each acknowledged message at its offset, no \
+            duplicate and no gap.
+            """,
+        flags: [publishers, subscribers, messages, leaderKills] + common,
+        examples: [.init("trial broadcast --messages 2000", "A short run with the same faults")])
 
     private static let watchersTrial = CommandDeclaration(
         "watchers", summary: "Many watchers receive the same history, and one that never reads delays nobody.",

@@ -125,7 +125,7 @@ struct CrowdTrial {
 
 extension Array {
     /// Rotates the array by `count`, so that clients start with different members.
-    fileprivate func rotated(by count: Int) -> [Element] {
+    func rotated(by count: Int) -> [Element] {
         Array(self[(count % self.count)...] + self[..<(count % self.count)])
     }
 }

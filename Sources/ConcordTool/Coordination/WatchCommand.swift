@@ -53,7 +53,7 @@ extension Tool {
         return .success
     }
 
-    private func show(_ change: NodeChange, _ revision: UInt64) {
+    func show(_ change: NodeChange, _ revision: UInt64, timeMilliseconds: UInt64? = nil) {
         let isPut = change.kind == .put
         if isJSON {
             let value: NodeDocument.Value = isPut ? change.value.map { .bytes($0.bytes) } ?? .none : .omitted
@@ -61,7 +61,9 @@ extension Tool {
                 type: isPut ? "put" : "delete", path: change.path, value: value, version: change.version,
                 createRevision: change.createRevision, previousRevision: change.previousRevision, lease: change.lease,
                 cause: change.cause)
-            return console.print(ToolJSON.text(of: NodeChangeOutput(revision: revision, event: event)))
+            return console.print(
+                ToolJSON.text(
+                    of: NodeChangeOutput(revision: revision, timeMilliseconds: timeMilliseconds, event: event)))
         }
         var words = ["\(revision)", isPut ? "put" : "delete", Tool.sanitized(change.path)]
         if let value = change.value {
@@ -74,15 +76,18 @@ extension Tool {
 /// Encodes an event and its revision as one flat JSON object.
 private struct NodeChangeOutput: Encodable {
     var revision: UInt64
+    var timeMilliseconds: UInt64?
     var event: EventDocument
 
     private enum CodingKeys: String, CodingKey {
         case revision
+        case timeMilliseconds = "time_ms"
     }
 
     func encode(to encoder: any Encoder) throws {
         var members = encoder.container(keyedBy: CodingKeys.self)
         try members.encode(revision, forKey: .revision)
+        try members.encodeIfPresent(timeMilliseconds, forKey: .timeMilliseconds)
         try event.encode(to: encoder)
     }
 }

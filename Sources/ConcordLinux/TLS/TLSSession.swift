@@ -59,6 +59,11 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
         allowsPlaintext = false
         // Certificates have their names without the dot that ends an absolute one.
         let name = host.map { $0.count > 1 && $0.hasSuffix(".") ? String($0.dropLast()) : $0 }
+        // OpenSSL takes a leading dot to match any subdomain, and an empty name to match anything.
+        guard name != "", name?.first != "." else {
+            fail(.rejected("invalid host name"))
+            return
+        }
         guard start(isServer: false, host: name ?? "") else { return }
         unsafe concord_tls_lend_input(handle, nil, 0, TLSLimits.controlMessagesMax)
         continueHandshake()

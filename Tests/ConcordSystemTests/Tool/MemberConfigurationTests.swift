@@ -11,6 +11,7 @@ import Testing
             ("\u{FEFF}CONCORD_LISTEN = \"a:1\" \r\n\r\n", "http://a:1"),
             ("CONCORD_LISTEN=a:1\nCONCORD_LISTEN=b:2\n#CONCORD_LISTEN=c:3\nCONCORD_ENDPOINTS=", "http://b:2"),
             ("CONCORD_ENDPOINTS=http://b:2,\\\nhttp://c:3\nCONCORD_LISTEN=a:1", "http://b:2,http://c:3"),
+            ("CONCORD_LISTEN=a:1\nCONCORD_TLS_DIR=/d", "https://a:1"),
             ("CONCORD_LISTEN=a:0", nil),
             ("CONCORD_LISTEN\n=\n", nil),
         ]

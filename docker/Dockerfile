@@ -10,9 +10,9 @@ FROM swift:6.3-bookworm AS build
 RUN apt-get update -q \
     && apt-get install -y -q --no-install-recommends libssl-dev \
     && rm -rf /var/lib/apt/lists/* \
-    # Put libcrypto.a in a directory that the linker searches first, so that it is linked statically.
+    # Put OpenSSL's archives in a directory that the linker searches first, so that they are linked statically.
     && mkdir /static \
-    && ln -s /usr/lib/*-linux-gnu/libcrypto.a /static/
+    && ln -s /usr/lib/*-linux-gnu/libcrypto.a /usr/lib/*-linux-gnu/libssl.a /static/
 
 WORKDIR /source
 COPY Package.swift ./

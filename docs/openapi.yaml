@@ -58,6 +58,8 @@ info:
 servers:
   - url: http://127.0.0.1:7400
     description: The default client address.
+  - url: https://127.0.0.1:7400
+    description: The same port with TLS. Where TLS is required, plain HTTP gets 400 except for health checks.
 tags:
   - name: tree
     description: Nodes, their values and their children.

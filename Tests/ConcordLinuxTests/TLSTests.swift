@@ -134,9 +134,10 @@ import Testing
 
     @Test func `a reload takes files up to their size limit, and otherwise keeps the context`() throws {
         let name = "concord-tls-\(SystemRandom.uint64())"
-        let (directory, path) = (try Directory("/tmp"), "/tmp/\(name)")
-        defer { try? directory.remove(name) }
-        let (file, pem) = (try Descriptor.appending(path), identity.certificate.bytes + identity.key.bytes)
+        let path = "/tmp/\(name)"
+        defer { try? Directory("/tmp").remove(name) }
+        let file = try Descriptor.appending(path)
+        let pem = identity.certificate.bytes + identity.key.bytes
         try file.writeAll(pem)
         let source = try TLSContextSource(.server, files: TLSFiles(identity: (path, path)))
         for (added, changes) in [(0, false), (TLSLimits.identityFileBytesMax - pem.count, true), (1, nil)] {

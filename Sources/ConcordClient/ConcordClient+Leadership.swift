@@ -33,7 +33,7 @@ extension ConcordClient {
     public func moveLeadership(to member: String? = nil) async throws(ConcordError) -> ClusterLeader {
         #if URLSessionTransport || !SocketTransport
             // This transport cannot always tell that a request to a dead member was not sent, so find a live one first.
-            let transport = (executor.transport as? SplitTransport)?.prompt ?? executor.transport
+            let transport = (tokens.base as? SplitTransport)?.prompt ?? tokens.base
             if member == nil, transport is URLSessionTransport { _ = try? await status() }
         #endif
         var request = TransportRequest(

@@ -10,6 +10,10 @@ extension ConcordClient {
         public var connectionsPerEndpoint: Int = 64
         /// The authorities and the client certificate for `https` endpoints. A custom transport has its own.
         public var tls = TLSOptions()
+        /// The access token. `setToken` replaces it while the client runs.
+        public var token: String?
+        /// A file with the access token, instead of `token`. It is read again every 10 s and after a 401 reply.
+        public var tokenFile: String?
 
         /// Creates the default options.
         public init() {}

@@ -14,6 +14,7 @@ public final class ConcordClient: Sendable {
     public let endpoints: [ConcordEndpoint]
     let executor: RequestExecutor
     let leases: LeasePool
+    let tokens: TokenTransport
 
     /// Creates a client that tries the members at `endpoints` in order.
     /// - Parameter endpoints: URLs of the form `http[s]://HOST:PORT`. One is enough, but failover needs several.
@@ -56,8 +57,9 @@ public final class ConcordClient: Sendable {
         environment: ClientEnvironment
     ) throws(ConcordError) {
         self.endpoints = endpoints
+        self.tokens = try TokenTransport(transport, token: options.token, file: options.tokenFile)
         self.executor = RequestExecutor(
-            ring: EndpointRing(endpoints), transport: transport, session: ClientSession(environment: environment),
+            ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),
             options: try options.checked(), environment: environment)
         self.leases = LeasePool(executor: executor)
     }

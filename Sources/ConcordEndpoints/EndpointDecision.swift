@@ -47,6 +47,7 @@ package struct PendingReply: Sendable {
         case memberChange
         case coordination(CoordinationReply)
         case watch([WatchedSubject])
+        case access(AccessReply)
         case transaction(TransactionShape)
         /// A read that `waits` is not refused if the topic does not exist yet.
         case topic(waits: Bool)

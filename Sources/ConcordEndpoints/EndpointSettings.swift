@@ -4,6 +4,8 @@ package struct EndpointSettings: Sendable {
     package var allowedHosts: [String]
     /// The URL schemes that this member serves, and therefore allows in `Origin`.
     package var schemes = ["http"]
+    /// Whether requests are refused until access control is on, because other machines can reach this member.
+    package var requiresTokens = false
     /// The version reported by `GET /v1/version`.
     package var version: String
     package var build: String

@@ -27,6 +27,7 @@ enum Resource: UInt8, Sendable {
     case service
     case instance
     case draining
+    case identity, accessInit, roles, role, tokens, token, rotation
     case transaction
     case topics
     case topic
@@ -58,6 +59,13 @@ enum Resource: UInt8, Sendable {
         case .service: "/v1/services/{name}"
         case .instance: "/v1/services/{name}/{instance}"
         case .draining: "/v1/services/{name}/{instance}/drain"
+        case .identity: "/v1/auth/whoami"
+        case .accessInit: "/v1/auth/init"
+        case .roles: "/v1/auth/roles"
+        case .role: "/v1/auth/roles/{name}"
+        case .tokens: "/v1/auth/tokens"
+        case .token: "/v1/auth/tokens/{id}"
+        case .rotation: "/v1/auth/tokens/{id}/rotate"
         case .transaction: "/v1/txn"
         case .topics: "/v1/topics"
         case .topic: "/v1/topics/{name}"
@@ -80,7 +88,7 @@ enum Resource: UInt8, Sendable {
             self = resource
             return
         }
-        self.init(named: path)
+        if path.starts(with: "/v1/auth/") { self.init(access: path) } else { self.init(named: path) }
     }
 
     /// Matches the paths that contain a lock path, guard path, lease id or service name.
@@ -153,10 +161,13 @@ enum Action: UInt8, Sendable {
     case listServices
     case watch
     case watchMany
+    case readAccess, changeAccess, removeAccess
 
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
+        case .changeAccess: true
+        case .readAccess, .removeAccess: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention:
             true
@@ -247,6 +258,18 @@ struct Endpoint: Sendable {
             .get, .watch, .watch, .inState(.kv, .read),
             [.path, .scope, .from, .after, .initial, .progress, .values, .timeout]),
         Endpoint(.post, .watch, .watchMany, .inState(.kv, .read), [.timeout]),
+        Endpoint(.get, .identity, .readAccess, .open, [.consistency, .timeout]),
+        Endpoint(.post, .accessInit, .changeAccess, .adminSocket, [.timeout]),
+        Endpoint(.get, .roles, .readAccess, .inState(.auth, .read), [.next, .timeout]),
+        Endpoint(.get, .role, .readAccess, .inState(.auth, .read), [.timeout]),
+        Endpoint(.put, .role, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.delete, .role, .removeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.get, .tokens, .readAccess, .inState(.auth, .read), [.next, .timeout]),
+        Endpoint(.get, .token, .readAccess, .inState(.auth, .read), [.timeout]),
+        Endpoint(.put, .token, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.patch, .token, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.delete, .token, .removeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.post, .rotation, .changeAccess, .inState(.auth, .admin), [.timeout]),
     ]
 
     /// Looks up a route. HEAD is treated as GET without a body (RFC 9110 §9.3.2).
@@ -274,4 +297,7 @@ extension Endpoints {
     package static let table: [(method: HTTPMethod, pathTemplate: String)] = Endpoint.all.map {
         ($0.method, $0.resource.template.description)
     }
+
+    /// The right of every route, in the order of `table`.
+    package static let rights = Endpoint.all.map(\.right)
 }

@@ -15,7 +15,9 @@ package struct Endpoints: Sendable {
     }
 
     /// Validates and routes a request.
-    package func decide(_ request: HTTPRequest, localMember: LocalMember) -> EndpointDecision {
+    package func decide(_ request: HTTPRequest, localMember: LocalMember, caller: Caller = .anonymous)
+        -> EndpointDecision
+    {
         do throws(Problem) {
             try hostRules.check(request)
             guard let resource = Resource(request.path) else {
@@ -26,7 +28,7 @@ package struct Endpoints: Sendable {
             guard let endpoint = Endpoint.find(request.method, resource) else {
                 return .respond(notAllowed(request, resource))
             }
-            return try decide(endpoint, request, localMember: localMember)
+            return try decide(endpoint, request, localMember: localMember, caller)
         } catch {
             return .respond(ImmediateReply(error, to: request))
         }
@@ -38,9 +40,10 @@ package struct Endpoints: Sendable {
     }
 
     private func decide(
-        _ endpoint: Endpoint, _ request: HTTPRequest, localMember: LocalMember
+        _ endpoint: Endpoint, _ request: HTTPRequest, localMember: LocalMember, _ caller: Caller
     ) throws(Problem) -> EndpointDecision {
         let parameters = try QueryParameters(request.query, endpoint: endpoint)
+        if let barrier = try admit(request, parameters, to: endpoint.right, caller, localMember) { return barrier }
         guard endpoint.action.takesBody || request.body.isEmpty else {
             throw Problem(.invalidRequest, "\(endpoint.method.name) takes no body here; send none")
         }
@@ -70,6 +73,8 @@ package struct Endpoints: Sendable {
         case .readStatus: return .respond(status(request, localMember))
         case .readVersion: return .respond(version(request, localMember))
         case .readMetrics: return .respond(metrics(request))
+        case .readAccess: return try readAccess(endpoint.resource, request, parameters, caller)
+        case .changeAccess, .removeAccess: return try changeAccess(endpoint.resource, request, parameters, caller)
         case .checkLive: return .respond(live(request))
         case .checkReady: return .respond(ready(request, localMember))
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .acquireLock, .releaseLock,

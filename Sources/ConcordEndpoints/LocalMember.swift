@@ -15,6 +15,7 @@ package struct LocalMember: Sendable {
     package private(set) var readiness: Readiness
     /// Whether the limit of concurrent backups has been reached.
     package var isAtBackupLimit = false
+    package var access = AccessGate()
     /// The pre-encoded `Date`, `Concord-Member`, `Concord-Leader` and `Cache-Control` headers for every response.
     private(set) var headerLines: [UInt8] = []
     private var wallSeconds: UInt64?

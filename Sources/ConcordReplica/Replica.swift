@@ -27,6 +27,7 @@ package struct Replica: Sendable {
 
     var now: UInt64
     var wallMilliseconds: UInt64 = 0
+    var lastClusterClock: (value: UInt64, seenAt: UInt64) = (.max, 0)
     var raftStatus: RaftStatus
     var outage: Outage
     /// Peer identities learned from handshakes.
@@ -244,6 +245,7 @@ package struct Replica: Sendable {
         leaseDeadlines.advance(to: self.now)
         raft?.allowForStall(now: self.now)
         raft?.tick(now: self.now)
+        noteClusterClock()
         if self.now >= nextRequestCheck {
             nextRequestCheck = self.now + 50
             endOverdueRequests()
@@ -275,31 +277,28 @@ package struct Replica: Sendable {
         let deadline = now + request.timeoutMilliseconds
         switch request.body {
         case .write where consistencyCheck.isReadOnly: reply(request.id, .failed(.readOnly))
-        case .write(let operation, let retry, let tokens):
-            enqueue(operation, retry: retry, tokens: tokens, request: request.id, deadline: deadline)
+        case .write, .transferLeadership: admit(request, deadline: deadline, isCurrent: false)
         case .poll(let query, let subject, let after, let minimum, let waitMilliseconds):
             let poll = Poll(query: query, subject: subject, after: after, until: now + waitMilliseconds)
-            reads.append(
-                PendingRead(request: request.id, deadline: deadline, question: .poll(poll), minimum: minimum))
+            reads.append(PendingRead(request, deadline: deadline, .poll(poll), minimum: minimum))
         case .watch(let watches):
-            reads.append(
-                PendingRead(request: request.id, deadline: deadline, question: .watch(watches), minimum: .zero))
+            reads.append(PendingRead(request, deadline: deadline, .watch(watches)))
         case .keepAlive where state.featureLevel < ReplicaLimits.leasesFeatureLevel:
             reply(request.id, .outcome(unsupportedOutcome))
-        case .keepAlive(let keepAlive): keepAlives.append(request.id, keepAlive, deadline: deadline)
+        case .keepAlive(var keepAlive):
+            keepAlive.principal = request.principal
+            keepAlives.append(request.id, keepAlive, deadline: deadline)
         case .read(let query, let consistency, let minimum):
             enqueue(
-                PendingRead(request: request.id, deadline: deadline, question: .query(query), minimum: minimum),
+                PendingRead(request, deadline: deadline, .query(query), minimum: minimum),
                 consistency)
         case .backup(let consistency, let minimum):
             enqueue(
                 PendingRead(
-                    request: request.id, deadline: deadline, question: .backup(isLocal: consistency == .local),
+                    request, deadline: deadline, .backup(isLocal: consistency == .local),
                     minimum: minimum), consistency)
         case .cluster:
-            reads.append(.init(request: request.id, deadline: deadline, question: .cluster, minimum: .zero))
-        case .transferLeadership(let target):
-            enqueueTransfer(to: target, request: request.id, deadline: deadline)
+            reads.append(PendingRead(request, deadline: deadline, .cluster))
         }
     }
 

@@ -43,11 +43,13 @@ package struct ReplicaRequest: Sendable {
     package var id: RequestID
     package var timeoutMilliseconds: UInt64
     package var body: Body
+    package var principal: Principal
 
-    package init(id: RequestID, timeoutMilliseconds: UInt64, body: Body) {
+    package init(id: RequestID, timeoutMilliseconds: UInt64, body: Body, principal: Principal = .anonymous) {
         self.id = id
         self.timeoutMilliseconds = timeoutMilliseconds
         self.body = body
+        self.principal = principal
     }
 }
 
@@ -84,6 +86,8 @@ package enum RequestFailure: Equatable, Sendable {
     case readOnly
     /// The lock was not granted within the requested wait time (409 `lock_timeout`).
     case lockTimeout
+    /// The caller may not do this (401 or 403). Only a lock wait can have had an effect: its claim remains.
+    case denied(AccessDenial)
 }
 
 package struct ReplicaReply: Sendable {

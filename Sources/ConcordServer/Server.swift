@@ -38,6 +38,11 @@ package enum Server {
             components.clients.limits.connectionsPerAddress = configuration.connectionsPerAddress
             components.clients.slowRequests = SlowRequestLog(
                 log: log, thresholdMilliseconds: configuration.slowRequestMilliseconds)
+            try openAccess(configuration.access, for: &components)
+            defer {
+                components.adminListener?.close()
+                components.clients.closeAuditLog()
+            }
             return try run(components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
@@ -130,6 +135,7 @@ package enum Server {
             allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
             build: ServerConfiguration.build)
         settings.schemes = configuration.tls.schemes
+        settings.requiresTokens = configuration.requiresTokens
         let status = replica.status
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
@@ -176,7 +182,8 @@ package enum Server {
         let targets = join.map { HostAndPort(host: $0.host, port: $0.port) }
         return try JoinThread(
             .init(
-                targets: targets, tls: tls.joinTargets, addition: addition, boot: identity.boot,
+                targets: targets, tls: tls.joinTargets, token: configuration.access.joinToken, addition: addition,
+                boot: identity.boot,
                 ownCluster: identity.clusterID,
                 expectedCluster: configuration.clusterID), waking: wakeup, log: log)
     }

@@ -26,6 +26,7 @@ package struct ServerConfiguration: Sendable {
     /// The secret that `secret` replaces, which is still accepted.
     package var previousSecret: [UInt8]?
     package var tls = TLSConfiguration()
+    package var access = AccessConfiguration()
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     var dns: (address: Address, zone: DNSZone)?
@@ -83,6 +84,9 @@ package struct ServerConfiguration: Sendable {
     /// The feature level that this member advertises to its peers.
     var advertisedFeatureLevel: UInt16 { min(ModelLimits.featureLevel, featureLevelMax ?? .max) }
 
+    /// Whether clients are refused until the cluster has its first token.
+    package var requiresTokens: Bool { literal(listen)?.isLoopback != true && !allowsUnauthenticated }
+
     /// Checks the constraints that involve several settings.
     /// - Returns: the problem and its fix, as a sentence without a full stop, or `nil` if the configuration is valid.
     package func validationError() -> String? {
@@ -97,9 +101,10 @@ package struct ServerConfiguration: Sendable {
         if listen.port == peerListen.port && listen.port != 0 {
             return "--listen and --peer-listen both use port \(listen.port): give each a port of its own"
         }
-        if !clientAddress.isLoopback && !allowsUnauthenticated {
+        if requiresTokens && !(tls.isRequiredForClients && (peerAddress.isLoopback || tls.peers?.isRequired == true)) {
             return "--listen \(listen) can be reached from other machines, and everybody who reaches it may read and "
-                + "write everything: add --allow-unauthenticated if that is intended, or listen on 127.0.0.1"
+                + "write everything: require TLS on both ports with --tls-dir, which also requires tokens; "
+                + "add --allow-unauthenticated if that is intended, or listen on 127.0.0.1"
         }
         if secret.isEmpty && (!peerAddress.isLoopback || !clientAddress.isLoopback) {
             return "a member that can be reached from other machines needs a cluster secret: give every member the "

@@ -26,7 +26,8 @@ extension StateMachine {
             let key = (try? tree.nextSequential(create))?.key ?? create.parent
             needed = guards.locks(guarding: key, andBelow: false)
         case .pathGuard(let change): needed = guards.locks(guarding: change.path, andBelow: true)
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease, .lock,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
+            .lock,
             .service, .transaction, .topic:
             break
         }
@@ -35,11 +36,12 @@ extension StateMachine {
 
     // MARK: Leases
 
-    mutating func perform(_ operation: LeaseOperation, wallMilliseconds: UInt64) throws(RefusalError) -> Outcome {
+    mutating func perform(_ operation: LeaseOperation, of command: Command) throws(RefusalError) -> Outcome {
+        let wallMilliseconds = command.wallMilliseconds
         switch operation {
         case .grant(let ttlMilliseconds):
             let change = change(.client, wallMilliseconds: wallMilliseconds)
-            _ = try tree.leases.grant(ttlMilliseconds: ttlMilliseconds, settings, change)
+            _ = try tree.leases.grant(ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), settings, change)
             revision = Revision(change.revision)
             return outcome(.leaseGranted, number: ttlMilliseconds)
         case .revoke(let lease):

@@ -3,7 +3,7 @@ package import ConcordModel
 extension StateMachine {
     /// Converts a backup's state into the initial state of a new cluster.
     ///
-    /// Nodes, settings, the feature level, client idempotency records and the cluster clock that expires them are kept.
+    /// Nodes, settings, tokens, roles, the feature level, client idempotency records and the cluster clock are kept.
     /// State that is meaningful only in the old cluster is reset:
     ///
     /// - The history is dropped, because the old cluster may have issued more revisions after the backup. Watchers

@@ -17,6 +17,7 @@ package struct StateMachine: Sendable {
     var tree = Tree()
     var locks = LockTable()
     var guards = GuardTable()
+    @Indirect var accessTable = AccessTable()
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     var membership = Membership()
@@ -42,6 +43,10 @@ package struct StateMachine: Sendable {
         tree.history.restore(floor: globals.floor)
         membership = globals.membership
     }
+
+    package var access: AccessTable { accessTable }
+
+    package var isAccessEnabled: Bool { accessTable.isEnabled }
 
     /// The number of nodes, excluding the root.
     package var nodesCount: UInt64 { tree.nodes.count - 1 }
@@ -115,6 +120,8 @@ extension StateMachine {
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
     private mutating func applyOnce(_ command: Command) -> Outcome {
         let operation = command.operation
+        // Rights come first, so that a replay is shown only to a caller who may still send the operation.
+        if let refused = accessRefusal(of: command) { return outcome(refused, of: operation) }
         let lookupResult: IdempotencyTables.LookupResult
         // The capacity check comes before the results are known, so it assumes that every step runs.
         let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
@@ -173,11 +180,12 @@ extension StateMachine {
             case .memberInfo(let update):
                 try membership.updateInfo(update)
                 return membershipChanged(.memberInfoChanged, nil)
-            case .lease(let lease): return try perform(lease, wallMilliseconds: command.wallMilliseconds)
+            case .lease(let lease): return try perform(lease, of: command)
             case .lock(let lock): return try perform(lock, wallMilliseconds: command.wallMilliseconds)
             case .pathGuard(let pathGuard): return try perform(pathGuard, wallMilliseconds: command.wallMilliseconds)
             case .transaction(let transaction): return perform(transaction, of: command)
             case .topic(let topic): return try perform(topic, change)
+            case .access(let change): return try perform(change)
             case .service(let service): done = try tree.perform(service, settings, change)
             }
             revision = Revision(change.revision)
@@ -242,6 +250,9 @@ extension StateMachine {
             case .history(let query):
                 if let refusal = refusal(of: query.at) { return refusal }
                 return try tree.changes(query, &budget).map { .history($0) } ?? .notFound
+            case .access(let query):
+                try budget.spend(AccessLimits.pageMax * StateLimits.stepsPerNode)
+                return .access(access.answer(query, clock: clock))
             case .settings: return .settings(settings.all(at: featureLevel), featureLevel: featureLevel)
             }
         } catch {

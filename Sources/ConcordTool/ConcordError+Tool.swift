@@ -16,6 +16,8 @@ extension ConcordError {
 
     /// Phrases in the server's messages that refer to the HTTP API, and their command-line equivalents.
     private static let translations = [
+        ("send a valid one as Authorization: Bearer TOKEN", "give a valid one with --token-file or CONCORD_TOKEN"),
+        ("GET /v1/auth/whoami", "'concord token whoami'"),
         ("send ?parents", "use --parents"),
         ("send ?recursive", "use --recursive"),
         ("If-None-Match: * was sent", "--create was given"),

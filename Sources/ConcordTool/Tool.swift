@@ -89,7 +89,9 @@ package struct Tool: Sendable {
         } else {
             base = try ConcordClient.defaultTransport(options: options)
         }
-        self.transport = ToolTransport(base, tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []))
+        self.transport = ToolTransport(
+            try Tool.authenticated(base, parsed, environment),
+            tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []))
         client = try ConcordClient(endpoints: endpoints, transport: self.transport, options: options)
         self.parsed = parsed
         self.console = console
@@ -121,6 +123,8 @@ package struct Tool: Sendable {
         case "leader": try await leader()
         case "member": try await member()
         case "tls": issueCertificates()
+        case "token": try await token()
+        case "role": try await role()
         case "snapshot": try await snapshot()
         case "watch": try await watch()
         case "guard": try await changeGuard()

@@ -64,7 +64,7 @@ package enum ToolDeclaration {
             cannot be written. Automatic retries do not apply a write twice.
             """,
         version: "0.1.0",
-        flags: [endpoints, timeout, json, caFile, certificateFile, keyFile],
+        flags: [endpoints, timeout, json, caFile, certificateFile, keyFile, AccessDeclaration.tokenFile],
         examples: [
             .init("put /greeting hello", "Write a value"),
             .init("get /greeting", "Read it"),
@@ -74,7 +74,7 @@ package enum ToolDeclaration {
             get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, elect, semaphore, guardPath,
             lease, service, status, top, member,
             leader, snapshot,
-            importFiles, exportFiles, tls, completion,
+            importFiles, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role, completion,
         ])
 
     private static let get = CommandDeclaration(

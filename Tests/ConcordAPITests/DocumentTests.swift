@@ -74,7 +74,7 @@ import Testing
             (.clientExpired, 410, false), (.tooLarge, 413, false), (.idempotencyConflict, 422, false),
             (.overloaded, 429, true), (.limitExceeded, 429, false), (.internal, 500, false), (.noLeader, 503, true),
             (.noSpace, 507, true), (.unsupported, 501, false), (.recovering, 503, true), (.readOnly, 503, false),
-            (.lockHeld, 409, false),
+            (.lockHeld, 409, false), (.unauthenticated, 401, false), (.forbidden, 403, false),
         ]
         #expect(table.count == ErrorCode.allCases.count)
         for (code, status, isRetryable) in table {

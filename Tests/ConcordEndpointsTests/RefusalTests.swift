@@ -13,6 +13,7 @@ import Testing
     private let reads = ["GET /v1/kv/a", "GET /v1/kv/a?children", "GET /v1/cluster", "GET /v1/cluster/settings"]
 
     private let table: [(RefusalCode, Int, ErrorCode)] = [
+        (.unauthenticated, 401, .unauthenticated), (.forbidden, 403, .forbidden), (.accessRule, 403, .forbidden),
         (.notFound, 404, .notFound), (.parentNotFound, 404, .parentNotFound), (.notEmpty, 409, .notEmpty),
         (.revisionMismatch, 412, .revisionMismatch), (.alreadyExists, 412, .alreadyExists),
         (.limitExceeded, 429, .limitExceeded), (.overloaded, 429, .overloaded),

@@ -33,6 +33,8 @@ int concord_poll_writable(int descriptor, int timeout_ms);
 // Writes up to `capacity` addresses of 128 bytes each. Returns their count, or -(10000 + |EAI code|).
 int concord_resolve(const char *host, uint16_t port, int numeric_only, uint8_t *addresses, int capacity);
 int concord_listen(const uint8_t *address, int length, int backlog);
+int concord_listen_local(int directory, const char *name);
+int concord_connect_local(int directory, const char *name);
 int concord_accept(int listener);
 // Sets `in_progress` if the connection is not established yet.
 int concord_connect(const uint8_t *address, int length, int *in_progress);

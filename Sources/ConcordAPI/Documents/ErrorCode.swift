@@ -2,6 +2,8 @@
 package enum ErrorCode: String, Codable, Sendable, CaseIterable {
     case invalidRequest = "invalid_request"
     case invalidPath = "invalid_path"
+    case unauthenticated
+    case forbidden
     case guarded
     case hostNotAllowed = "host_not_allowed"
     case originNotAllowed = "origin_not_allowed"
@@ -37,7 +39,8 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
     package var status: Int {
         switch self {
         case .invalidRequest, .invalidPath: 400
-        case .guarded, .hostNotAllowed, .originNotAllowed: 403
+        case .unauthenticated: 401
+        case .forbidden, .guarded, .hostNotAllowed, .originNotAllowed: 403
         case .notFound, .parentNotFound, .leaseNotFound: 404
         case .methodNotAllowed: 405
         case .timeout: 408
@@ -64,7 +67,7 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
             .leaseNotFound, .methodNotAllowed, .notEmpty, .staleToken, .lockTimeout, .lockHeld, .conflict,
             .leaseExpired,
             .clientExpired, .compacted, .revisionMismatch, .alreadyExists, .tooLarge, .uriTooLong, .headerTooLarge,
-            .idempotencyConflict, .limitExceeded, .internal, .unsupported, .readOnly:
+            .idempotencyConflict, .limitExceeded, .internal, .unsupported, .readOnly, .unauthenticated, .forbidden:
             false
         }
     }
@@ -74,6 +77,8 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
         switch self {
         case .invalidRequest: "The request is not well-formed"
         case .invalidPath: "The path is not well-formed"
+        case .unauthenticated: "A valid token is required"
+        case .forbidden: "The caller lacks a right"
         case .guarded: "The path is guarded by a lock"
         case .hostNotAllowed: "This Host is not served"
         case .originNotAllowed: "Cross-origin requests are not allowed"

@@ -87,7 +87,8 @@ package struct WatchDocument: Equatable, Sendable {
         case progress(revision: UInt64)
         /// The member has not heard from a leader for a while. The stream stays open.
         case noLeader
-        /// The stream ends. `reason` is `compacted`, `diverged` or `stopping`; `revision` is the last one fully sent.
+        /// The stream ends. `reason` is `compacted`, `diverged`, `forbidden` or `stopping`; `revision` is the last one
+        /// fully sent.
         case end(reason: String, revision: UInt64)
         /// A message type from a newer version, which clients ignore.
         case unknown(type: String)

@@ -107,7 +107,8 @@ struct WatchSource: ElementSource {
             if let known { self.known = max(known, revision) }
         case .end(let reason, let revision):
             stream = nil
-            if reason == "stopping" {
+            // After `forbidden`, the next request either succeeds with a newer token or throws.
+            if reason == "stopping" || reason == "forbidden" {
                 if let known { self.known = max(known, revision) }
                 try await executor.pause(&pace)
             } else {

@@ -34,7 +34,7 @@ extension Endpoints {
         case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .publish, .readTopic,
             .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
-            .readVersion, .checkLive, .checkReady, .readMetrics:
+            .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")
         }
     }

@@ -68,6 +68,7 @@ extension ReplyWriter {
                 let document = LeaseDocument(
                     lease: renewal.lease.text, ttlMilliseconds: ttlMilliseconds, revision: revision.rawValue)
                 return write(200, document, into: &writer)
+            case .unauthenticated, .forbidden: return writeMismatch(into: &writer)
             case .expired: return write(Problem(Refusal(.leaseExpired), for: pending), into: &writer)
             case .notFound: return write(Problem(Refusal(.leaseNotFound), for: pending), into: &writer)
             }
@@ -84,6 +85,7 @@ extension ReplyWriter {
             if position > 0 { json.writeRaw(",") }
             switch renewal.status {
             case .renewed: json.writeRaw("{\"lease\":\"")
+            case .unauthenticated, .forbidden: json.writeRaw("{\"code\":\"forbidden\",\"lease\":\"")
             case .expired: json.writeRaw("{\"code\":\"lease_expired\",\"lease\":\"")
             case .notFound: json.writeRaw("{\"code\":\"lease_not_found\",\"lease\":\"")
             }

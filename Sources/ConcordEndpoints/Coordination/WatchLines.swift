@@ -8,7 +8,7 @@ package import ConcordModel
 /// quotes.
 package enum WatchLines {
     package enum End: String, Sendable {
-        case compacted, diverged, stopping, deleted
+        case compacted, diverged, forbidden, stopping, deleted
     }
 
     package static func initial(_ node: Node, withValue: Bool, id: [UInt8]?, into writer: inout ByteWriter) {

@@ -55,6 +55,7 @@ extension Problem {
                 "nothing happened: the disks of too many members are full; delete something, or free disk space, and "
                     + "send it again",
                 retryAfterMilliseconds: ReplicaLimits.noSpaceRetryMilliseconds)
+        case .denied(let denial): self.init(denial)
         case .lockTimeout:
             self.init(
                 .lockTimeout, "somebody else held the lock for as long as the request waited; ask again",
@@ -96,7 +97,7 @@ extension Problem {
                 "too much has changed since this revision, or there is too much to count; read at a newer revision, or "
                     + "list page by page instead of counting",
                 path: pending.key.text)
-        case .notFound, .node, .page, .settings, .coordination, .history, .topic:
+        case .notFound, .node, .page, .settings, .access, .coordination, .history, .topic:
             self.init(.notFound, "there is no such node", path: pending.key.text)
         }
     }
@@ -164,6 +165,7 @@ extension Problem {
             .ownedByNewerLease, .parentIsEphemeral:
             self.init(ofCoordination: refusal, path: path)
         case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
+        case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal)
         case .memberInfoOutdated, .otherTerm:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
         }
@@ -224,7 +226,7 @@ extension Problem {
         case .sequential:
             "the next sequential names are already taken, or the client has already marked this seq as done"
         case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings,
-            .memberChange, .coordination, .watch, .transaction, .topic, .history:
+            .memberChange, .access, .coordination, .watch, .transaction, .topic, .history:
             "the client has already marked this seq as done; never reuse a seq"
         }
     }

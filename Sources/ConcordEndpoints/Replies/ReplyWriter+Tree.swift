@@ -21,6 +21,7 @@ extension ReplyWriter {
             write(problem, into: &writer)
         case .applied(let results):
             guard let result = results.first, results.count == 1 else { return writeMismatch(into: &writer) }
+            if case .access(let reply) = pending.kind { return write(applied: reply, into: &writer) }
             if case .coordination(let reply) = pending.kind {
                 return write(result, outcome, for: reply, key: pending.key, into: &writer)
             }
@@ -59,7 +60,8 @@ extension ReplyWriter {
         case .delete:
             let count = UInt64(clamping: result.number ?? 1)
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
-        case .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .coordination,
+        case .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
+            .coordination,
             .watch, .transaction, .topic, .history:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         }
@@ -122,6 +124,7 @@ extension ReplyWriter {
             write(page, withValues: withValues, key: pending.key, into: &writer)
         case (.topic(let answer), .topic), (.topic(let answer), .watch):
             write(answer, for: pending, into: &writer)
+        case (.access(let answer), _): write(answer, into: &writer)
         case (.notFound, _), (.compacted, _), (.futureRevision, _), (.tooMuchWork, _):
             write(Problem(unanswered: answer, for: pending), into: &writer)
         case (.node, _), (.page, _), (.settings, _), (.coordination, _), (.history, _), (.topic, _):

@@ -116,6 +116,7 @@ struct ReplyWriter {
         if problem.status == 429, problem.retryable {
             writer.writeHeader("Retry-After", decimal: max(1, ((problem.retryAfterMilliseconds ?? 0) + 999) / 1000))
         }
+        if problem.status == 401 { writer.writeHeader("WWW-Authenticate", "Bearer realm=\"concord\"") }
         if problem.status == 415 { writer.writeHeader("Accept-Encoding", "identity") }
         writer.writeHeader("Content-Type", "application/problem+json")
         finishLine(JSONDocument.encode(problem), into: &writer)

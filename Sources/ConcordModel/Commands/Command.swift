@@ -43,7 +43,7 @@ package enum IdempotencyToken: Equatable, Sendable {
 package struct Command: Equatable, Sendable {
     package var origin: Origin?
     package var retry: IdempotencyToken
-    /// The authenticated caller; empty because authentication is not implemented.
+    /// The bytes of the caller's `Principal`; always empty below feature level 3.
     package var principal: [UInt8]
     /// Set on commands issued by the leader itself, which take effect only in an entry of this term.
     package var requiredEpoch: Epoch?

@@ -46,6 +46,7 @@ extension Operation {
         case 40...42: self = .service(try ServiceOperation(kind: kind, decoding: &reader))
         case 43: self = .transaction(try Transaction(decoding: &reader))
         case 44...47: self = .topic(try TopicOperation(kind: kind, decoding: &reader))
+        case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
         guard reader.position == bodyEnd else { throw .invalid }
@@ -66,6 +67,7 @@ extension Operation {
         case .lock(let lock): lock.kindByte
         case .pathGuard(let pathGuard): pathGuard.kindByte
         case .service(let service): service.kindByte
+        case .access(let access): access.kindByte
         case .transaction: 43
         case .topic(let topic): topic.kindByte
         }
@@ -100,6 +102,7 @@ extension Operation {
         case .lock(let lock): lock.encodeBody(into: &writer)
         case .pathGuard(let pathGuard): pathGuard.encodeBody(into: &writer)
         case .service(let service): service.encodeBody(into: &writer)
+        case .access(let access): access.encodeBody(into: &writer)
         case .transaction(let transaction): transaction.encodeBody(into: &writer)
         case .topic(let topic): topic.encodeBody(into: &writer)
         }

@@ -9,16 +9,17 @@ extension Operation {
         case .changeSettings(let values): values.map(\.setting.featureLevel).max() ?? 1
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
         case .memberInfo: 2
-        case .lease, .lock, .pathGuard, .service, .transaction, .topic: 3
+        case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access: 3
         }
     }
 
     /// Whether only the leader may propose this operation. It is never forwarded, and clients cannot request it.
     package var isLeaderOnly: Bool {
         switch self {
-        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire): true
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire):
+            true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
-            .lease, .lock, .pathGuard, .service, .transaction, .topic:
+            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access:
             false
         }
     }
@@ -30,7 +31,7 @@ extension Operation {
         case .transaction(let transaction): transaction.stepsCount > 1 || transaction.containsWrite(where: \.isBulk)
         case .lease(.expire), .lease(.revoke): true
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
-            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic:
+            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access:
             false
         }
     }
@@ -39,7 +40,7 @@ extension Operation {
         switch self {
         case .changeMembers, .cancelMemberChange: true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .transaction, .topic:
+            .lock, .pathGuard, .service, .transaction, .topic, .access:
             false
         }
     }
@@ -53,7 +54,7 @@ extension Operation {
             .service(.register), .topic(.publish):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .topic:
+            .lock, .pathGuard, .service, .topic, .access:
             false
         }
     }

@@ -107,4 +107,5 @@ package enum Operation: Equatable, Sendable {
     case service(ServiceOperation)
     case transaction(Transaction)
     case topic(TopicOperation)
+    indirect case access(AccessOperation)
 }

@@ -39,6 +39,8 @@ package struct OperationResult: Equatable, Sendable {
         case topicCreated = 22
         case topicChanged = 23
         case topicDeleted = 24
+        /// A token or role was changed.
+        case accessChanged = 25
     }
 
     package var status: Status
@@ -121,6 +123,11 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case tooMuchWork = 34
     /// The message alone exceeds the bytes that its topic retains, which are in `number`.
     case messageTooLarge = 35
+    /// The caller has no valid token. This outcome and the next are not stored under the client's idempotency token.
+    case unauthenticated = 43
+    case forbidden = 44
+    /// A change to the tokens or roles is not possible; `number` is the `AccessRule`.
+    case accessRule = 45
 }
 
 package struct Refusal: Equatable, Sendable {

@@ -6,6 +6,7 @@ package enum Query: Equatable, Sendable {
     case coordination(CoordinationQuery)
     case history(HistoryQuery)
     case topic(TopicQuery)
+    case access(AccessQuery)
 }
 
 package struct NodeQuery: Equatable, Sendable {
@@ -83,6 +84,7 @@ package enum QueryResult: Equatable, Sendable {
     case page(ListPage)
     case settings([SettingValue], featureLevel: UInt16)
     case coordination(CoordinationAnswer)
+    indirect case access(AccessAnswer)
     case history(HistoryPage)
     case topic(TopicAnswer)
     case notFound

@@ -6,14 +6,20 @@ import ConcordModel
 extension KeepAlive {
     func encode(id: UInt64, into writer: inout ByteWriter) {
         writer.write(id)
-        writer.write(renews)
+        writer.write(UInt8((renews ? 1 : 0) | (principal.bytes.isEmpty ? 0 : 2)))
+        if !principal.bytes.isEmpty { writer.writeBytes(principal.bytes) }
         writer.write(UInt32(leases.count))
         for lease in leases { writer.write(lease.rawValue) }
     }
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
-        renews = try reader.readBool()
-        leases = []
+        let flags = try reader.readUInt8()
+        self.init(leases: [], renews: flags & 1 != 0)
+        guard flags < 4 else { throw .invalid }
+        if flags & 2 != 0 {
+            principal = Principal(bytes: try reader.readBytes(limit: ModelLimits.principalBytesMax))
+            guard !principal.bytes.isEmpty else { throw .invalid }
+        }
         let count = try reader.readCount(limit: ReplicaLimits.leasesPerKeepAliveMax, bytesEach: 8)
         leases.reserveCapacity(count)
         for _ in 0..<count { leases.append(LeaseID(try reader.readUInt64())) }
@@ -47,6 +53,10 @@ extension LeaseRenewal {
             writer.write(changeRevision.rawValue)
         case .expired: writer.write(UInt8(2))
         case .notFound: writer.write(UInt8(3))
+        case .unauthenticated: writer.write(UInt8(4))
+        case .forbidden(let level):
+            writer.write(UInt8(5))
+            writer.write(level.rawValue)
         }
     }
 
@@ -60,6 +70,10 @@ extension LeaseRenewal {
                 ttlMilliseconds: ttlMilliseconds, changeRevision: Revision(try reader.readUInt64()))
         case 2: status = .expired
         case 3: status = .notFound
+        case 4: status = .unauthenticated
+        case 5:
+            guard let level = Right.Level(rawValue: try reader.readUInt8()) else { throw .invalid }
+            status = .forbidden(level)
         default: throw .invalid
         }
     }

@@ -8,6 +8,9 @@ package struct LeaseRenewal: Equatable, Sendable {
         case renewed(ttlMilliseconds: UInt64, changeRevision: Revision)
         case expired
         case notFound
+        case unauthenticated
+        /// The caller lacks this level of the right on leases.
+        case forbidden(Right.Level)
     }
 
     package var lease: LeaseID
@@ -27,6 +30,8 @@ package struct KeepAlive: Equatable, Sendable {
     package var leases: [LeaseID]
     /// False if the request only inspects the leases.
     package var renews: Bool
+    /// Copied from the request by the member that receives it, and checked by the leader.
+    package var principal = Principal.anonymous
 
     package init(leases: [LeaseID], renews: Bool) {
         self.leases = leases

@@ -34,6 +34,9 @@ extension Replica {
     /// expired could still be alive.
     mutating func keepAliveAnswered(_ id: UInt64, _ renewals: [LeaseRenewal], _ revision: Revision, _ epoch: Epoch) {
         guard let asked = keepAlives.remove(id) else { return }
+        if let denial = renewals.first?.denial, renewals.allSatisfy({ $0.denial != nil }) {
+            return reply(asked.request, .failed(.denied(denial)))
+        }
         guard !asked.keepAlive.renews, let lease = renewals.first, case .renewed = lease.status else {
             return effects.replies.append(
                 ReplicaReply(id: asked.request, result: .leases(renewals), revision: revision, epoch: epoch))
@@ -42,7 +45,8 @@ extension Replica {
         reads.append(
             PendingRead(
                 request: asked.request, deadline: asked.deadline,
-                question: .lease(lease.lease, remainingMilliseconds: lease.remainingMilliseconds), minimum: .zero))
+                question: .lease(lease.lease, remainingMilliseconds: lease.remainingMilliseconds), minimum: .zero,
+                principal: asked.keepAlive.principal))
     }
 
     // MARK: The leader
@@ -94,7 +98,7 @@ extension Replica {
             return true
         }
         if !expiringLeases.isEmpty, keepAlive.leases.contains(where: expiringLeases.contains) { return false }
-        let renewals = keepAlive.leases.map { renew($0, keepAlive.renews) }
+        let renewals = keepAlive.leases.map { refusal(of: keepAlive, for: $0) ?? renew($0, keepAlive.renews) }
         if let member {
             send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
         } else {
@@ -135,6 +139,7 @@ extension Replica {
         let waits = state.overdueWaits(clock: raft?.clusterClock ?? 0, limit: ReplicaLimits.expiredChangesPerEntry)
         if !waits.isEmpty { operations.append(.lock(.expireWaits(waits))) }
         if let due = state.nextMessageDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.topic(.expire)) }
+        if isTokenExpiryDue { operations.append(.access(.expire)) }
         guard !operations.isEmpty else { return }
         var batch = CommandBatch()
         for operation in operations {
@@ -151,7 +156,7 @@ extension Replica {
     /// Returns as many overdue leases as fit in one entry's change budget. A lease is never split across entries.
     private mutating func dueLeases() -> [LeaseID] {
         guard leaseDeadlines.untilNext == 0 else { return [] }
-        let renewed = reads.keptAliveLeases
+        let renewed = reads.keptAliveLeases { refusal(of: $0, for: $1) == nil }
         let due = leaseDeadlines.due(limit: ReplicaLimits.expiredChangesPerEntry) { [state] lease in
             // Keep-alives of a restored lease are refused, so they must not postpone its expiry.
             (renewed.contains(lease) && state.leaseView(lease)?.isRenewable == true) || expiringLeases.contains(lease)

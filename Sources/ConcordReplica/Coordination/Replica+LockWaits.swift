@@ -8,6 +8,7 @@ import ConcordState
 struct LockWaitingRequest: Sendable {
     var request: RequestID
     var deadline: UInt64
+    var principal: Principal
 }
 
 extension Replica {
@@ -18,7 +19,9 @@ extension Replica {
             case .lock(.acquire(let request)) = write.command.decoded.operation
         else { return false }
         let claim = LockClaim(lock: request.lock, lease: request.lease)
-        lockWaits[claim, default: []].append(LockWaitingRequest(request: write.request, deadline: write.deadline))
+        let principal = Principal(bytes: write.command.decoded.principal)
+        lockWaits[claim, default: []].append(
+            LockWaitingRequest(request: write.request, deadline: write.deadline, principal: principal))
         awaitedClaims[write.request] = claim
         // A retry gets the stored "queued" outcome even if the lock has been granted since.
         settle(claim)
@@ -56,7 +59,8 @@ extension Replica {
         }
         for waiting in lockWaits.removeValue(forKey: claim) ?? [] {
             awaitedClaims[waiting.request] = nil
-            reply(waiting.request, result)
+            let denial = accessGate.denial(of: Right(.locks, .write, claim.lock), to: waiting.principal)
+            reply(waiting.request, denial.map { .failed(.denied($0)) } ?? result)
         }
     }
 

@@ -14,12 +14,17 @@ struct PendingRead {
         case lease(LeaseID, remainingMilliseconds: UInt64)
         /// A keep-alive forwarded by member `from`, or received from a local client if `from` is `nil`.
         case keepAlive(id: UInt64, KeepAlive, from: MemberID?)
+        /// A write or leadership transfer whose caller's rights must be checked on an up-to-date state.
+        indirect case admission(ReplicaRequest)
     }
 
     var request: RequestID
     var deadline: UInt64
     var question: Question
     var minimum: Revision
+    var principal = Principal.anonymous
+    /// Whether this is a local read, which may be checked against outdated tokens.
+    var skipsBarrier = false
 }
 
 /// Pending linearizable reads. Each waits for a read barrier (ReadIndex) to start, then for a quorum to confirm it,
@@ -120,13 +125,13 @@ struct ReadTable {
         count += reads.count
     }
 
-    /// The leases with a pending renewal.
-    var keptAliveLeases: Set<LeaseID> {
+    /// Returns the leases with a pending renewal that `isAllowed`.
+    func keptAliveLeases(where isAllowed: (KeepAlive, LeaseID) -> Bool) -> Set<LeaseID> {
         var leases: Set<LeaseID> = []
         func add(_ reads: [PendingRead]) {
             for read in reads {
                 if case .keepAlive(_, let keepAlive, _) = read.question, keepAlive.renews {
-                    leases.formUnion(keepAlive.leases)
+                    leases.formUnion(keepAlive.leases.filter { isAllowed(keepAlive, $0) })
                 }
             }
         }

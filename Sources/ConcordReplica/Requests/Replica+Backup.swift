@@ -23,6 +23,8 @@ extension Replica {
         guard consistency == .local else { return reads.append(read) }
         // Without a leader, a local backup waits: if none is elected, it must include the unapplied log entries.
         if raftStatus.leader == nil, read.isLocalBackup { return reads.append(read) }
+        var read = read
+        read.skipsBarrier = hasCaughtUp
         if hasCaughtUp { reads.appendLocal(read) } else { reads.append(read) }
     }
 

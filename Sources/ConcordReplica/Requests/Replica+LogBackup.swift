@@ -61,6 +61,11 @@ extension Replica {
                 reply(read.request, .failed(.recovering))
                 continue
             }
+            let clock = max(state.clock, accessClock)
+            if let denial = state.access.denial(of: Right(.backups, .read), to: read.principal, clock: clock) {
+                reply(read.request, .failed(.denied(denial)))
+                continue
+            }
             guard read.minimum <= state.revision else {
                 reply(read.request, .failed(timeoutFailure))
                 continue

@@ -17,7 +17,12 @@ extension Replica {
         var stepsTaken = 0
         var undecided: [PendingRead] = []
         while stepsTaken < ReplicaLimits.answerStepsPerTurn, let read = answerable.popFirst() {
+            if state.isAccessEnabled, !authorize(read) { continue }
             switch read.question {
+            case .admission(let request):
+                admit(request, deadline: read.deadline, isCurrent: true)
+                // This turn has dispatched its writes already, so another must follow at once.
+                retryAt = now
             case .query(let query): reply(read.request, .answer(state.answer(query, stepsTaken: &stepsTaken)))
             case .cluster: askPositions(for: read)
             case .backup: answerBackup(read)

@@ -11,14 +11,16 @@ import ConcordStorage
 
 extension Replica {
     mutating func enqueue(
-        _ operation: Operation, retry: IdempotencyToken, tokens: [LockToken], request: RequestID, deadline: UInt64
+        _ operation: Operation, retry: IdempotencyToken, tokens: [LockToken], principal: Principal, request: RequestID,
+        deadline: UInt64
     ) {
         // The origin is a placeholder that is filled in on each send.
         let command = EncodedCommand(
             Command(
                 operation: operation,
                 origin: Origin(member: record.id.rawValue, boot: record.boot, sequence: 0, done: 0),
-                retry: retry, featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds, tokens: tokens))
+                retry: retry, principal: principal.bytes, featureLevel: state.featureLevel,
+                wallMilliseconds: wallMilliseconds, tokens: tokens))
         // Once in the log, a command in a newer format would halt every member running an older build.
         guard command.formatFeatureLevel <= state.featureLevel else {
             return reply(request, .outcome(unsupportedOutcome))

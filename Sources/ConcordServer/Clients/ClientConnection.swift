@@ -47,6 +47,7 @@ final class ClientConnection {
     /// Whether reading is paused until the TLS handshake has its turn.
     var isInHandshakeQueue = false
     var request = RequestRecord()
+    var access = ConnectionAccess()
     /// The pending request while it waits for admission.
     var queuedRequest: Indirect<ReplicaRequest>?
     /// Whether the pending request counts towards the limits of admitted requests.

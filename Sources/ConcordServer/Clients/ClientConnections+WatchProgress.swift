@@ -44,12 +44,13 @@ extension ClientConnections {
             submittedRequests.append(
                 ReplicaRequest(
                     id: ClientConnections.barrierRequest, timeoutMilliseconds: 2000,
-                    body: .read(.coordination(.pathGuard(.root)), .linearizable, minimum: .zero)))
+                    body: .read(.access(.barrier), .linearizable, minimum: .zero)))
             return
         }
         watches.progress.isConfirmed = false
         watches.progress.expectNothing()
         for connection in connections.elements where !connection.watches.isEmpty {
+            guard endForbiddenWatches(on: connection, replica, now: now) else { continue }
             let due = sendProgress(on: connection, replica, isOutage: isOutage, now: now)
             watches.progress.expect(at: max(due, now + 100))
         }

@@ -110,6 +110,10 @@ extension ClientConnections {
         guard isWatched else { return }
         // Events from a diverged state may be wrong, so even up-to-date watches are ended.
         if replica.isStateDiverged { return endAllWatches(.diverged, now: now) }
+        if access.watchedVersion != localMember.access.version {
+            access.watchedVersion = localMember.access.version
+            for connection in connections.elements { _ = endForbiddenWatches(on: connection, replica, now: now) }
+        }
         if watches.mustCaptureEvents { captureEvents(replica, now: now) }
         let waiting = watches.ready
         watches.ready.removeAll(keepingCapacity: true)
@@ -120,6 +124,11 @@ extension ClientConnections {
             }
             connection.isReadyToWatch = false
             guard connections[connection.token.key] === connection, let stream = connection.watches.behind else {
+                continue
+            }
+            guard replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) == nil else {
+                self.end(stream, of: connection, .forbidden, now: now)
+                markReady(connection)
                 continue
             }
             if !stream.group.hasBatch { watches.cachingGroups.append(stream.group) }
@@ -172,6 +181,18 @@ extension ClientConnections {
         if others.isEmpty { return finishWatches(on: connection, now: now) }
         watches.leave(stream.group, connection)
         connection.watches = .several(others)
+    }
+
+    /// Ends the watches that the connection's caller no longer has the right to.
+    /// - Returns: whether any watch remains.
+    func endForbiddenWatches(on connection: ClientConnection, _ replica: Replica, now: UInt64) -> Bool {
+        guard localMember.access.isEnabled else { return !connection.watches.isEmpty }
+        for stream in connection.watches.all
+        where replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) != nil {
+            stream.skip(to: replica.revision)
+            end(stream, of: connection, .forbidden, now: now)
+        }
+        return !connection.watches.isEmpty
     }
 
     private func endWatches(on connection: ClientConnection, _ reason: WatchLines.End, now: UInt64) {

@@ -14,7 +14,7 @@ package final class ClientConnections {
     package var submittedRequests: [ReplicaRequest] = []
     var abandonedRequests: [RequestID] = []
     /// This member's status, as reported in replies and by local endpoints.
-    var localMember: LocalMember
+    package var localMember: LocalMember
     /// Set during shutdown, when every response closes its connection.
     var isStopping = false
     let backups: BackupThread
@@ -23,6 +23,7 @@ package final class ClientConnections {
     var finishedBackups: [FinishedBackup] = []
 
     var watches = WatchHub()
+    var access = MemberAccess()
     var tls: ServerTLS.Port?
     var handshakes = HandshakeQueue()
     var tlsFailures = LogThrottle(intervalMilliseconds: 10_000)
@@ -74,12 +75,13 @@ package final class ClientConnections {
     // MARK: Events
 
     /// Takes ownership of a new connection. At the connection limit, it goes into the reserve.
-    package func accept(_ socket: consuming StreamSocket, now: UInt64) {
-        let isFull = connections.count - reserve.count >= connectionsMax
+    package func accept(_ socket: consuming StreamSocket, isAdmin: Bool = false, now: UInt64) {
+        let isFull = !isAdmin && connections.count - reserve.count >= connectionsMax
         let key = connections.reserve()
         do throws(SystemError) {
             let connection = try ClientConnection(socket, key: key, poller: poller, now: now)
             connections.fill(key, with: connection)
+            connection.access.isAdminSocket = isAdmin
             if isFull {
                 addToReserve(connection, .connections, now: now)
             } else if let host = connection.host {
@@ -151,6 +153,10 @@ package final class ClientConnections {
         else { return }
         connection.pending = nil
         releaseAdmission(of: connection)
+        if let request = pending.postponedRequest, case .answer = reply.result {
+            return resume(request, on: connection, now: now)
+        }
+        audit(AuditResult(reply, for: pending), on: connection)
         if isStopping || connection.isInReserve { pending.keepAlive = false }
         let offset = connection.output.count
         endpoints.write(reply, for: pending, localMember: localMember, into: &connection.output)
@@ -287,9 +293,9 @@ package final class ClientConnections {
         }
     }
 
-    func take(_ request: HTTPRequest, on connection: ClientConnection, now: UInt64) {
+    func take(_ request: HTTPRequest, on connection: ClientConnection, isAfterBarrier: Bool = false, now: UInt64) {
         if refusePlaintext(request, on: connection) { return }
-        switch endpoints.decide(request, localMember: localMember) {
+        switch decide(request, on: connection, isAfterBarrier: isAfterBarrier, now: now) {
         case .respond(var reply):
             reply.fillMetrics(renderMetrics)
             if isStopping || connection.isInReserve { reply.keepAlive = false }
@@ -305,7 +311,9 @@ package final class ClientConnections {
             connection.pending = (id, reply)
             if case .backup = body { reserveBackup(on: connection) }
             submit(
-                ReplicaRequest(id: id, timeoutMilliseconds: timeoutMilliseconds, body: body), on: connection, now: now)
+                ReplicaRequest(
+                    id: id, timeoutMilliseconds: timeoutMilliseconds, body: body, principal: connection.access.principal
+                ), on: connection, now: now)
         }
     }
 
@@ -342,6 +350,7 @@ package final class ClientConnections {
     }
 
     func drop(_ connection: ClientConnection, now: UInt64) {
+        audit(AuditResult(), on: connection)
         if let pending = connection.pending, connection.queuedRequest == nil {
             abandonedRequests.append(pending.id)
         }

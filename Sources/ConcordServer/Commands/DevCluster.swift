@@ -123,7 +123,14 @@ private struct MemberProcesses {
                 "  \(member.name)  \(member.url)  process \(member.process.identifier)  log \(member.logPath)")
         }
         guard let first = members.first, let last = members.last else { return }
-        let curl = certificates.map { "curl --cacert \($0.authorityFile)" } ?? "curl"
+        var curl = "curl"
+        if let authority = certificates?.authorityFile {
+            let token = "\(options.dataDirectory)/\(DevToken.fileName)"
+            curl += " --cacert \(authority) --oauth2-bearer \"$(cat \(token))\""
+            DevCluster.say(
+                "\nFor concord:\n  export CONCORD_ENDPOINTS=\(members.map(\.url).joined(separator: ",")) "
+                    + "CONCORD_CA_FILE=\(authority) CONCORD_TOKEN_FILE=\(token)")
+        }
         DevCluster.say(
             """
 
@@ -203,7 +210,9 @@ private struct MemberProcesses {
     }
 
     private mutating func probe() {
-        guard members.contains(where: { !$0.hasEnded && answers($0) }) else { return }
+        guard let member = members.first(where: { !$0.hasEnded && answers($0) }),
+            !options.isSecure || DevToken.ensure(in: options.dataDirectory, member: member.name)
+        else { return }
         isReady = true
         DevCluster.say("ready")
     }

@@ -91,6 +91,7 @@ enum LogDump {
         case .key(let key): writeText("idempotency_key", key, into: &writer)
         }
         if let term = command.requiredEpoch { writeNumber("decided_in_term", term.rawValue, into: &writer) }
+        write(Principal(bytes: command.principal), into: &writer)
         write(command.tokens, into: &writer)
         write(command.operation, into: &writer)
         writer.writeRaw("}")
@@ -146,6 +147,7 @@ enum LogDump {
         case .memberInfo(let memberInfo): write(memberInfo, into: &writer)
         case .lease(let lease): write(lease, into: &writer)
         case .lock(let lock): write(lock, into: &writer)
+        case .access(let access): write(access, into: &writer)
         case .pathGuard(let pathGuard): write(pathGuard, into: &writer)
         case .service(let service): write(service, into: &writer)
         case .transaction(let transaction): write(transaction, into: &writer)

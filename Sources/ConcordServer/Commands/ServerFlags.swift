@@ -44,7 +44,7 @@ package enum ServerFlags {
         help: "a file with the old secret, which is accepted too while the members change to a new one")
     static let allowUnauthenticated = Switch(
         "allow-unauthenticated", environment: "CONCORD_ALLOW_UNAUTHENTICATED",
-        help: "let --listen be reached from other machines, by anyone")
+        help: "let --listen be reached from other machines without TLS, and by anyone until tokens exist")
     static let heartbeat = Flag(
         "heartbeat", environment: "CONCORD_HEARTBEAT", .duration(in: .milliseconds(5)...(.seconds(10))),
         default: "50ms", help: "how often the leader sends heartbeats")
@@ -86,7 +86,8 @@ package enum ServerFlags {
         flags: [
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
-            allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress,
+            allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, adminSocket, auditLog,
+            joinTokenFile,
         ] + tlsFlags,
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
@@ -230,6 +231,7 @@ package enum ServerFlags {
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
         try readTraffic(from: arguments, into: &configuration)
         configuration.tls = try tls(from: arguments)
+        configuration.access = try access(from: arguments, hasTLS: configuration.tls.clients != nil)
         configuration.isNameDefault = arguments[ServerFlags.name] == nil
         if let path = arguments[previousSecretFile] { configuration.previousSecret = try secret(inFile: path) }
         if let validationError = configuration.validationError() { throw usageError(validationError) }

@@ -67,6 +67,7 @@ package struct DNSLookups<Client> {
         case .answer(.coordination(.instances(let instances))):
             result = .success(DNSService(instances.compactMap(\.listedAddress)))
             next.notBefore = now + UInt64(instances.count / ServerLimits.dnsInstancesPerMillisecond)
+        case .failed(.denied): result = .failure(.refused)
         default: result = .failure(.serverFailure)
         }
         lookups[service] = next

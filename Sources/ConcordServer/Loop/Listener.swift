@@ -8,6 +8,7 @@ final class Listener {
     /// When accepting resumes after a pause, or `nil` if it is not paused.
     private(set) var resumesAt: UInt64?
     private let number: Int32
+    private let path: LocalSocketPath?
     private let poller: Poller
     /// A reserve descriptor. When descriptors run out, it is released briefly to accept and close a pending connection,
     /// so that the client does not hang.
@@ -17,9 +18,19 @@ final class Listener {
     private static let acceptsPerTurn = 64
     private static let shortagePauseMilliseconds: UInt64 = 100
 
-    init(_ address: SocketAddress, name: String, kind: Token.Kind, poller: Poller) throws(SystemError) {
-        let socket = try ListeningSocket(address, name: name)
-        port = try socket.localPort()
+    convenience init(_ address: SocketAddress, name: String, kind: Token.Kind, poller: Poller) throws(SystemError) {
+        try self.init(try ListeningSocket(address, name: name), path: nil, kind: kind, poller: poller)
+    }
+
+    convenience init(_ path: LocalSocketPath, poller: Poller) throws(SystemError) {
+        try self.init(try path.listen(), path: path, kind: .adminListener, poller: poller)
+    }
+
+    private init(_ socket: consuming ListeningSocket, path: LocalSocketPath?, kind: Token.Kind, poller: Poller)
+        throws(SystemError)
+    {
+        self.path = path
+        port = path == nil ? try socket.localPort() : 0
         token = Token(kind)
         try poller.loop.watch(socket.descriptor.number, token: token.rawValue, interest: .readable)
         spare = try Wakeup()
@@ -30,6 +41,7 @@ final class Listener {
 
     /// Closes the socket, so that new connections are refused.
     func close() {
+        path?.remove()
         socket = nil
         resumesAt = nil
     }

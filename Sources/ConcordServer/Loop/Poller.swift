@@ -20,6 +20,7 @@ struct Token: Hashable {
         case client = 4
         case outbound = 5
         case inbound = 6
+        case adminListener = 7
         case dnsDatagrams = 16
         case dnsListener = 17
         case dnsConnection = 18

@@ -101,4 +101,19 @@ extension ServerLoop {
                 ("advice", "test the memory of this machine; a restart reloads the state from disk"),
             ])
     }
+
+    func reportSpace(isFull: Bool) {
+        guard isFull else { return log.info("disk_has_space", []) }
+        log.error(
+            "disk_full",
+            [
+                ("reason", "there is no space for the next log segment"),
+                (
+                    "advice",
+                    .text(
+                        "free space on the disk of --data: this member keeps running until its current segment is "
+                            + "full, and gives up leadership if another member can lead")
+                ),
+            ])
+    }
 }

@@ -21,6 +21,7 @@ final class ServerLoop {
     private let dns: DNSServer?
     private let signals: StopSignals
     private let clientListener: Listener
+    private let adminListener: Listener?
     let peerListener: Listener
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
@@ -52,6 +53,7 @@ final class ServerLoop {
         var peerListener: Listener
         var join: JoinThread?
         var replica: Replica
+        var adminListener: Listener?
     }
 
     init(_ components: Components, signals: StopSignals, now: UInt64) throws(SystemError) {
@@ -64,6 +66,7 @@ final class ServerLoop {
         clients = components.clients
         dns = components.dns
         clientListener = components.clientListener
+        adminListener = components.adminListener
         peerListener = components.peerListener
         join = components.join
         replica = components.replica
@@ -171,12 +174,14 @@ final class ServerLoop {
         clients.tick(now: now)
         dns?.tick(now: now)
         clientListener.tick(now: now)
+        adminListener?.tick(now: now)
         peerListener.tick(now: now)
     }
 
     private func handle(_ event: ReadyDescriptor) {
         switch Token(rawValue: event.token).kind {
         case .clientListener: accept(clientListener) { clients.accept(secured($0), now: now) }
+        case .adminListener: adminListener.map { accept($0) { clients.accept($0, isAdmin: true, now: now) } }
         case .peerListener: accept(peerListener) { peers.accept($0, now: now) }
         case .client: clients.handle(event, scratch: scratch, now: now)
         case .outbound: peers.handleOutbound(event, scratch: scratch, now: now)
@@ -227,7 +232,11 @@ final class ServerLoop {
         refreshLocalMember()
         if let changes = effects.changes { clients.note(changes) }
         for reply in effects.replies {
-            if reply.id.isFromDNS { dns?.lookups.deliver(reply, now: now) } else { clients.deliver(reply, now: now) }
+            if reply.id.isFromDNS {
+                dns?.lookups.deliver(clients.unlessLocked(reply), now: now)
+            } else {
+                clients.deliver(reply, now: now)
+            }
         }
         if let targets = effects.targets { peers.setTargets(targets, now: now) }
         for notice in effects.notices { report(notice) }
@@ -242,6 +251,7 @@ final class ServerLoop {
     private func refreshLocalMember() {
         let status = withReplica { $0.status }
         clients.localMember.refresh(status: status, readiness: status.readiness)
+        clients.localMember.access = withReplica { $0.accessGate }
         clients.metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         let isReady = status.readiness == .ready
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
@@ -316,21 +326,6 @@ final class ServerLoop {
                 ])
         case .stateDiverged, .statesDivided, .statesAgreeAgain, .snapshotUnusable: reportState(notice)
         }
-    }
-
-    private func reportSpace(isFull: Bool) {
-        guard isFull else { return log.info("disk_has_space", []) }
-        log.error(
-            "disk_full",
-            [
-                ("reason", "there is no space for the next log segment"),
-                (
-                    "advice",
-                    .text(
-                        "free space on the disk of --data: this member keeps running until its current segment is "
-                            + "full, and gives up leadership if another member can lead")
-                ),
-            ])
     }
 
     private func name(of member: MemberID) -> String {

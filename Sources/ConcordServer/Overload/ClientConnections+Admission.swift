@@ -57,6 +57,8 @@ extension ClientConnections {
         let keepAlive = keepAlive && !isStopping && !connection.isInReserve
         let isHead = connection.request.method == .head
         reason.write(isHead: isHead, keepAlive: keepAlive, localMember: localMember, into: &connection.output)
+        // A request that has reached the replica keeps its record, because it may still take effect.
+        if connection.pending == nil { connection.access.auditRecord = nil }
         metrics.refusals[reason.rawValue] += 1
         connection.request.startNanoseconds = nil
         if !keepAlive { connection.stage = .closing }
@@ -65,7 +67,9 @@ extension ClientConnections {
     /// Passes a request to the replica, or queues it until there is capacity.
     func submit(_ request: ReplicaRequest, on connection: ClientConnection, now: UInt64) {
         if request.body.waitsForChange { connection.request.startNanoseconds = nil }
-        guard needsAdmission(request.body) else { return submittedRequests.append(request) }
+        guard needsAdmission(request.body), !connection.access.isAdminSocket else {
+            return submittedRequests.append(request)
+        }
         if admission.queue.isEmpty {
             if !admission.isInputLagging, hasCapacity { return admit(request, on: connection) }
             admission.emptyAt = now

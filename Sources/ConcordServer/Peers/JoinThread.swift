@@ -23,6 +23,7 @@ final class JoinThread: Sendable {
         var targets: [HostAndPort]
         /// The contexts for the targets that speak TLS.
         var tls: [HostAndPort: TLSContextSource]
+        var token: String?
         var addition: NewMemberDocument
         /// The boot count, which makes idempotency keys unique across restarts.
         var boot: UInt64
@@ -201,6 +202,9 @@ final class JoinThread: Sendable {
 
         private func reason(_ response: HTTPResponse) -> String {
             let problem = JSONDocument.decodeReply(Problem.self, from: response.body)
+            if problem?.code == .unauthenticated || problem?.code == .forbidden {
+                return "status \(response.status): give --join-token-file a valid token with the right cluster:admin"
+            }
             return "status \(response.status)" + (problem.map { ": \($0.detail)" } ?? "")
         }
 
@@ -223,6 +227,7 @@ final class JoinThread: Sendable {
             let stream = try BlockingStream.connect(
                 to: target, tls: request.tls[target]?.refreshed(), timeoutMilliseconds: JoinThread.answerMilliseconds)
             var head = "\(method) \(path) HTTP/1.1\r\nHost: \(target)\r\nConnection: close\r\n"
+            if let token = request.token { head += "Authorization: Bearer \(token)\r\n" }
             for (name, value) in headers { head += "\(name): \(value)\r\n" }
             head += "Content-Length: \(body.count)\r\n\r\n"
             try stream.sendAll([UInt8](head.utf8) + body, deadline: deadline)

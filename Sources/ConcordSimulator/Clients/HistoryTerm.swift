@@ -7,7 +7,8 @@ extension SimulatedClient.PendingOperation {
     /// The function, key and argument to record in the history, or `nil` if the model does not cover the operation.
     var recorded: (function: String, key: Key, argument: HistoryValue)? {
         switch action {
-        case .cluster, .read(.settings), .read(.coordination), .read(.history), .read(.topic): return nil
+        case .cluster, .read(.settings), .read(.coordination), .read(.history), .read(.access), .read(.topic):
+            return nil
         case .read(.node(let query)): return ("get", query.key, HistoryTerm.map([(HistoryTerm.at, query.at?.history)]))
         case .read(.list(let query)):
             let scope: HistoryValue = query.scope == .children ? HistoryTerm.children : HistoryTerm.subtree
@@ -49,7 +50,8 @@ extension Operation {
                 (HistoryTerm.condition, delete.condition.history),
             ]
             return ("delete", delete.key, HistoryTerm.map(fields))
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+            .transaction,
             .topic, .lease, .lock,
             .pathGuard, .service:
             return nil

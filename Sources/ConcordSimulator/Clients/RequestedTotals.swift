@@ -18,7 +18,7 @@ struct RequestedTotals {
             add(create.parent.bytes + [Key.separator] + create.prefix, digits: 20, value: create.value?.count ?? 0)
         case .increment(let increment): add(increment.key.bytes, value: 20)
         case .lease, .lock, .pathGuard: bytes += RequestedTotals.coordinationBytesMax
-        case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
+        case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
             .transaction, .topic, .service:
             break
         }

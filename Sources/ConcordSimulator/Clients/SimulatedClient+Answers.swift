@@ -116,7 +116,7 @@ extension SimulatedClient {
             let wrong = values.first { !all.settings.isPossible($0.setting, $0.value, since: pending.invoked) }
             return wrong.map { .problem("\($0.setting.name) is \($0.value), which was replaced or never set") }
                 ?? .checked
-        case .coordination, .history, .topic: return .problem("a tree query was answered with \(answer)")
+        case .coordination, .history, .access, .topic: return .problem("a tree query was answered with \(answer)")
         case .tooMuchWork: return .problem("a query over a few nodes hit the work limit")
         case .notFound, .node, .page: break
         }
@@ -205,7 +205,7 @@ extension Query {
         switch self {
         case .node(let query): query.at
         case .list(let query): query.at
-        case .settings, .coordination, .history, .topic: nil
+        case .settings, .coordination, .history, .access, .topic: nil
         }
     }
 }
@@ -215,7 +215,7 @@ extension ClientObservations.Answer {
         self =
             switch failure {
             // These clients never request a leadership transfer or a lock.
-            case .timeout, .transferRefused, .lockTimeout: .timeout
+            case .timeout, .transferRefused, .lockTimeout, .denied: .timeout
             case .outcomeUnknown: .outcomeUnknown
             case .noLeader: .noLeader
             case .overloaded: .overloaded

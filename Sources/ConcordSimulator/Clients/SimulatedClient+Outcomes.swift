@@ -166,7 +166,8 @@ extension SimulatedClient {
         case .idempotencyConflict, .superseded, .otherTerm, .invalidRequest, .memberChangeUnderWay, .memberKnown,
             .memberNotFound, .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow,
             .memberInfoOutdated, .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken,
-            .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge:
+            .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
+            .unauthenticated, .forbidden, .accessRule:
             return .problem("\(operation) was refused: \(refusal)")
         }
         return .answered(HistoryTerm.refused(word), revision: outcome.revision, shown: shown)
@@ -241,7 +242,8 @@ extension Operation {
             let digits = Array(String(number).utf8)
             let zeros = [UInt8](repeating: UInt8(ascii: "0"), count: max(0, Int(create.width) - digits.count))
             return Key(create.parent.bytes + [Key.separator] + create.prefix + zeros + digits)
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+            .transaction,
             .topic, .lease, .lock,
             .pathGuard, .service:
             return nil
@@ -254,7 +256,7 @@ extension Operation {
         case .put(let put): put.value?.count ?? 0
         case .createSequential(let create): create.value?.count ?? 0
         case .increment: 20
-        case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
+        case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
             .transaction, .topic, .lease,
             .lock, .pathGuard, .service:
             0
@@ -279,6 +281,7 @@ extension Operation {
             case .put, .createSequential: valueBytesMost
             case .increment: String(result.number ?? 0).utf8.count
             case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
+                .access,
                 .transaction, .topic, .lease,
                 .lock, .pathGuard, .service:
                 0
@@ -315,7 +318,8 @@ extension ClientObservations.Answer {
             case .invalidRequest, .superseded, .otherTerm, .memberChangeUnderWay, .memberKnown, .memberNotFound,
                 .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow, .memberInfoOutdated,
                 .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
-                .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge:
+                .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
+                .unauthenticated, .forbidden, .accessRule:
                 .impossible
             }
     }

@@ -193,7 +193,8 @@ extension Operation {
         case .increment(let increment): increment.key.isHidden
         case .createSequential(let create): create.parent.isHidden
         case .delete(let delete): delete.key.isHidden
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+            .transaction,
             .topic:
             false
         }

@@ -55,7 +55,8 @@ struct HolderNodes {
             let count = self.delete(delete.key, recursive: delete.recursive, at: revision)
             return result.number == Int64(count) ? nil : "\(count) nodes should have been deleted"
         case .service(let operation): return perform(operation, at: revision)
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+            .transaction,
             .topic, .lease, .lock,
             .pathGuard:
             return nil

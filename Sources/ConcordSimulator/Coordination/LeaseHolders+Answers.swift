@@ -54,6 +54,7 @@ extension ClusterSimulation {
             coordination.observations.ends.append((renewal.lease, now))
             guard let owner else { return }
             loseLease(owner)
+        case .unauthenticated, .forbidden: problem("the renewal of lease \(renewal.lease.rawValue) was denied")
         case .notFound: problem("lease \(renewal.lease.rawValue) was granted but is reported as unknown")
         }
     }

@@ -25,7 +25,8 @@ struct RetryTrialTree: Equatable {
             revision = revision.next
             return .applied(.deleted, number: 1)
         case .changeSettings: return .applied(.settingsChanged, number: nil)
-        case .createSequential, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+        case .createSequential, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+            .transaction,
             .topic, .lease, .lock,
             .pathGuard, .service:
             preconditionFailure("the retry trial never generates this operation")

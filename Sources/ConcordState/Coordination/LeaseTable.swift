@@ -9,6 +9,8 @@ struct LeaseRecord: IndexedRecord {
     var isRenewable = true
     /// The revision of the last change to anything the lease owns; initially the revision of its grant.
     var changeRevision: UInt64
+    /// The id of the token that was granted the lease; empty if there was none.
+    var owner: [UInt8] = []
     /// The number of owned nodes, service instances and lock claims. Derived, so neither hashed nor serialized.
     var ownedCount: UInt64 = 0
     var digest: UInt128 = 0
@@ -77,7 +79,7 @@ struct LeaseTable: Sendable {
 
     /// Creates a lease and returns its id, which is the revision of the grant.
     mutating func grant(
-        ttlMilliseconds: UInt64, _ settings: ReplicatedSettings, _ change: ChangeContext
+        ttlMilliseconds: UInt64, owner: [UInt8], _ settings: ReplicatedSettings, _ change: ChangeContext
     ) throws(RefusalError) -> LeaseID {
         let range = settings[.leaseTTLMillisecondsMin]...ModelLimits.leaseTTLMillisecondsMax
         guard range.contains(ttlMilliseconds) else {
@@ -89,7 +91,8 @@ struct LeaseTable: Sendable {
         try change.checkStateSize(added: StateLimits.leaseBytes, settings)
         let lease = LeaseID(change.revision)
         restore(
-            LeaseRecord(key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision))
+            LeaseRecord(
+                key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision, owner: owner))
         return lease
     }
 

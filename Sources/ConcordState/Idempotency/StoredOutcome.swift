@@ -112,7 +112,7 @@ extension Operation {
         case .pathGuard(let change): change.path
         case .service(let change): change.instance.key
         case .topic(let change): change.topic
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
+        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
             .lock(.expireWaits), .transaction:
             nil
         }
@@ -125,7 +125,8 @@ extension OperationResult.Status {
         switch self {
         case .created, .replaced, .deleted: false
         case .settingsChanged, .memberChangeBegun, .memberChangeCancelled, .memberInfoChanged, .leaseGranted,
-            .leaseEnded, .lockGranted, .lockHeldAlready, .lockQueued, .lockReleased, .guardChanged, .comparisonsHeld,
+            .leaseEnded, .lockGranted, .lockHeldAlready, .lockQueued, .lockReleased, .guardChanged, .accessChanged,
+            .comparisonsHeld,
             .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
             .topicDeleted:
             true

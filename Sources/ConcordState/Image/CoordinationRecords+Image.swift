@@ -9,14 +9,18 @@ extension LeaseRecord {
         writer.write(id.rawValue)
         writer.write(ttlMilliseconds)
         writer.write(changeRevision)
-        writer.write(isRenewable)
+        writer.write(UInt8((isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2)))
+        if !owner.isEmpty { writer.writeBytes(owner) }
     }
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         let id = LeaseID(try reader.readNumber())
         let (ttl, revision) = (try reader.readNumber(), try reader.readNumber())
-        self.init(
-            key: id.recordKey, ttlMilliseconds: ttl, isRenewable: try reader.readBool(), changeRevision: revision)
+        let flags = try reader.readFlags(3)
+        self.init(key: id.recordKey, ttlMilliseconds: ttl, isRenewable: flags & 1 != 0, changeRevision: revision)
+        guard flags & 2 != 0 else { return }
+        owner = try reader.readBytes(limit: AccessLimits.nameBytesMax)
+        guard !owner.isEmpty else { throw .invalid }
     }
 }
 

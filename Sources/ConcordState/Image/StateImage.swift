@@ -34,6 +34,8 @@ package enum StateImage {
         case pathGuard = 11
         case topic = 12
         case message = 13
+        case role = 16
+        case token = 17
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }

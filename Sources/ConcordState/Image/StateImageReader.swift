@@ -79,6 +79,8 @@ package struct StateImageReader: Sendable {
                 state.guards.restore(pathGuard)
             case .topic(let topic): try take(topic)
             case .message(let message): try take(message)
+            case .role(let role): try take(role)
+            case .token(let token): try take(token)
             }
         }
     }
@@ -91,6 +93,9 @@ package struct StateImageReader: Sendable {
         try state.idempotency.checkRestored()
         guard state.tree.leases.countLinks() else {
             throw .inconsistent("a node or lock claim owned by a missing lease")
+        }
+        guard !state.isAccessEnabled || state.access.roles.find(AccessRole.admin) != nil else {
+            throw .inconsistent("roles without the admin role")
         }
         guard state.stateHash == hash else { throw .otherHash(state.stateHash) }
         return state
@@ -149,6 +154,18 @@ package struct StateImageReader: Sendable {
         try enter(.message)
         try checkAscending(to: message.key)
         try state.topics.restore(message, revision: state.revision.rawValue)
+    }
+
+    private mutating func take(_ role: AccessRole) throws(StateImageError) {
+        try enter(.role)
+        try checkAscending(to: role.name)
+        state.accessTable.set(role)
+    }
+
+    private mutating func take(_ token: AccessToken) throws(StateImageError) {
+        try enter(.token)
+        try checkAscending(to: token.id)
+        try state.accessTable.restore(token)
     }
 
     private mutating func take(_ event: HistoryEvent) throws(StateImageError) {

@@ -33,6 +33,8 @@ enum StateImageRecord {
     case pathGuard(GuardRecord)
     case topic(TopicRecord)
     case message(MessageRecord)
+    case role(AccessRole)
+    case token(AccessToken)
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         guard let kind = StateImage.Kind(rawValue: try reader.readUInt8()) else { throw .invalid }
@@ -53,6 +55,8 @@ enum StateImageRecord {
         case .pathGuard: self = .pathGuard(try GuardRecord(decoding: &reader))
         case .topic: self = .topic(try TopicRecord(decoding: &reader))
         case .message: self = .message(try MessageRecord(decoding: &reader))
+        case .role: self = .role(try AccessRole(decoding: &reader))
+        case .token: self = .token(try AccessToken(decoding: &reader))
         }
     }
 }

@@ -20,6 +20,7 @@ package struct StateImageWriter: Sendable {
     private var pathGuard: OrderedIndex<GuardRecord>.Cursor
     private var topic: OrderedIndex<TopicRecord>.Cursor
     private var message: OrderedIndex<MessageRecord>.Cursor
+    private var access: AccessCursor
 
     package init(_ state: StateMachine) {
         self.state = state
@@ -36,6 +37,7 @@ package struct StateImageWriter: Sendable {
         pathGuard = state.guards.records.start
         topic = state.topics.records.start
         message = state.topics.messages.start
+        access = AccessCursor(state.access)
     }
 
     /// Returns the next piece, or `nil` at the end. A piece holds whole records and may exceed `bytes` by one record.
@@ -97,6 +99,10 @@ package struct StateImageWriter: Sendable {
             record.encode(into: &writer)
             sum &+= StateHash.digest(of: record)
             state.idempotency.outcomes.advance(&outcome)
+        case .role, .token:
+            guard let record = access.next() else { return false }
+            writer.writeRaw(record.bytes)
+            sum &+= record.digest
         case .lease, .lock, .waiter, .pathGuard, .topic, .message:
             return writeCoordinationRecord(of: kind, into: &writer)
         }
@@ -137,7 +143,7 @@ extension StateImageWriter {
             record.encode(into: &writer)
             sum &+= StateHash.digest(of: record)
             state.topics.messages.advance(&message)
-        case .globals, .node, .directory, .event, .origin, .client, .outcome:
+        case .globals, .node, .directory, .event, .origin, .client, .outcome, .role, .token:
             preconditionFailure("the record kind is not a coordination record")
         }
         return true

@@ -137,6 +137,7 @@ enum StateHash {
         stream.add(lease.id.rawValue)
         stream.add(lease.ttlMilliseconds)
         stream.add(lease.changeRevision)
+        if !lease.owner.isEmpty { stream.add(lease.owner, from: 0, count: lease.owner.count) }
         return stream.finish()
     }
 
@@ -203,7 +204,7 @@ extension StateMachine {
     /// The sum of the digests of all replicated records, maintained incrementally by `apply`.
     package var stateHash: UInt128 {
         tree.digest &+ tree.history.digest &+ idempotency.digest &+ membership.digest &+ globalsDigest
-            &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest
+            &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessTable.digest
     }
 
     /// Recomputes the state hash from every record. A result that differs from `stateHash` indicates memory corruption.
@@ -223,6 +224,8 @@ extension StateMachine {
         for number in tree.history.events.first..<tree.history.events.next {
             sum &+= StateHash.recomputed(tree.history.events[number])
         }
+        var accessCursor = AccessCursor(access)
+        while let record = accessCursor.next() { sum &+= record.digest }
         return sum &+ idempotency.recomputedDigest() &+ recomputedCoordinationDigest()
     }
 

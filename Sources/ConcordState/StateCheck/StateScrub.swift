@@ -4,6 +4,7 @@
 package struct StateScrub: Sendable {
     private enum Section: CaseIterable {
         case nodes, directories, events, outcomes, origins, clients, leases, locks, waiters, guards, topics, messages
+        case access
     }
 
     private let state: StateMachine
@@ -24,6 +25,7 @@ package struct StateScrub: Sendable {
     private var pathGuard: OrderedIndex<GuardRecord>.Cursor
     private var topic: OrderedIndex<TopicRecord>.Cursor
     private var message: OrderedIndex<MessageRecord>.Cursor
+    private var access: AccessCursor
 
     package init(_ state: StateMachine) {
         self.state = state
@@ -41,6 +43,7 @@ package struct StateScrub: Sendable {
         pathGuard = state.guards.records.start
         topic = state.topics.records.start
         message = state.topics.messages.start
+        access = AccessCursor(state.access)
     }
 
     /// The number of records in a full pass.
@@ -81,6 +84,7 @@ package struct StateScrub: Sendable {
         case .guards: state.guards.records.count
         case .topics: state.topics.records.count
         case .messages: state.topics.messages.count
+        case .access: state.access.roles.count + state.access.tokens.count
         }
     }
 
@@ -128,6 +132,7 @@ package struct StateScrub: Sendable {
             guard let record = state.guards.records.record(at: pathGuard) else { return nil }
             state.guards.records.advance(&pathGuard)
             return (StateHash.digest(of: record), record.key.count)
+        case .access: return access.next().map { ($0.digest, $0.bytes.count) }
         case .topics:
             guard let record = state.topics.records.record(at: topic) else { return nil }
             state.topics.records.advance(&topic)

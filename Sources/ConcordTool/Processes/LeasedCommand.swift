@@ -161,7 +161,7 @@ extension Tool {
         // The scope is cancelled with a fifth of the TTL left. The child gets half of that to shut down.
         let allowance = CommandProcess.Allowance(grace: ttl / 10) { lease.remaining }
         process.start(
-            words, variables: locks.variables + options.tls.variables + [(name: "CONCORD_ENDPOINTS", value: endpoints)],
+            words, variables: locks.variables + credentialVariables + [(name: "CONCORD_ENDPOINTS", value: endpoints)],
             allowance: allowance)
         return await withTaskCancellationHandler {
             await process.waitForEnd()

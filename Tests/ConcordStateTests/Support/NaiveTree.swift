@@ -66,7 +66,8 @@ struct NaiveTree {
             case .createSequential(let create): changed.sequential(create)
             case .increment(let increment): changed.increment(increment)
             case .delete(let delete): changed.delete(delete, nodesChangedMax)
-            case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .transaction,
+            case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+                .transaction,
                 .topic, .lease, .lock,
                 .pathGuard, .service:
                 .refused(.invalidRequest)

@@ -1,0 +1,215 @@
+package import ConcordModel
+
+// The requests and responses under /v1/auth.
+
+package struct RightDocument: Codable, Equatable, Sendable {
+    package var scope: String
+    package var level: String
+    package var prefix: String?
+
+    package init(scope: String, level: String, prefix: String?) {
+        (self.scope, self.level, self.prefix) = (scope, level, prefix)
+    }
+
+    package init(_ right: Right) {
+        self.init(scope: right.scope.name, level: right.level.name, prefix: right.prefix)
+    }
+
+    package var text: String { "\(scope):\(level)" + (prefix.map { ":" + $0 } ?? "") }
+
+    /// Validates the right. A prefix is never implied, so that a typing error cannot grant everything.
+    package func right() throws(Problem) -> Right {
+        guard let scope = Right.Scope.allCases.first(where: { $0.name == self.scope }) else {
+            let names = Right.Scope.allCases.map(\.name).joined(separator: ", ")
+            throw Problem(.invalidRequest, "the scope of a right must be one of \(names)")
+        }
+        guard let level = Right.Level.allCases.first(where: { $0.name == self.level }) else {
+            throw Problem(.invalidRequest, "the level of a right must be read, write or admin")
+        }
+        guard scope.hasPaths else {
+            guard prefix == nil else { throw Problem(.invalidRequest, "a right on \(scope.name) takes no prefix") }
+            return Right(scope, level)
+        }
+        let bytes = [UInt8]((prefix ?? "").utf8)
+        guard bytes.first == Key.separator, bytes.last == Key.separator, bytes.count != 2,
+            bytes.count <= AccessLimits.prefixBytesMax
+        else {
+            throw Problem(
+                .invalidRequest,
+                "a right on \(scope.name) needs a prefix of at most \(AccessLimits.prefixBytesMax) bytes that starts "
+                    + "and ends with a slash, such as /app/, or / for everything")
+        }
+        guard bytes.count > 1 else { return Right(scope, level) }
+        do throws(PathError) {
+            return Right(scope, level, Key(try NodePath(String(decoding: bytes.dropLast(), as: UTF8.self)).bytes))
+        } catch {
+            throw Problem(.invalidPath, error.detail)
+        }
+    }
+}
+
+/// The body of `PUT /v1/auth/roles/{name}`.
+package struct RoleRequest: RequestDocument, Sendable {
+    package var rights: [RightDocument]
+
+    package static var members: [String] { ["rights"] }
+
+    package init(rights: [RightDocument]) {
+        self.rights = rights
+    }
+
+    /// Rejects unknown members of a right, which their sender may expect to restrict it.
+    package init(from decoder: any Decoder) throws {
+        let members = try decoder.container(keyedBy: CodingKeys.self)
+        rights = try members.decode([RightDocument].self, forKey: .rights)
+        let names = try members.decode([[String: String]].self, forKey: .rights).flatMap(\.keys)
+        guard names.allSatisfy(["scope", "level", "prefix"].contains) else {
+            throw DecodingError.dataCorruptedError(forKey: .rights, in: members, debugDescription: "unknown member")
+        }
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case rights
+    }
+}
+
+package struct RoleDocument: Codable, Equatable, Sendable {
+    package var name: String
+    package var rights: [RightDocument]
+
+    package init(_ role: AccessRole) {
+        name = String(decoding: role.name, as: UTF8.self)
+        rights = role.rights.map { RightDocument($0) }
+    }
+}
+
+package struct RoleListDocument: Codable, Sendable {
+    package var roles: [RoleDocument]
+    package var next: String?
+
+    package init(roles: [RoleDocument], hasMore: Bool) {
+        (self.roles, next) = (roles, hasMore ? roles.last?.name : nil)
+    }
+}
+
+/// The body of `PUT` and `PATCH /v1/auth/tokens/{id}`.
+package struct TokenRequest: RequestDocument, Sendable {
+    package var roles: [String]?
+    /// A duration, or `never`.
+    package var ttl: String?
+    package var requestsPerSecond: UInt64?
+    package var certificate: String?
+    /// Chosen by the member if absent. A client that chooses it can retry the request.
+    package var secret: String?
+
+    package static var members: [String] { ["roles", "ttl", "requests_per_second", "certificate", "secret"] }
+
+    package init(roles: [String]?, ttl: String?, requestsPerSecond: UInt64?) {
+        (self.roles, self.ttl, self.requestsPerSecond) = (roles, ttl, requestsPerSecond)
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case roles, ttl, certificate, secret
+        case requestsPerSecond = "requests_per_second"
+    }
+}
+
+/// The body of `POST /v1/auth/tokens/{id}/rotate`.
+package struct RotationRequest: RequestDocument, Sendable {
+    package var overlap: String?
+    package var secret: String?
+
+    package static var members: [String] { ["overlap", "secret"] }
+
+    package init(overlap: String?, secret: String?) {
+        (self.overlap, self.secret) = (overlap, secret)
+    }
+}
+
+/// The body of `POST /v1/auth/init`.
+package struct AccessInitRequest: RequestDocument, Sendable {
+    package var id: String?
+    package var keepAnonymous: Bool?
+    package var reset: Bool?
+    package var secret: String?
+
+    package static var members: [String] { ["id", "keep_anonymous", "reset", "secret"] }
+
+    package init(id: String? = nil, keepAnonymous: Bool? = nil, reset: Bool? = nil, secret: String?) {
+        (self.id, self.keepAnonymous, self.reset, self.secret) = (id, keepAnonymous, reset, secret)
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case id, reset, secret
+        case keepAnonymous = "keep_anonymous"
+    }
+}
+
+/// The response to any change of a token or role.
+package struct AccessChangeDocument: Codable, Sendable {
+    /// The token's id or the role's name.
+    package var id: String
+    /// The new bearer token, which is shown only here.
+    package var token: String?
+    package var revision: UInt64
+
+    package init(id: String, token: String?, revision: UInt64) {
+        (self.id, self.token, self.revision) = (id, token, revision)
+    }
+}
+
+package struct TokenDocument: Codable, Equatable, Sendable {
+    package var id: String
+    package var roles: [String]
+    package var certificate: String?
+    package var expiresInMilliseconds: UInt64?
+    package var previousExpiresInMilliseconds: UInt64?
+    package var requestsPerSecond: UInt64?
+
+    /// - Parameter clock: the current time on the cluster clock.
+    package init(_ token: AccessToken, clock: UInt64) {
+        id = String(decoding: token.id, as: UTF8.self)
+        roles = token.roles.map { String(decoding: $0, as: UTF8.self) }
+        if case .certificate(let name) = token.proof { certificate = String(decoding: name, as: UTF8.self) }
+        expiresInMilliseconds = token.expiresAt.map { $0 - min($0, clock) }
+        previousExpiresInMilliseconds = token.previousExpiresAt.map { $0 - min($0, clock) }
+        requestsPerSecond = token.requestsPerSecond == 0 ? nil : token.requestsPerSecond
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case id, roles, certificate
+        case expiresInMilliseconds = "expires_in_ms"
+        case previousExpiresInMilliseconds = "previous_expires_in_ms"
+        case requestsPerSecond = "requests_per_second"
+    }
+}
+
+package struct TokenListDocument: Codable, Sendable {
+    package var tokens: [TokenDocument]
+    package var next: String?
+
+    package init(tokens: [TokenDocument], hasMore: Bool) {
+        (self.tokens, next) = (tokens, hasMore ? tokens.last?.id : nil)
+    }
+}
+
+/// The response to `GET /v1/auth/whoami`.
+package struct IdentityDocument: Codable, Sendable {
+    package var enabled: Bool
+    package var kind: String
+    package var id: String?
+    package var roles: [String]
+    package var rights: [RightDocument]
+    package var expiresInMilliseconds: UInt64?
+
+    package init(enabled: Bool, kind: Principal.Kind, token: TokenDocument?, roles: [RoleDocument]) {
+        (self.enabled, self.kind) = (enabled, "\(kind)")
+        (id, expiresInMilliseconds) = (token?.id, token?.expiresInMilliseconds)
+        (self.roles, rights) = (roles.map(\.name), roles.flatMap(\.rights))
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case enabled, kind, id, roles, rights
+        case expiresInMilliseconds = "expires_in_ms"
+    }
+}

@@ -1,0 +1,54 @@
+import ConcordBytes
+package import ConcordModel
+
+/// The text of a bearer token: `concord_`, the id, `_`, and a secret of 64 hexadecimal digits. The fixed prefix lets
+/// secret scanners recognize it.
+package enum TokenText {
+    package static let secretBytes = 32
+    /// The largest token file that is read.
+    package static let fileBytesMax = 4096
+    package static let nameRule =
+        "1 to \(AccessLimits.nameBytesMax) letters, digits, '-', '_' and '.', starting with a letter or digit"
+
+    private static let prefix: StaticString = "concord_"
+
+    package static func token(id: String, secret: String) -> String { "\(prefix)\(id)_\(secret)" }
+
+    package static func secret(of randomBytes: [UInt8]) -> String {
+        randomBytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    }
+
+    package static func isSecret(_ text: some Collection<UInt8>) -> Bool {
+        text.count == 2 * secretBytes && text.allSatisfy { $0.hexadecimalValue != nil }
+    }
+
+    /// Returns whether `text` can be a token's id or a role's name.
+    package static func isName(_ text: some Collection<UInt8>) -> Bool {
+        func isAlphanumeric(_ byte: UInt8) -> Bool { byte.isASCIIDigit || (0x61...0x7A).contains(byte | 0x20) }
+        guard let first = text.first, isAlphanumeric(first), text.count <= AccessLimits.nameBytesMax else {
+            return false
+        }
+        return text.allSatisfy { isAlphanumeric($0) || "-_.".utf8.contains($0) }
+    }
+
+    /// Returns the claim that a token makes, or `.invalid` if it is not well-formed.
+    package static func principal(of token: ArraySlice<UInt8>) -> Principal {
+        let named = token.dropFirst(prefix.utf8CodeUnitCount).dropLast(2 * secretBytes)
+        guard token.starts(with: prefix), named.last == UInt8(ascii: "_"), isName(named.dropLast()),
+            isSecret(token.suffix(2 * secretBytes))
+        else { return .invalid }
+        return Principal(token: Array(named.dropLast()), digest: SHA256.digest(token))
+    }
+
+    /// Extracts the token from a file or variable, or returns `nil` if it holds anything else. A token is ASCII, so
+    /// dropping zero bytes and byte-order marks also decodes UTF-16.
+    package static func token(inFile bytes: [UInt8]) -> String? {
+        let text = bytes.drop { [0xEF, 0xBB, 0xBF, 0xFE, 0xFF].contains($0) }.filter { $0 != 0 }
+        let words = Array(text).split { [0x20, 0x09, 0x0A, 0x0D].contains($0) }
+        guard bytes.count <= fileBytesMax, words.count == 1, principal(of: words[0]) != .invalid else { return nil }
+        return String(decoding: words[0], as: UTF8.self)
+    }
+
+    /// Completes a sentence about a file or variable that `token(inFile:)` rejected, without quoting its contents.
+    package static let fileRule = "must hold one token and nothing else: concord_, an id, _ and 64 hexadecimal digits"
+}

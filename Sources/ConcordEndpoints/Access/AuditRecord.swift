@@ -1,0 +1,121 @@
+import ConcordAPI
+import ConcordBytes
+package import ConcordHTTP
+package import ConcordModel
+package import ConcordReplica
+
+/// What the audit log says about a request. It shows names, but no values, headers, query strings or digests.
+package final class AuditRecord: Sendable {
+    package let method: HTTPMethod
+    package let tokenID: [UInt8]?
+    /// Whether the request is recorded even if it is allowed: a write, a leadership transfer or a backup.
+    package let isChange: Bool
+    private let rawPath: ArraySlice<UInt8>
+    private let operation: Operation?
+
+    package init(_ request: HTTPRequest, _ decision: EndpointDecision, tokenID: [UInt8]?) {
+        (method, rawPath, self.tokenID) = (request.method, request.path, tokenID)
+        switch decision {
+        case .submit(.write(let operation, _, _), _, _): (isChange, self.operation) = (true, operation)
+        case .submit(.backup, _, _), .submit(.transferLeadership, _, _): (isChange, operation) = (true, nil)
+        default: (isChange, operation) = (false, nil)
+        }
+    }
+
+    /// The request's path, without any token that was put there by mistake.
+    package var path: String {
+        rawPath.split(separator: Key.separator, omittingEmptySubsequences: false).map {
+            TokenText.principal(of: $0) == .invalid ? String(decoding: $0, as: UTF8.self) : "(token)"
+        }.joined(separator: "/")
+    }
+
+    /// Returns what the path does not tell, one entry per line of the log. A denied request gets a single line, so
+    /// that strangers cannot multiply their output.
+    package func details(of result: AuditResult) -> [String] {
+        guard !result.isDenial, let operation else { return result.missing.map { ["needs \($0.text)"] } ?? [] }
+        switch operation {
+        case .delete(let delete): return delete.recursive ? ["recursive"] : []
+        case .changeSettings(let values): return values.map { "\($0.setting.name) \($0.value)" }
+        case .changeMembers(let change):
+            return change.add.map { "add \(HexadecimalText.text($0.id)) \($0.peerAddress)" }
+                + change.remove.map { "remove \(HexadecimalText.text($0))" }
+        case .transaction(let transaction):
+            return (transaction.success + transaction.failure).enumerated().compactMap { position, step in
+                guard result.steps?.contains(position) ?? true, case .write(let write, _) = step else { return nil }
+                return AuditRecord.detail(ofStep: write)
+            }
+        case .access(.initialize(let id, _, let start)): return ["\(start) \(String(decoding: id, as: UTF8.self))"]
+        case .access(.setRole(let role)): return role.rights.map(\.text)
+        case .access(.createToken(_, .certificate(let name), let settings)):
+            return ["certificate \(String(decoding: name, as: UTF8.self)), " + AuditRecord.detail(of: settings)]
+        case .access(.createToken(_, _, let settings)), .access(.updateToken(_, let settings)):
+            return [AuditRecord.detail(of: settings)]
+        default: return []
+        }
+    }
+
+    private static func detail(ofStep write: Operation) -> String? {
+        switch write {
+        case .put(let put): "put \(put.key.text)"
+        case .createSequential(let create): "create in \(create.parent.text)"
+        case .increment(let increment): "increment \(increment.key.text)"
+        case .delete(let delete): "delete \(delete.recursive ? "recursive " : "")\(delete.key.text)"
+        default: nil
+        }
+    }
+
+    private static func detail(of settings: TokenSettings) -> String {
+        var parts = (settings.roles ?? []).map { "role \(String(decoding: $0, as: UTF8.self))" }
+        if let ttl = settings.ttlMilliseconds {
+            parts.append("ttl \(ttl == 0 ? "never" : DurationText.text(milliseconds: ttl))")
+        }
+        if let rate = settings.requestsPerSecond { parts.append("rate \(rate)") }
+        return parts.joined(separator: ", ")
+    }
+}
+
+/// How an audited request ended.
+package struct AuditResult: Sendable {
+    /// `ok`, `replayed`, `unknown`, or an error code.
+    package private(set) var word = "ok"
+    /// Whether the request was refused because of who sent it.
+    package private(set) var isDenial = false
+    package private(set) var revision: Revision?
+    fileprivate var missing: Right?
+    /// The positions of the steps that ran, or `nil` if that is unknown.
+    fileprivate var steps: Set<Int>? = []
+
+    /// The result of a request whose connection ended before the reply.
+    package init() {
+        (word, steps) = ("unknown", nil)
+    }
+
+    private init(_ problem: Problem) {
+        (word, steps) = problem.outcomeUnknown ? ("unknown", nil) : (problem.word, [])
+        isDenial = problem.code == .unauthenticated || problem.code == .forbidden
+    }
+
+    package init(_ reply: ImmediateReply) {
+        self.init()
+        guard case .problem(let problem) = reply.content else { return }
+        self = AuditResult(problem)
+        if problem.code == .overloaded { isDenial = true }
+    }
+
+    package init(_ reply: ReplicaReply, for pending: PendingReply) {
+        self.init()
+        switch reply.result {
+        case .failed(let failure):
+            self = AuditResult(Problem(failure, for: pending))
+            if case .denied(.forbidden(let right)) = failure { missing = right }
+        case .outcome(let outcome):
+            switch outcome.verdict {
+            case .refused(let refusal): self = AuditResult(Problem(refusal, for: pending))
+            case .applied(let results):
+                (word, revision) = (outcome.replayed ? "replayed" : "ok", outcome.revision)
+                steps = Set(results.compactMap(\.step).map { Int($0) })
+            }
+        case .answer, .cluster, .backup, .watch, .leases, .leader: (word, revision) = ("ok", reply.revision)
+        }
+    }
+}

@@ -1,0 +1,106 @@
+import ConcordAPI
+import ConcordBytes
+package import ConcordHTTP
+package import ConcordModel
+import ConcordReplica
+
+/// What the server knows about a request besides its bytes.
+package struct Caller: Sendable {
+    package var principal: Principal
+    /// Whether the member has completed a read barrier since the request arrived.
+    package var isAfterBarrier = false
+    /// The secret of a token that the request may create; see `Endpoints.needsRandomBytes`.
+    package var randomBytes: [UInt8] = []
+
+    package static var anonymous: Caller { Caller(.anonymous) }
+
+    package init(_ principal: Principal) {
+        self.principal = principal
+    }
+}
+
+/// Reads the bearer tokens of one connection. It remembers the last one, to avoid hashing it for every request.
+package struct BearerReader: Sendable {
+    private var header: [UInt8] = []
+    private var principal = Principal.invalid
+
+    package init() {}
+
+    /// Returns `nil` if the request has no bearer token. Other schemes are meant for a proxy, and are ignored.
+    package mutating func principal(of request: HTTPRequest) -> Principal? {
+        guard let value = request.headers.first("authorization") else { return nil }
+        guard request.headers.count("authorization") == 1 else { return .invalid }
+        let scheme = value.prefix { $0 != 0x20 }
+        guard request.headers.head.matchesIgnoringCase("bearer", in: scheme.indices) else { return nil }
+        // A proxy may send the requests of different users on one connection.
+        if value.equalsInConstantTime(header) { return principal }
+        principal = TokenText.principal(of: value[scheme.endIndex...].drop { $0 == 0x20 })
+        header = principal.kind == .token ? Array(value) : []
+        return principal
+    }
+}
+
+extension Endpoints {
+    package static func needsRandomBytes(_ request: HTTPRequest) -> Bool {
+        request.method != .get && request.path.starts(with: "/v1/auth/")
+    }
+
+    package static func isRenewal(_ request: HTTPRequest) -> Bool {
+        request.method == .post && [.keepAlive, .keepAlives].contains(Resource(request.path))
+    }
+
+    package static func refuse(
+        _ request: HTTPRequest, overRateOf token: AccessToken, retryAfterMilliseconds: UInt64
+    ) -> EndpointDecision {
+        let problem = Problem(
+            .overloaded, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second",
+            retryAfterMilliseconds: retryAfterMilliseconds)
+        return .respond(ImmediateReply(problem, to: request))
+    }
+
+    /// Enforces the part of a route's right that the state machine does not.
+    /// - Returns: `nil` if the handler may run, or a read barrier after which the request must be decided again.
+    func admit(
+        _ request: HTTPRequest, _ parameters: QueryParameters, to right: RouteRight, _ caller: Caller,
+        _ localMember: LocalMember
+    ) throws(Problem) -> EndpointDecision? {
+        let isLocked = settings.requiresTokens && !localMember.access.isEnabled
+        var denial: AccessDenial?
+        switch right {
+        case .open: return nil
+        // A leadership transfer does not pass through the log, where a member's stale view would be corrected.
+        case .inState(.cluster, .write) where localMember.access.isCatchingUp && !caller.isAfterBarrier:
+            return barrier(before: request, parameters)
+        case .inState: break
+        case .onMember(let scope, let level):
+            denial = localMember.access.denial(of: Right(scope, level), to: caller.principal)
+        case .adminSocket:
+            guard caller.principal.kind == .local else {
+                throw Problem(.forbidden, "this works only on a member's admin socket; run 'concord token init' there")
+            }
+        }
+        guard isLocked || denial != nil, caller.principal.kind != .local else { return nil }
+        // Status and metrics matter most when there is no leader, so they do not wait for one.
+        if !caller.isAfterBarrier, denial == nil || localMember.status.leaderText != nil {
+            return barrier(before: request, parameters)
+        }
+        if let denial { throw Problem(denial) }
+        throw Problem(
+            .unauthenticated,
+            "this member needs a token, and the cluster has none yet; run 'concord token init' on a member's machine")
+    }
+
+    private func barrier(before request: HTTPRequest, _ parameters: QueryParameters) -> EndpointDecision {
+        .submit(
+            .read(.access(.barrier), .linearizable, minimum: .zero),
+            timeoutMilliseconds: parameters.timeoutMilliseconds,
+            PendingReply(.access(.postponed(request)), .root, request))
+    }
+}
+
+extension PendingReply {
+    /// The request to decide again, with `Caller.isAfterBarrier`, if the replica answers without a failure.
+    package var postponedRequest: HTTPRequest? {
+        if case .access(.postponed(let request)) = kind { request } else { nil }
+    }
+}

@@ -1,0 +1,89 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordHTTP
+import ConcordModel
+import ConcordReplica
+
+/// Selects the response format for a request about tokens or roles.
+indirect enum AccessReply: Sendable {
+    case read
+    case change(id: [UInt8], token: String?, status: Int)
+    /// The request waits for a read barrier before its route's right is checked again.
+    case postponed(HTTPRequest)
+}
+
+extension ReplyWriter {
+    func write(applied reply: AccessReply, into writer: inout ByteWriter) {
+        guard case .change(let id, let token, let status) = reply else { return writeMismatch(into: &writer) }
+        let document = AccessChangeDocument(
+            id: String(decoding: id, as: UTF8.self), token: token, revision: revision.rawValue)
+        begin(status, into: &writer)
+        write(json: JSONDocument.encode(document), into: &writer)
+    }
+
+    func write(_ answer: AccessAnswer, into writer: inout ByteWriter) {
+        func document(_ token: AccessToken) -> TokenDocument { TokenDocument(token, clock: localMember.access.clock) }
+        let json: [UInt8]
+        switch answer {
+        case .barrier: return writeMismatch(into: &writer)
+        case .role(nil): return write(Problem(broken: .roleNotFound), into: &writer)
+        case .token(nil): return write(Problem(broken: .tokenNotFound), into: &writer)
+        case .role(let role?): json = JSONDocument.encode(RoleDocument(role))
+        case .token(let token?): json = JSONDocument.encode(document(token))
+        case .roles(let roles, let hasMore):
+            json = JSONDocument.encode(RoleListDocument(roles: roles.map { RoleDocument($0) }, hasMore: hasMore))
+        case .tokens(let tokens, let hasMore):
+            json = JSONDocument.encode(TokenListDocument(tokens: tokens.map(document), hasMore: hasMore))
+        case .identity(let kind, let token, let roles, let isEnabled):
+            json = JSONDocument.encode(
+                IdentityDocument(
+                    enabled: isEnabled, kind: kind, token: token.map(document), roles: roles.map { RoleDocument($0) }))
+        }
+        begin(200, into: &writer)
+        write(json: json, into: &writer)
+    }
+}
+
+extension Problem {
+    /// All failures to authenticate read the same, so that they do not reveal which ids exist.
+    init(_ denial: AccessDenial) {
+        switch denial {
+        case .unauthenticated:
+            self.init(
+                .unauthenticated,
+                "the token is missing, wrong, expired or revoked; send a valid one as Authorization: Bearer TOKEN")
+        case .forbidden(Right(.leases, .admin)):
+            self.init(.forbidden, "the lease belongs to someone else, so this needs the right leases:admin")
+        case .forbidden(let right):
+            self.init(.forbidden, "this needs the right \(right.text), which none of the token's roles grants")
+        }
+    }
+
+    init(ofAccess refusal: Refusal) {
+        if refusal.code == .unauthenticated {
+            self.init(AccessDenial.unauthenticated)
+        } else if let rule = refusal.number.flatMap({ AccessRule(rawValue: $0) }) {
+            self.init(broken: rule)
+        } else {
+            self.init(.forbidden, "the token's roles do not allow this write; GET /v1/auth/whoami shows its rights")
+        }
+    }
+
+    fileprivate init(broken rule: AccessRule) {
+        let detail =
+            switch rule {
+            case .notInitialized: "access control is off; run 'concord token init' on a member's machine first"
+            case .alreadyInitialized: "access control is on already; if the admin tokens are lost, use --reset"
+            case .tokenNotFound: "there is no such token; it may have expired or been revoked"
+            case .roleNotFound: "there is no such role; 'concord role list' shows them"
+            case .tokenExists: "a token with this id exists; rotate it, revoke it, or choose another id"
+            case .certificateTaken: "another token is bound to this certificate name"
+            case .roleInUse: "a token still has this role; change or revoke that token first"
+            case .adminRoleIsFixed: "the role admin is built in, and cannot be changed or deleted"
+            case .anonymousAdministrator: "the role anonymous cannot have rights on auth"
+            case .lastAdministrator: "this is the last token with the role admin and no expiry; create another first"
+            case .certificateHasNoSecret: "this token is bound to a certificate, so it has no secret to rotate"
+            }
+        self.init(rule == .tokenNotFound || rule == .roleNotFound ? .notFound : .conflict, detail)
+    }
+}

@@ -1,0 +1,115 @@
+/// A named set of rights.
+package struct AccessRole: Equatable, Sendable {
+    package var name: [UInt8]
+    package var rights: [Right]
+
+    package init(name: [UInt8], rights: [Right]) {
+        self.name = name
+        self.rights = rights
+    }
+
+    /// The built-in role with all rights.
+    package static let admin = [UInt8]("admin".utf8)
+    /// The role of callers without a token, if it exists.
+    package static let anonymous = [UInt8]("anonymous".utf8)
+}
+
+/// An identity with its roles. Times are on the cluster clock.
+package struct AccessToken: Equatable, Sendable {
+    /// What a caller must present.
+    package enum Proof: Equatable, Sendable {
+        /// A bearer token with this SHA-256 digest.
+        case digest([UInt8])
+        /// A client certificate with this name.
+        case certificate([UInt8])
+    }
+
+    package var id: [UInt8]
+    package var proof: Proof
+    package var roles: [[UInt8]]
+    package var expiresAt: UInt64?
+    /// The limit on each member; 0 for none.
+    package var requestsPerSecond: UInt64 = 0
+    /// The digest before the last rotation, which is accepted before `previousExpiresAt`.
+    package var previousDigest: [UInt8] = []
+    package var previousExpiresAt: UInt64?
+
+    package init(id: [UInt8], proof: Proof, roles: [[UInt8]] = []) {
+        self.id = id
+        self.proof = proof
+        self.roles = roles
+    }
+}
+
+/// The properties to set on a token. `nil` leaves a property unchanged.
+package struct TokenSettings: Equatable, Sendable {
+    package var roles: [[UInt8]]?
+    /// The lifetime from now on; 0 for no expiry.
+    package var ttlMilliseconds: UInt64?
+    package var requestsPerSecond: UInt64?
+
+    package init(roles: [[UInt8]]? = nil, ttlMilliseconds: UInt64? = nil, requestsPerSecond: UInt64? = nil) {
+        self.roles = roles
+        self.ttlMilliseconds = ttlMilliseconds
+        self.requestsPerSecond = requestsPerSecond
+    }
+}
+
+/// A change to the tokens or roles.
+package enum AccessOperation: Equatable, Sendable {
+    /// Raw values are stored on disk.
+    package enum Start: UInt8, Sendable {
+        /// Callers without a token lose all rights.
+        case closed = 1
+        /// Callers without a token keep all rights except those over tokens and roles.
+        case keepingAnonymous = 2
+        /// Access control is on already, and all tokens that can manage it are revoked.
+        case reset = 3
+    }
+
+    /// Turns access control on and creates an administrator. Only `Principal.local` may do this.
+    case initialize(id: [UInt8], digest: [UInt8], Start)
+    case setRole(AccessRole)
+    case deleteRole([UInt8])
+    case createToken(id: [UInt8], AccessToken.Proof, TokenSettings)
+    case updateToken(id: [UInt8], TokenSettings)
+    case rotateToken(id: [UInt8], digest: [UInt8], overlapMilliseconds: UInt64)
+    case revokeToken([UInt8])
+    /// Removes the tokens and previous secrets that have expired by the entry's time. Never proposed by a client.
+    case expire
+}
+
+package enum AccessQuery: Equatable, Sendable {
+    /// Reads nothing and needs no right. As a linearizable read, it brings the member up to date.
+    case barrier
+    case identity(Principal)
+    case role([UInt8])
+    case roles(after: [UInt8]?)
+    case token([UInt8])
+    case tokens(after: [UInt8]?)
+}
+
+package enum AccessAnswer: Equatable, Sendable {
+    case barrier
+    case identity(Principal.Kind, AccessToken?, [AccessRole], isEnabled: Bool)
+    case role(AccessRole?)
+    case roles([AccessRole], hasMore: Bool)
+    case token(AccessToken?)
+    case tokens([AccessToken], hasMore: Bool)
+}
+
+/// The rule that a change to the tokens or roles would break. It is the `number` of an `accessRule` refusal, so raw
+/// values are stored on disk.
+package enum AccessRule: UInt64, Sendable {
+    case notInitialized = 1
+    case alreadyInitialized = 2
+    case tokenNotFound = 3
+    case roleNotFound = 4
+    case tokenExists = 5
+    case certificateTaken = 6
+    case roleInUse = 7
+    case adminRoleIsFixed = 8
+    case anonymousAdministrator = 9
+    case lastAdministrator = 10
+    case certificateHasNoSecret = 11
+}

@@ -1,0 +1,69 @@
+/// Who a request claims to come from. The claim is verified against the state each time it is used, so it may wait in
+/// a queue or in the log without outliving its token. It never contains a secret.
+package struct Principal: Hashable, Sendable {
+    /// Raw values are stored on disk.
+    package enum Kind: UInt8, Sendable {
+        case anonymous = 0
+        case token = 1
+        /// The name in a client certificate that the receiving member has verified.
+        case certificate = 2
+        /// A caller on a member's admin socket.
+        case local = 3
+        /// A bearer token that is not well-formed.
+        case invalid = 4
+    }
+
+    /// The name, a token's digest, and the kind; empty for the anonymous caller. The name comes first so that it can
+    /// be looked up without a copy.
+    package let bytes: [UInt8]
+
+    package init(bytes: [UInt8]) {
+        self.bytes = bytes
+    }
+
+    package init(token id: [UInt8], digest: [UInt8]) {
+        bytes = id + digest + [Kind.token.rawValue]
+    }
+
+    /// A name that is too long for any token to be bound to it counts as no certificate.
+    package init(certificate name: [UInt8]) {
+        bytes = name.count <= AccessLimits.certificateBytesMax ? name + [Kind.certificate.rawValue] : []
+    }
+
+    package static var anonymous: Principal { Principal(bytes: []) }
+    package static let local = Principal(bytes: [Kind.local.rawValue])
+    package static let invalid = Principal(bytes: [Kind.invalid.rawValue])
+
+    package var kind: Kind {
+        guard let last = bytes.last else { return .anonymous }
+        switch Kind(rawValue: last) {
+        case .token where bytes.count > AccessLimits.digestBytes + 1: return .token
+        case .certificate: return .certificate
+        case .local where bytes.count == 1: return .local
+        case .token, .local, .anonymous, .invalid, nil: return .invalid
+        }
+    }
+
+    /// The token's id or the certificate's name.
+    package var name: ArraySlice<UInt8> { bytes.dropLast(kind == .token ? AccessLimits.digestBytes + 1 : 1) }
+
+    package var digest: ArraySlice<UInt8> { kind == .token ? bytes.dropLast().suffix(AccessLimits.digestBytes) : [] }
+}
+
+/// Why a principal may not do something.
+package enum AccessDenial: Equatable, Sendable {
+    /// The token is unknown, wrong, expired or revoked, or there is none and one is needed.
+    case unauthenticated
+    /// The caller is known but lacks this right.
+    case forbidden(Right)
+}
+
+extension ArraySlice<UInt8> {
+    /// Compares secrets or their digests in a time that depends only on their length.
+    @inline(never) package func equalsInConstantTime(_ other: [UInt8]) -> Bool {
+        guard count == other.count else { return false }
+        var difference: UInt8 = 0
+        for (left, right) in zip(self, other) { difference |= left ^ right }
+        return difference == 0
+    }
+}

@@ -1,0 +1,164 @@
+package import ConcordModel
+import ConcordRaft
+import ConcordState
+
+// Applies the state's access rules to requests. This member may lag, so it refuses a request only after a read barrier:
+// a token that was just created works on every member. A write that passes here is checked again in `apply`.
+
+/// A member's copy of the tokens and roles, for decisions made outside the replica.
+package struct AccessGate: Sendable {
+    /// `nil` while access control is off.
+    fileprivate var table: AccessTable?
+    /// The member's estimate of the cluster clock.
+    package fileprivate(set) var clock: UInt64 = 0
+    /// Whether the member has restarted and may not know yet that access control is on.
+    package fileprivate(set) var isCatchingUp = false
+
+    package init() {}
+
+    package var isEnabled: Bool { table != nil }
+
+    /// Changes whenever a token or role does.
+    package var version: UInt128 { table?.digest ?? 0 }
+
+    package func denial(of right: Right, to principal: Principal) -> AccessDenial? {
+        table?.denial(of: right, to: principal, clock: clock)
+    }
+
+    /// Returns the token that a principal proves, if any.
+    package func token(of principal: Principal) -> AccessToken? { table?.identify(principal, clock: clock)?.token }
+}
+
+extension Replica {
+    package var accessGate: AccessGate {
+        var gate = AccessGate()
+        gate.isCatchingUp = !hasCaughtUp
+        if state.isAccessEnabled { (gate.table, gate.clock) = (state.access, accessClock) }
+        return gate
+    }
+
+    /// Checks a watcher. Call this before sending it any events.
+    package func denial(watching subject: WatchSubject, to principal: Principal) -> AccessDenial? {
+        state.isAccessEnabled ? state.denial(watching: subject, to: principal, clock: accessClock) : nil
+    }
+
+    // MARK: Time
+
+    /// The cluster clock, extrapolated since the leader last reported it, so that tokens also expire on a member that
+    /// is cut off.
+    var accessClock: UInt64 {
+        let clock = max(state.clock, raft?.clusterClock ?? 0)
+        return clock == lastClusterClock.value ? clock + (now - lastClusterClock.seenAt) : clock
+    }
+
+    mutating func noteClusterClock() {
+        let clock = max(state.clock, raft?.clusterClock ?? 0)
+        if clock != lastClusterClock.value { lastClusterClock = (clock, now) }
+    }
+
+    /// Whether the leader should propose `AccessOperation.expire`. Logging an expiry makes it final.
+    var isTokenExpiryDue: Bool {
+        guard state.isAccessEnabled, let expiry = state.access.nextExpiry else { return false }
+        return raft?.clusterClock ?? 0 >= min(expiry, state.clock + AccessLimits.clockRecordMilliseconds)
+    }
+
+    // MARK: Writes and leadership transfers
+
+    /// Starts a write or a leadership transfer if its caller may make it. A refused one never reaches the log.
+    /// - Parameter isCurrent: whether the request has been through a read barrier.
+    mutating func admit(_ request: ReplicaRequest, deadline: UInt64, isCurrent: Bool) {
+        var principal = request.principal
+        var denial: AccessDenial?
+        switch request.body {
+        case .write(let operation, _, let tokens):
+            guard state.isAccessEnabled else { break }
+            denial = state.denial(of: operation, tokens: tokens, to: principal, clock: accessClock)
+        case .transferLeadership: denial = accessGate.denial(of: Right(.cluster, .write), to: principal)
+        case .keepAlive, .read, .poll, .watch, .cluster, .backup: preconditionFailure("a read was admitted as a write")
+        }
+        // Principals stay out of the log below their feature level, but this member may not know the level yet.
+        let isTooEarly = !principal.bytes.isEmpty && state.featureLevel < AccessLimits.featureLevel
+        if !isCurrent, denial != nil || isTooEarly || needsCurrentRights(request.body) {
+            return reads.append(PendingRead(request, deadline: deadline, .admission(request)))
+        }
+        if let denial { return reply(request.id, .failed(.denied(denial))) }
+        if isTooEarly { principal = .anonymous }
+        if case .write(let operation, let retry, let tokens) = request.body {
+            enqueue(
+                operation, retry: retry, tokens: tokens, principal: principal, request: request.id, deadline: deadline)
+        } else if case .transferLeadership(let target) = request.body {
+            enqueueTransfer(to: target, request: request.id, deadline: deadline)
+        }
+    }
+
+    /// A transfer is not logged, so nothing checks it a second time.
+    private func needsCurrentRights(_ body: ReplicaRequest.Body) -> Bool {
+        guard case .transferLeadership = body else { return false }
+        return state.isAccessEnabled
+    }
+
+    // MARK: Reads
+
+    /// Checks a read against the state that would answer it.
+    /// - Returns: false if the read was refused, or was sent through a barrier to be checked again.
+    mutating func authorize(_ read: PendingRead) -> Bool {
+        guard let denial = denial(of: read) else { return true }
+        if read.skipsBarrier {
+            var read = read
+            read.skipsBarrier = false
+            reads.append(read)
+        } else {
+            reply(read.request, .failed(.denied(denial)))
+        }
+        return false
+    }
+
+    private func denial(of read: PendingRead) -> AccessDenial? {
+        let (principal, clock) = (read.principal, accessClock)
+        switch read.question {
+        case .query(let query): return state.denial(of: query, to: principal, clock: clock)
+        case .poll(let poll):
+            return state.denial(of: poll.query, to: principal, clock: clock)
+                ?? denial(watching: poll.subject, to: principal)
+        case .watch(let watches): return watches.lazy.compactMap { denial(watching: $0.subject, to: principal) }.first
+        case .lease(let lease, _): return state.denial(of: .coordination(.lease(lease)), to: principal, clock: clock)
+        case .cluster: return accessGate.denial(of: Right(.cluster, .read), to: principal)
+        case .backup: return accessGate.denial(of: Right(.backups, .read), to: principal)
+        // These two are checked by the code that answers them.
+        case .keepAlive, .admission: return nil
+        }
+    }
+
+    // MARK: Keep-alives
+
+    /// Checks one lease of a keep-alive on the leader.
+    func refusal(of keepAlive: KeepAlive, for lease: LeaseID) -> LeaseRenewal? {
+        guard state.isAccessEnabled else { return nil }
+        let denial =
+            keepAlive.renews
+            ? state.denial(renewing: lease, to: keepAlive.principal, clock: accessClock)
+            : accessGate.denial(of: Right(.leases, .read), to: keepAlive.principal)
+        switch denial {
+        case nil: return nil
+        case .unauthenticated: return LeaseRenewal(lease: lease, status: .unauthenticated)
+        case .forbidden(let right): return LeaseRenewal(lease: lease, status: .forbidden(right.level))
+        }
+    }
+}
+
+extension LeaseRenewal {
+    var denial: AccessDenial? {
+        switch status {
+        case .renewed, .expired, .notFound: nil
+        case .unauthenticated: .unauthenticated
+        case .forbidden(let level): .forbidden(Right(.leases, level))
+        }
+    }
+}
+
+extension PendingRead {
+    init(_ request: ReplicaRequest, deadline: UInt64, _ question: Question, minimum: Revision = .zero) {
+        self.init(
+            request: request.id, deadline: deadline, question: question, minimum: minimum, principal: request.principal)
+    }
+}

@@ -1,0 +1,28 @@
+internal import ConcordBytes
+internal import ConcordModel
+
+// JSON output for callers and for changes to tokens and roles. Digests are left out.
+
+extension LogDump {
+    static func write(_ principal: Principal, into writer: inout ByteWriter) {
+        guard principal.kind != .anonymous else { return }
+        writeText("caller", [UInt8]("\(principal.kind)".utf8), into: &writer)
+        if !principal.name.isEmpty { writeText("caller_name", Array(principal.name), into: &writer) }
+    }
+
+    static func write(_ operation: AccessOperation, into writer: inout ByteWriter) {
+        let (name, id): (String, [UInt8]?) =
+            switch operation {
+            case .initialize(let id, _, let start): (start == .reset ? "reset_access" : "initialize_access", id)
+            case .setRole(let role): ("set_role", role.name)
+            case .deleteRole(let name): ("delete_role", name)
+            case .createToken(let id, _, _): ("create_token", id)
+            case .updateToken(let id, _): ("update_token", id)
+            case .rotateToken(let id, _, _): ("rotate_token", id)
+            case .revokeToken(let id): ("revoke_token", id)
+            case .expire: ("expire_tokens", nil)
+            }
+        writeText("operation", [UInt8](name.utf8), into: &writer)
+        if let id { writeText("id", id, into: &writer) }
+    }
+}

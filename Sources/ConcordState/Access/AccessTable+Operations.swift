@@ -1,0 +1,170 @@
+import ConcordBytes
+import ConcordModel
+
+// Changes and queries of tokens and roles. The caller's rights have been checked by now.
+
+extension StateMachine {
+    mutating func perform(_ operation: AccessOperation) throws(RefusalError) -> Outcome {
+        let before = access.digest
+        try accessTable.perform(operation, clock: clock)
+        if operation != .expire || access.digest != before { revision = revision.next }
+        let result = OperationResult(status: .accessChanged, key: .root, node: nil)
+        return Outcome(revision: revision, verdict: .applied([result]))
+    }
+}
+
+extension AccessTable {
+    fileprivate mutating func perform(_ operation: AccessOperation, clock: UInt64) throws(RefusalError) {
+        if case .initialize = operation {} else { try require(isEnabled, .notInitialized) }
+        switch operation {
+        case .initialize(let id, let digest, let start): try initialize(id, digest, start)
+        case .setRole(let role):
+            try require(role.name != AccessRole.admin, .adminRoleIsFixed)
+            try require(
+                role.name != AccessRole.anonymous || !role.rights.contains { $0.scope == .auth },
+                .anonymousAdministrator)
+            guard roles.count < AccessLimits.rolesMax || roles.find(role.name) != nil else {
+                throw RefusalError(.limitExceeded, number: AccessLimits.rolesMax)
+            }
+            set(role)
+        case .deleteRole(let name):
+            try require(name != AccessRole.admin, .adminRoleIsFixed)
+            try require(roles.find(name) != nil, .roleNotFound)
+            try require(tokens.first(1) { $0.token.roles.contains(name) }.isEmpty, .roleInUse)
+            removeRole(name)
+        case .createToken(let id, let proof, let settings):
+            try require(tokens.find(id) == nil, .tokenExists)
+            if case .certificate(let name) = proof { try require(certificates[name] == nil, .certificateTaken) }
+            guard tokens.count < AccessLimits.tokensMax else {
+                throw RefusalError(.limitExceeded, number: AccessLimits.tokensMax)
+            }
+            set(try applying(settings, to: AccessToken(id: id, proof: proof), clock: clock))
+        case .updateToken(let id, let settings):
+            let old = try liveToken(id, clock: clock)
+            let new = try applying(settings, to: old, clock: clock)
+            if !new.isPermanentAdministrator { try requireOtherAdministrator(than: old) }
+            set(new)
+        case .rotateToken(let id, let digest, let overlap):
+            var token = try liveToken(id, clock: clock)
+            guard case .digest(let previous) = token.proof else { throw RefusalError(rule: .certificateHasNoSecret) }
+            token.proof = .digest(digest)
+            (token.previousDigest, token.previousExpiresAt) = overlap == 0 ? ([], nil) : (previous, clock + overlap)
+            set(token)
+        case .revokeToken(let id):
+            try requireOtherAdministrator(than: try liveToken(id, clock: clock))
+            removeToken(id)
+        case .expire: expire(clock: clock)
+        }
+    }
+
+    private mutating func initialize(
+        _ id: [UInt8], _ digest: [UInt8], _ start: AccessOperation.Start
+    ) throws(RefusalError) {
+        switch start {
+        case .closed, .keepingAnonymous:
+            try require(!isEnabled, .alreadyInitialized)
+            set(AccessRole(name: AccessRole.admin, rights: Right.all))
+            if start == .keepingAnonymous {
+                set(AccessRole(name: AccessRole.anonymous, rights: Right.all.filter { $0.scope != .auth }))
+            }
+        case .reset:
+            try require(isEnabled, .notInitialized)
+            let revoked = tokens.first(.max) { allows(.token($0.token), Right(.auth, .admin)) }.map(\.token.id)
+            try require(tokens.find(id) == nil || revoked.contains(id), .tokenExists)
+            for id in revoked { removeToken(id) }
+        }
+        set(AccessToken(id: id, proof: .digest(digest), roles: [AccessRole.admin]))
+    }
+
+    private mutating func expire(clock: UInt64) {
+        for _ in 0..<AccessLimits.tokensPerExpiryMax {
+            guard let next = expiries.record(at: expiries.start), next.clock <= clock,
+                var token = tokens.record(next.name)?.token
+            else { return }
+            (token.previousDigest, token.previousExpiresAt) = ([], nil)
+            if clock < token.expiresAt ?? .max { set(token) } else { removeToken(token.id) }
+        }
+    }
+
+    private func applying(
+        _ settings: TokenSettings, to token: AccessToken, clock: UInt64
+    ) throws(RefusalError) -> AccessToken {
+        var token = token
+        if let names = settings.roles {
+            try require(names.allSatisfy { roles.find($0) != nil }, .roleNotFound)
+            token.roles = names
+        }
+        if let ttl = settings.ttlMilliseconds { token.expiresAt = ttl == 0 ? nil : clock + ttl }
+        if let rate = settings.requestsPerSecond { token.requestsPerSecond = rate }
+        return token
+    }
+
+    /// An expired token that has not been removed yet cannot be revived.
+    private func liveToken(_ id: [UInt8], clock: UInt64) throws(RefusalError) -> AccessToken {
+        guard let token = tokens.record(id)?.token, clock < token.expiresAt ?? .max else {
+            throw RefusalError(rule: .tokenNotFound)
+        }
+        return token
+    }
+
+    private func requireOtherAdministrator(than token: AccessToken) throws(RefusalError) {
+        guard token.isPermanentAdministrator else { return }
+        try require(tokens.first(2) { $0.token.isPermanentAdministrator }.count == 2, .lastAdministrator)
+    }
+
+    private func require(_ condition: Bool, _ rule: AccessRule) throws(RefusalError) {
+        guard condition else { throw RefusalError(rule: rule) }
+    }
+
+    // MARK: Queries
+
+    func answer(_ query: AccessQuery, clock: UInt64) -> AccessAnswer {
+        let limit = AccessLimits.pageMax
+        switch query {
+        case .barrier: return .barrier
+        case .role(let name): return .role(roles.record(name)?.role)
+        case .token(let id): return .token(tokens.record(id)?.token)
+        case .roles(let after):
+            let found = roles.first(limit + 1, after: after) { _ in true }
+            return .roles(found.prefix(limit).map(\.role), hasMore: found.count > limit)
+        case .tokens(let after):
+            let found = tokens.first(limit + 1, after: after) { _ in true }
+            return .tokens(found.prefix(limit).map(\.token), hasMore: found.count > limit)
+        case .identity(let principal):
+            let identity = identify(principal, clock: clock)
+            let held =
+                identity == .unrestricted
+                ? [AccessRole(name: AccessRole.admin, rights: Right.all)]
+                : (identity?.token?.roles ?? [AccessRole.anonymous]).compactMap { roles.record($0)?.role }
+            let kind = identity?.token != nil || principal.kind == .local ? principal.kind : .anonymous
+            return .identity(kind, identity?.token, held, isEnabled: isEnabled)
+        }
+    }
+}
+
+extension AccessToken {
+    /// A certificate does not count, because it expires outside the cluster's control.
+    fileprivate var isPermanentAdministrator: Bool {
+        guard case .digest = proof else { return false }
+        return expiresAt == nil && roles.contains(AccessRole.admin)
+    }
+}
+
+extension RefusalError {
+    fileprivate init(rule: AccessRule) {
+        self.init(.accessRule, number: rule.rawValue)
+    }
+}
+
+extension OrderedIndex {
+    /// Returns up to `limit` matching records in key order.
+    fileprivate func first(_ limit: Int, after key: [UInt8]? = nil, where matches: (Record) -> Bool) -> [Record] {
+        var found: [Record] = []
+        var cursor = key.map { seek($0 + [0]) } ?? start
+        while found.count < limit, let record = record(at: cursor) {
+            if matches(record) { found.append(record) }
+            advance(&cursor)
+        }
+        return found
+    }
+}

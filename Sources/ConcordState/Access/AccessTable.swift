@@ -1,0 +1,195 @@
+import ConcordBytes
+package import ConcordModel
+
+/// The tokens and roles.
+package struct AccessTable: Sendable {
+    private(set) var roles = OrderedIndex<RoleRecord>()
+    private(set) var tokens = OrderedIndex<TokenRecord>()
+    /// Token ids by certificate name. Derived, so neither hashed nor serialized.
+    private(set) var certificates: [[UInt8]: [UInt8]] = [:]
+    /// The tokens by their next expiry. Derived, so neither hashed nor serialized.
+    private(set) var expiries = OrderedIndex<ExpiryRecord>()
+    package private(set) var digest: UInt128 = 0
+
+    package init() {}
+
+    /// Whether rights are enforced. This never turns false again, because the admin role cannot be deleted.
+    package var isEnabled: Bool { roles.count > 0 }
+
+    /// The earliest time on the cluster clock at which a token or a previous secret expires.
+    package var nextExpiry: UInt64? { expiries.count == 0 ? nil : expiries.record(at: expiries.start)?.clock }
+
+    // MARK: Checks
+
+    /// Verifies a principal's claim at a time on the cluster clock. Returns `nil` if the claim is false.
+    package func identify(_ principal: Principal, clock: UInt64) -> Identity? {
+        guard isEnabled else { return .unrestricted }
+        switch principal.kind {
+        case .local: return .unrestricted
+        case .anonymous: return .anonymous
+        case .invalid: return nil
+        case .certificate:
+            guard let id = certificates[Array(principal.name)], let token = tokens.record(id)?.token,
+                clock < token.expiresAt ?? .max
+            else { return .anonymous }
+            return .token(token)
+        case .token:
+            guard let token = tokens.record(principal.bytes, principal.name.count)?.token,
+                case .digest(let digest) = token.proof, clock < token.expiresAt ?? .max
+            else { return nil }
+            let shown = principal.digest
+            if shown.equalsInConstantTime(digest) { return .token(token) }
+            let isPrevious = clock < token.previousExpiresAt ?? 0 && shown.equalsInConstantTime(token.previousDigest)
+            return isPrevious ? .token(token) : nil
+        }
+    }
+
+    func allows(_ identity: Identity, _ right: Right) -> Bool {
+        switch identity {
+        case .unrestricted: true
+        case .anonymous: role(AccessRole.anonymous, grants: right)
+        case .token(let token): token.roles.contains { role($0, grants: right) }
+        }
+    }
+
+    private func role(_ name: [UInt8], grants right: Right) -> Bool {
+        roles.record(name)?.role.rights.contains { $0.includes(right) } ?? false
+    }
+
+    package func denial(of right: Right, to principal: Principal, clock: UInt64) -> AccessDenial? {
+        denial(to: principal, clock: clock) { allows($0, right) ? nil : right }
+    }
+
+    /// - Parameter missing: returns a right that the verified identity needs and lacks.
+    func denial(to principal: Principal, clock: UInt64, missing: (Identity) -> Right?) -> AccessDenial? {
+        guard let identity = identify(principal, clock: clock) else { return .unauthenticated }
+        if case .unrestricted = identity { return nil }
+        guard let right = missing(identity) else { return nil }
+        return identity.token == nil ? .unauthenticated : .forbidden(right)
+    }
+
+    // MARK: Records
+
+    mutating func set(_ role: AccessRole) {
+        removeRole(role.name)
+        let record = RoleRecord(role)
+        digest &+= record.digest
+        roles.insert(record)
+    }
+
+    mutating func removeRole(_ name: [UInt8]) {
+        if let record = roles.remove(name) { digest &-= record.digest }
+    }
+
+    mutating func set(_ token: AccessToken) {
+        removeToken(token.id)
+        let record = TokenRecord(token)
+        digest &+= record.digest
+        tokens.insert(record)
+        if case .certificate(let name) = token.proof { certificates[name] = token.id }
+        if let key = record.expiryKey { expiries.insert(ExpiryRecord(key: key)) }
+    }
+
+    mutating func removeToken(_ id: [UInt8]) {
+        guard let record = tokens.remove(id) else { return }
+        digest &-= record.digest
+        if case .certificate(let name) = record.token.proof { certificates[name] = nil }
+        if let key = record.expiryKey { _ = expiries.remove(key) }
+    }
+
+    /// Adds a token from an image.
+    mutating func restore(_ token: AccessToken) throws(StateImageError) {
+        guard isEnabled, token.roles.allSatisfy({ roles.find($0) != nil }) else {
+            throw .inconsistent("a token whose role is missing")
+        }
+        if case .certificate(let name) = token.proof, certificates[name] != nil {
+            throw .inconsistent("two tokens for one certificate")
+        }
+        set(token)
+    }
+}
+
+/// A verified caller.
+package enum Identity: Equatable, Sendable {
+    /// Access control is off, or the caller uses the admin socket.
+    case unrestricted
+    case anonymous
+    case token(AccessToken)
+
+    package var token: AccessToken? {
+        if case .token(let token) = self { token } else { nil }
+    }
+}
+
+struct RoleRecord: IndexedRecord {
+    let role: AccessRole
+    private(set) var digest: UInt128 = 0
+
+    init(_ role: AccessRole) {
+        self.role = role
+        digest = SipHash128.hash(imageBytes)
+    }
+
+    var keyBytes: [UInt8] { role.name }
+    var keyCount: Int { role.name.count }
+
+    var imageBytes: [UInt8] {
+        var writer = ByteWriter()
+        writer.write(StateImage.Kind.role.rawValue)
+        role.encode(into: &writer)
+        return writer.bytes
+    }
+}
+
+struct TokenRecord: IndexedRecord {
+    let token: AccessToken
+    private(set) var digest: UInt128 = 0
+
+    init(_ token: AccessToken) {
+        self.token = token
+        digest = SipHash128.hash(imageBytes)
+    }
+
+    var keyBytes: [UInt8] { token.id }
+    var keyCount: Int { token.id.count }
+
+    var imageBytes: [UInt8] {
+        var writer = ByteWriter()
+        writer.write(StateImage.Kind.token.rawValue)
+        token.encode(into: &writer)
+        return writer.bytes
+    }
+
+    fileprivate var expiryKey: [UInt8]? {
+        let next = min(token.expiresAt ?? .max, token.previousExpiresAt ?? .max)
+        return next == .max ? nil : IdempotencyTables.expiryKey(next, token.id)
+    }
+}
+
+/// Visits all roles and then all tokens, for images and for recomputing the state hash.
+struct AccessCursor: Sendable {
+    private let table: AccessTable
+    private var role: OrderedIndex<RoleRecord>.Cursor
+    private var token: OrderedIndex<TokenRecord>.Cursor
+
+    init(_ table: AccessTable) {
+        self.table = table
+        role = table.roles.start
+        token = table.tokens.start
+    }
+
+    /// Returns the next record's encoding and its recomputed digest.
+    mutating func next() -> (bytes: [UInt8], digest: UInt128)? {
+        let bytes: [UInt8]
+        if let record = table.roles.record(at: role) {
+            table.roles.advance(&role)
+            bytes = record.imageBytes
+        } else if let record = table.tokens.record(at: token) {
+            table.tokens.advance(&token)
+            bytes = record.imageBytes
+        } else {
+            return nil
+        }
+        return (bytes, SipHash128.hash(bytes))
+    }
+}

@@ -1,0 +1,198 @@
+import ConcordBytes
+package import ConcordModel
+
+// The rights that each operation, query and watch needs. No switch here has a default, so a new case does not compile
+// until it has a rule. A right covers a whole subtree, so a check on a path also settles listings, recursive deletes
+// and the events below it. Each `clock` is a time on the cluster clock.
+
+extension StateMachine {
+    package func denial(
+        of operation: Operation, tokens: [LockToken], to principal: Principal, clock: UInt64
+    ) -> AccessDenial? {
+        if case .access(.initialize) = operation, principal.kind != .local { return .unauthenticated }
+        guard isAccessEnabled else { return nil }
+        return accessTable.denial(to: principal, clock: clock) {
+            missing(for: operation, $0) ?? missing(for: tokens, $0)
+        }
+    }
+
+    package func denial(of query: Query, to principal: Principal, clock: UInt64) -> AccessDenial? {
+        guard isAccessEnabled else { return nil }
+        if case .access(.barrier) = query { return nil }
+        return accessTable.denial(to: principal, clock: clock) { missing(for: query, $0) }
+    }
+
+    package func denial(watching subject: WatchSubject, to principal: Principal, clock: UInt64) -> AccessDenial? {
+        guard isAccessEnabled else { return nil }
+        let right: Right =
+            switch subject {
+            case .node(let key), .children(let key), .subtree(let key): Right(.read, node: key)
+            case .lock(let lock): Right(.locks, .read, lock)
+            case .topic(let topic): Right(.topics, .read, topic)
+            }
+        return accessTable.denial(of: right, to: principal, clock: clock)
+    }
+
+    package func denial(renewing lease: LeaseID, to principal: Principal, clock: UInt64) -> AccessDenial? {
+        guard isAccessEnabled else { return nil }
+        return accessTable.denial(to: principal, clock: clock) { missing(toUse: lease, $0) }
+    }
+
+    /// Checks a command at its position in the log. The leader's own commands have no caller.
+    func accessRefusal(of command: Command) -> RefusalError? {
+        let principal = Principal(bytes: command.principal)
+        guard let denial = denial(of: command.operation, tokens: command.tokens, to: principal, clock: clock),
+            !(command.operation.isLeaderOnly && command.origin == nil)
+        else { return nil }
+        return RefusalError(denial == .unauthenticated ? .unauthenticated : .forbidden)
+    }
+
+    /// Returns the id of the token that sent a command; empty if there is none.
+    func tokenID(of command: Command) -> [UInt8] {
+        accessTable.identify(Principal(bytes: command.principal), clock: clock)?.token?.id ?? []
+    }
+
+    // MARK: Operations
+
+    private func missing(for operation: Operation, _ caller: Identity) -> Right? {
+        switch operation {
+        case .put(let put):
+            missing(toWrite: put.key, createsParents: put.createsParents, put.owner, caller)
+        case .createSequential(let create):
+            missing(toWrite: create.parent, createsParents: create.createsParents, create.owner, caller)
+        case .increment(let increment): missing(Right(.write, node: increment.key), caller)
+        case .delete(let delete): missing(Right(.write, node: delete.key), caller)
+        case .transaction(let transaction): missing(for: transaction, caller)
+        case .lease(.grant): missing(Right(.leases, .write), caller)
+        case .lease(.revoke(let lease)):
+            missing(toUse: lease, caller) ?? missing(.write, onContentsOf: lease, caller)
+        case .lock(.acquire(let claim)):
+            missing(Right(.locks, .write, claim.lock), caller) ?? missing(toUse: claim.lease, caller)
+        case .lock(.release(let lock, let lease, _)):
+            missing(toEnd: Right(.locks, .write, lock), of: lease, caller)
+        case .pathGuard(.set(let path, let lock)):
+            missing(Right(.admin, node: path), caller) ?? missing(Right(.locks, .read, lock), caller)
+        case .pathGuard(.remove(let path)): missing(Right(.admin, node: path), caller)
+        case .service(.register(let instance, let lease, _)):
+            missing(Right(.write, service: instance.service), caller) ?? missing(toUse: lease, caller)
+        case .service(.setDraining(let instance, let lease, _)), .service(.deregister(let instance, let lease)):
+            missing(toEnd: Right(.write, service: instance.service), of: lease, caller)
+        case .topic(.publish(let topic, _)): missing(Right(.topics, .write, topic), caller)
+        case .topic(.retain(let topic, _)), .topic(.delete(let topic)): missing(Right(.topics, .admin, topic), caller)
+        case .changeSettings, .changeMembers, .cancelMemberChange: missing(Right(.cluster, .admin), caller)
+        case .access: missing(Right(.auth, .admin), caller)
+        // No role lets a client send what only the leader may propose.
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire):
+            Right(.cluster, .admin)
+        }
+    }
+
+    /// Checks both branches, so that a refusal does not reveal which one would have run.
+    private func missing(for transaction: Transaction, _ caller: Identity) -> Right? {
+        for comparison in transaction.comparisons {
+            let right =
+                comparison.isAboutLock ? Right(.locks, .read, comparison.key) : Right(.read, node: comparison.key)
+            if let right = missing(right, caller) { return right }
+        }
+        let steps = transaction.success + transaction.failure
+        for step in steps {
+            let right: Right? =
+                switch step {
+                case .write(let operation, let tokens): missing(for: operation, caller) ?? missing(for: tokens, caller)
+                case .get(let key): missing(Right(.read, node: key), caller)
+                case .list(let listing): missing(Right(.read, node: listing.key), caller)
+                }
+            if let right { return right }
+        }
+        // Even a transaction that writes nothing takes space in the log, which anonymous readers must not fill.
+        let writes = steps.contains { if case .write = $0 { true } else { false } }
+        return writes || caller != .anonymous ? nil : missing(Right(.kv, .write), caller)
+    }
+
+    /// A refusal for a stale fencing token reveals the lock's current one.
+    private func missing(for tokens: [LockToken], _ caller: Identity) -> Right? {
+        tokens.lazy.map { Right(.locks, .read, $0.lock) }.first { !accessTable.allows(caller, $0) }
+    }
+
+    private func missing(toWrite key: Key, createsParents: Bool, _ owner: NodeOwner, _ caller: Identity) -> Right? {
+        if let right = missing(Right(.write, node: key), caller) { return right }
+        if case .lease(let lease) = owner, let right = missing(toUse: lease, caller) { return right }
+        guard createsParents else { return nil }
+        var topmost = key
+        while let parent = topmost.parent, tree.nodes.find(parent.bytes) == nil { topmost = parent }
+        return missing(Right(.write, node: topmost), caller)
+    }
+
+    // MARK: Leases
+
+    /// A lease belongs to the token that was granted it. One granted without a token has no owner, so that a client
+    /// keeps its leases when it starts to send a token.
+    private func missing(toUse lease: LeaseID, _ caller: Identity) -> Right? {
+        let owner = tree.leases.record(lease)?.owner ?? []
+        return missing(Right(.leases, owner.isEmpty || owner == caller.token?.id ? .write : .admin), caller)
+    }
+
+    /// The admin level on a lock or service also allows ending the claims and registrations of others.
+    private func missing(toEnd right: Right, of lease: LeaseID, _ caller: Identity) -> Right? {
+        if accessTable.allows(caller, Right(right.scope, .admin, right.path)) { return nil }
+        return missing(right, caller) ?? missing(toUse: lease, caller)
+    }
+
+    /// Inspecting a lease lists what it holds, and revoking it deletes that. The result names no path, because the
+    /// caller may not know them.
+    private func missing(_ level: Right.Level, onContentsOf lease: LeaseID, _ caller: Identity) -> Right? {
+        guard let record = tree.leases.record(lease), record.owner != caller.token?.id else { return nil }
+        guard let right = missing(Right(.leases, .admin), caller) else { return nil }
+        let isAllowed =
+            tree.leases.paths(of: lease, .node).allSatisfy { accessTable.allows(caller, Right(level, node: $0.path)) }
+            && tree.leases.paths(of: lease, .claim).allSatisfy {
+                accessTable.allows(caller, Right(.locks, level, $0.path))
+            }
+        return isAllowed ? nil : right
+    }
+
+    // MARK: Queries
+
+    private func missing(for query: Query, _ caller: Identity) -> Right? {
+        switch query {
+        case .node(let query): missing(Right(.read, node: query.key), caller)
+        case .list(let query): missing(Right(.read, node: query.key), caller)
+        case .history(let query): missing(Right(.read, node: query.key), caller)
+        case .settings: missing(Right(.cluster, .read), caller)
+        case .coordination(.lease(let lease)):
+            missing(Right(.leases, .read), caller) ?? missing(.read, onContentsOf: lease, caller)
+        case .coordination(.leases): missing(Right(.leases, .read), caller)
+        case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)):
+            missing(Right(.locks, .read, path), caller)
+        case .coordination(.pathGuard(let path)): missing(Right(.read, node: path), caller)
+        case .coordination(.instances(let service)): missing(Right(.read, service: service), caller)
+        case .coordination(.services), .coordination(.registry): missing(Right(.services, .read), caller)
+        case .topic(.messages(let read)): missing(Right(.topics, .read, read.topic), caller)
+        case .topic(.list(let path, _, _)): missing(Right(.topics, .read, path), caller)
+        case .access(.barrier), .access(.identity): nil
+        case .access(.role), .access(.roles), .access(.token), .access(.tokens): missing(Right(.auth, .read), caller)
+        }
+    }
+
+    private func missing(_ right: Right, _ caller: Identity) -> Right? {
+        accessTable.allows(caller, right) ? nil : right
+    }
+}
+
+extension Right {
+    fileprivate init(_ level: Level, service: some Sequence<UInt8>) {
+        self.init(.services, level, Key([Key.separator] + service))
+    }
+
+    /// The right on a key of the tree, which also holds the service instances. Other hidden keys are reserved for
+    /// administrators.
+    fileprivate init(_ level: Level, node key: Key) {
+        if key.isRoot || key.bytes[0] == Key.separator {
+            self.init(.kv, level, key)
+        } else if key.bytes.starts(with: ServiceInstanceKey.root) {
+            self.init(level, service: key.bytes.dropFirst(ServiceInstanceKey.root.count).prefix { $0 != Key.separator })
+        } else {
+            self.init(.auth, .admin)
+        }
+    }
+}

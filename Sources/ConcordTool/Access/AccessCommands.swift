@@ -1,0 +1,175 @@
+import ConcordAPI
+import ConcordClient
+import ConcordCommandLine
+import Foundation
+
+extension Tool {
+    /// Returns the admin socket if the command line names one, and otherwise `network` with the user's token.
+    static func authenticated(
+        _ network: any ConcordTransport, _ parsed: ParsedArguments, _ environment: [String: String]
+    ) throws(ConcordError) -> any ConcordTransport {
+        if let path = parsed[AccessDeclaration.socket] {
+            network.close()
+            return try AdminSocketTransport(path: path)
+        }
+        let file = parsed[AccessDeclaration.tokenFile]
+        let token = file == nil && environment["CONCORD_TOKEN"] != "" ? environment["CONCORD_TOKEN"] : nil
+        if let token, TokenText.token(inFile: [UInt8](token.utf8)) == nil {
+            throw ConcordError(.invalidArgument, detail: "CONCORD_TOKEN \(TokenText.fileRule)")
+        }
+        return try TokenTransport(network, token: token, file: file)
+    }
+
+    /// Passes the credentials that were given by flags on to a child command.
+    var credentialVariables: [(name: String, value: String)] {
+        guard let file = parsed[AccessDeclaration.tokenFile] else { return options.tls.variables }
+        return options.tls.variables + [(name: "CONCORD_TOKEN_FILE", value: URL(fileURLWithPath: file).path)]
+    }
+
+    // MARK: Tokens
+
+    func token() async throws(ConcordError) -> ExitCode {
+        // The secret is chosen here, so that a retry after a lost reply yields the same token.
+        let secret = TokenText.secret(of: (0..<TokenText.secretBytes).map { _ in UInt8.random(in: 0...255) })
+        switch parsed.command.last {
+        case "list": return try await listTokens()
+        case "whoami": return try await showIdentity()
+        case "init":
+            guard parsed[AccessDeclaration.socket] != nil else {
+                return failUsage("give the admin socket of a member, as in '--socket /var/lib/concord/admin.sock'")
+            }
+            let request = AccessInitRequest(
+                id: parsed[AccessDeclaration.firstID], keepAnonymous: parsed[AccessDeclaration.keepAnonymous],
+                reset: parsed[AccessDeclaration.reset], secret: secret)
+            return try await changeAccess("POST", "init", JSONDocument.encode(request))
+        default: return try await changeToken(parsed[AccessDeclaration.id], secret: secret)
+        }
+    }
+
+    private func changeToken(_ id: String, secret: String) async throws(ConcordError) -> ExitCode {
+        guard TokenText.isName(id.utf8) else { return failUsage("a token's id has \(TokenText.nameRule)") }
+        var request = TokenRequest(
+            roles: parsed[AccessDeclaration.roles], ttl: parsed[AccessDeclaration.ttl],
+            requestsPerSecond: parsed[AccessDeclaration.rate].map { UInt64($0) })
+        switch parsed.command.last {
+        case "create":
+            guard request.roles != nil else { return failUsage("a token needs at least one '--role'") }
+            request.certificate = parsed[AccessDeclaration.certificate]
+            if request.certificate == nil {
+                request.secret = secret
+            } else if parsed[AccessDeclaration.out] != nil {
+                return failUsage("with '--certificate' there is no secret to write to '--out'")
+            }
+            return try await changeAccess("PUT", "tokens/\(id)", JSONDocument.encode(request))
+        case "update":
+            guard request.roles != nil || request.ttl != nil || request.requestsPerSecond != nil else {
+                return failUsage("give at least one of '--role', '--ttl' and '--rate'")
+            }
+            return try await changeAccess("PATCH", "tokens/\(id)", JSONDocument.encode(request))
+        case "rotate":
+            let rotation = RotationRequest(overlap: parsed[AccessDeclaration.overlap], secret: secret)
+            return try await changeAccess("POST", "tokens/\(id)/rotate", JSONDocument.encode(rotation))
+        case "revoke": return try await changeAccess("DELETE", "tokens/\(id)", nil)
+        default: preconditionFailure("a declared command has no implementation")
+        }
+    }
+
+    private func changeAccess(_ method: String, _ path: String, _ body: [UInt8]?) async throws(ConcordError) -> ExitCode
+    {
+        if let name = parsed[AccessDeclaration.out], AtomicFile.kind(of: name) ?? .regular != .regular {
+            return failUsage("'--out' replaces only a regular file, not a directory, link or device")
+        }
+        // The file is opened first, so that a wrong path does not cost the only copy of a token.
+        var file: AtomicFile?
+        do throws(AtomicFile.Failure) {
+            if let name = parsed[AccessDeclaration.out] { file = try AtomicFile(for: name) }
+        } catch {
+            return fail(error.description, code: error.exitCode)
+        }
+        var reply: AccessChangeDocument
+        do throws(ConcordError) {
+            reply = try await client.accessRequest(AccessChangeDocument.self, method, path, body: body)
+        } catch {
+            file?.discard()
+            throw error
+        }
+        if let file, let token = reply.token.take() {
+            do throws(AtomicFile.Failure) {
+                try file.append([UInt8]("\(token)\n".utf8))
+                try file.place(replacing: true)
+            } catch {
+                file.discard()
+                return fail("\(error); the new secret is lost, so rotate the token", code: error.exitCode)
+            }
+        }
+        console.print(
+            isJSON ? ToolJSON.text(of: reply) : Tool.sanitized(reply.token ?? "\(reply.id)  revision \(reply.revision)")
+        )
+        return .success
+    }
+
+    private func listTokens() async throws(ConcordError) -> ExitCode {
+        var list = try await client.accessRequest(TokenListDocument.self, "GET", "tokens")
+        while let next = list.next {
+            let page = try await client.accessRequest(
+                TokenListDocument.self, "GET", "tokens?next=" + Tool.encoded(next))
+            (list.tokens, list.next) = (list.tokens + page.tokens, page.next)
+        }
+        let rows = list.tokens.map { token -> [String] in
+            let rate = token.requestsPerSecond.map { "\($0)/s" } ?? "-"
+            let expiry = Tool.expiry(token.expiresInMilliseconds)
+            return [token.id, token.roles.joined(separator: ","), expiry, rate, token.certificate ?? "-"]
+        }
+        return show(list, ["ID", "ROLES", "EXPIRES", "RATE", "CERTIFICATE"], rows)
+    }
+
+    private func showIdentity() async throws(ConcordError) -> ExitCode {
+        let caller = try await client.accessRequest(IdentityDocument.self, "GET", "whoami")
+        guard caller.enabled || isJSON else {
+            console.print("access control is off, so every caller has all rights")
+            return .success
+        }
+        let row = [
+            caller.kind, caller.id ?? "-", caller.roles.joined(separator: ","),
+            Tool.expiry(caller.expiresInMilliseconds), caller.rights.map(\.text).joined(separator: ","),
+        ]
+        return show(caller, ["KIND", "ID", "ROLES", "EXPIRES", "RIGHTS"], [row])
+    }
+
+    private static func expiry(_ milliseconds: UInt64?) -> String {
+        guard let milliseconds else { return "never" }
+        let units: [(name: String, size: UInt64)] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000)]
+        let unit = units.first { milliseconds >= 2 * $0.size } ?? ("s", 1000)
+        return "in \(milliseconds / unit.size)\(unit.name)"
+    }
+
+    // MARK: Roles
+
+    func role() async throws(ConcordError) -> ExitCode {
+        if parsed.command.last == "list" { return try await listRoles() }
+        let name = parsed[AccessDeclaration.name]
+        guard TokenText.isName(name.utf8) else { return failUsage("a role's name has \(TokenText.nameRule)") }
+        if parsed.command.last == "delete" { return try await changeAccess("DELETE", "roles/\(name)", nil) }
+        guard let rights = parsed[AccessDeclaration.rights] else {
+            return failUsage("give the role's rights with '--allow', as in '--allow kv:read:/app/'")
+        }
+        return try await changeAccess("PUT", "roles/\(name)", JSONDocument.encode(RoleRequest(rights: rights)))
+    }
+
+    private func listRoles() async throws(ConcordError) -> ExitCode {
+        var list = try await client.accessRequest(RoleListDocument.self, "GET", "roles")
+        while let next = list.next {
+            let page = try await client.accessRequest(RoleListDocument.self, "GET", "roles?next=" + Tool.encoded(next))
+            (list.roles, list.next) = (list.roles + page.roles, page.next)
+        }
+        return show(
+            list, ["NAME", "RIGHTS"], list.roles.map { [$0.name, $0.rights.map(\.text).joined(separator: ",")] })
+    }
+
+    private func show(_ document: some Encodable, _ titles: [String], _ rows: [[String]]) -> ExitCode {
+        var table = TextTable(titles.map { ($0, .left) })
+        for row in rows { table.append(row.map { Tool.sanitized($0) }) }
+        console.write([UInt8]((isJSON ? ToolJSON.text(of: document) + "\n" : table.text(console.style)).utf8))
+        return .success
+    }
+}

@@ -33,6 +33,7 @@ package struct Bench {
         case "get": try await load(parsed[BenchDeclaration.local] ? .localGet : .get)
         case "compare": try await compare()
         case "compare-builds": try await compareBuilds()
+        case "compare-tls": try await compareTLS()
         case "locks": try await locks()
         case "watches": try await watches()
         case "leases": try await leases()
@@ -63,12 +64,12 @@ package struct Bench {
     ///   - disks: file systems for the members' data.
     func withCluster<Result>(
         program: String? = nil, preload: String? = nil, members: Int = 3, flags: [String] = [],
-        disks: (any MemberDisks)? = nil,
+        disks: (any MemberDisks)? = nil, usesTLS: Bool = false,
         _ body: (TestCluster) async throws -> (result: Result, succeeded: Bool)
     ) async throws -> Result {
         let cluster = try TestCluster(
             program: program ?? parsed[BenchDeclaration.server], directory: parsed[BenchDeclaration.directory],
-            preload: preload, members: members, flags: flags, disks: disks)
+            preload: preload, members: members, flags: flags, disks: disks, usesTLS: usesTLS)
         let token = CleanUp.add { cluster.cleanUp(keepingFiles: false) }
         defer { CleanUp.remove(token) }
         do {

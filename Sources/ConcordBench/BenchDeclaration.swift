@@ -12,6 +12,11 @@ package enum BenchDeclaration {
     static let endpoints = OptionalFlag(
         "endpoints", short: "e", environment: "CONCORD_ENDPOINTS", .list(of: .url),
         help: "Member URLs of a running cluster. If omitted, a temporary cluster is started.")
+    static let caFile = OptionalFlag(
+        "ca-file", environment: "CONCORD_CA_FILE", .path(), help: "The authorities that verify https endpoints.")
+    static let tokenFile = OptionalFlag(
+        "token-file", environment: "CONCORD_TOKEN_FILE", .path(),
+        help: "A file with a token for --endpoints. It needs kv:write:/bench/ and cluster:read.")
     static let clients = Flag(
         "clients", short: "c", .list(of: .integer(in: 1...10_000)), default: "1,64,256",
         help: "Number of concurrent clients, each on its own connection. Each value gets its own run.")
@@ -87,12 +92,12 @@ package enum BenchDeclaration {
             .init("durability", "Check that acknowledged writes survive a crash of all members"),
         ],
         subcommands: [
-            put, get, locks, watches, leases, compare, compareBuilds, failover, durability, frozenLeader,
+            put, get, locks, watches, leases, compare, compareBuilds, compareTLS, failover, durability, frozenLeader,
             rollingUpgrade, disk, snapshot, followerCatchUp,
         ])
 
     private static let load: [any FlagProtocol] = [
-        endpoints, clients, seconds, valueBytes, keys, threads, target, serverProcesses,
+        endpoints, caFile, tokenFile, clients, seconds, valueBytes, keys, threads, target, serverProcesses,
     ]
 
     private static let put = CommandDeclaration(
@@ -137,6 +142,15 @@ package enum BenchDeclaration {
         examples: [
             .init("compare-builds --old /tmp/previous/concordd --work put,get", "Compare writes and reads")
         ])
+
+    private static let compareTLS = CommandDeclaration(
+        "compare-tls", summary: "Measures the cost of TLS and tokens in alternating rounds.",
+        discussion: """
+            Runs two local three-member clusters. One uses TLS on both ports and requires a token with a limited role, \
+            and the other uses neither. Needs the concord program next to the server.
+            """,
+        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work],
+        examples: [.init("compare-tls --clients 64 --work put,get", "Compare writes and reads")])
 
     private static let failover = CommandDeclaration(
         "failover", summary: "Repeatedly kills the leader and measures how long writes stall.",

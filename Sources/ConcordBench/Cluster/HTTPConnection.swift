@@ -14,9 +14,10 @@ final class HTTPConnection {
     }
 
     /// - Parameter target: a path and its query, percent-encoded.
-    static func request(_ method: String, _ target: String, body: String? = nil) -> [UInt8] {
+    static func request(_ method: String, _ target: String, body: String? = nil, token: String? = nil) -> [UInt8] {
+        let bearer = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
         let length = body.map { "Content-Length: \($0.utf8.count)\r\n" } ?? ""
-        return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: localhost\r\n\(length)\r\n\(body ?? "")".utf8)
+        return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: localhost\r\n\(bearer)\(length)\r\n\(body ?? "")".utf8)
     }
 
     func send(_ request: [UInt8]) throws(SystemError) {

@@ -12,12 +12,13 @@ package final class TestCluster: Sendable {
 
     package struct Member: Sendable {
         let name: String
+        let scheme: String
         let endpoint: HostAndPort
         let dataDirectory: String
         let logPath: String
         let arguments: [String]
 
-        var url: String { "http://\(endpoint)" }
+        var url: String { "\(scheme)://\(endpoint)" }
     }
 
     private let program: String
@@ -25,6 +26,7 @@ package final class TestCluster: Sendable {
     package let directory: String
     package let members: [Member]
     private let processes: Mutex<[ChildProcess?]>
+    private let access: Mutex<LoadCredentials>
     private let disks: (any MemberDisks)?
     /// Numbers the clusters of this process, so that each gets its own directory.
     private static let clustersCount = Atomic<Int>(0)
@@ -39,7 +41,7 @@ package final class TestCluster: Sendable {
     ///   - disks: file systems for the members' data, which `cleanUp` unmounts.
     package init(
         program: String? = nil, directory: String? = nil, preload: String? = nil, members count: Int = 3,
-        flags: [String] = [], disks: (any MemberDisks)? = nil
+        flags: [String] = [], disks: (any MemberDisks)? = nil, usesTLS: Bool = false
     ) throws {
         let beside = URL(fileURLWithPath: ProcessEnvironment.executablePath).deletingLastPathComponent()
         self.program = program ?? beside.appendingPathComponent("concordd").path
@@ -57,13 +59,19 @@ package final class TestCluster: Sendable {
         let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i"].prefix(count)
         let ports = try TestCluster.freePorts(2 * names.count)
         let list = zip(names, ports.dropFirst(names.count)).map { "\($0)=127.0.0.1:\($1)" }.joined(separator: ",")
+        let certificates = usesTLS ? CertificateDirectory("\(self.directory)/tls") : nil
+        try certificates?.createAuthorities()
+        access = Mutex(try LoadCredentials(usesTLS: usesTLS, caFile: certificates?.authorityFile))
         var members: [Member] = []
         for (index, name) in names.enumerated() {
             let endpoint = HostAndPort(host: "127.0.0.1", port: ports[index])
             let data = "\(self.directory)/\(name)"
+            try certificates?.issueMember(name, hosts: [], days: 365)
+            let flags = flags + (certificates.map { ["--tls-dir", $0.directory(ofMember: name)] } ?? [])
             members.append(
                 Member(
-                    name: name, endpoint: endpoint, dataDirectory: data, logPath: "\(self.directory)/\(name).log",
+                    name: name, scheme: usesTLS ? "https" : "http", endpoint: endpoint, dataDirectory: data,
+                    logPath: "\(self.directory)/\(name).log",
                     arguments: [
                         "serve", "--name", name, "--data", "\(data)/member", "--listen", "\(endpoint)", "--peer-listen",
                         "127.0.0.1:\(ports[names.count + index])", "--cluster", list,
@@ -138,11 +146,29 @@ package final class TestCluster: Sendable {
         if !keepingFiles { try? FileManager.default.removeItem(atPath: directory) }
     }
 
+    // MARK: Access
+
+    var credentials: LoadCredentials { access.withLock { $0 } }
+
+    /// Turns access control on in a cluster with TLS, and adds a token with the rights of a load to `credentials`.
+    func requireToken() throws {
+        let tool = URL(fileURLWithPath: program).deletingLastPathComponent().appendingPathComponent("concord").path
+        let file = "\(directory)/bench.token"
+        for command in [
+            ["token", "init", "--out", "\(directory)/admin.token"],
+            ["role", "set", "bench", "--allow", "kv:write:\(LoadKeys.parent)/,cluster:read"],
+            ["token", "create", "bench", "--role", "bench", "--out", file],
+        ] {
+            try Subprocess.run(tool, command + ["--socket", "\(members[0].dataDirectory)/member/admin.sock"])
+        }
+        try access.withLock { try $0.useToken(in: file) }
+    }
+
     // MARK: Queries
 
     /// - Parameter first: the index of the member that the client tries first.
     package func client(first: Int = 0, timeout: Duration = .seconds(30)) throws -> ConcordClient {
-        var options = ConcordClient.Options()
+        var options = credentials.options
         options.timeout = timeout
         let order = members.indices.map { members[($0 + first) % members.count].url }
         return try ConcordClient(endpoints: order, options: options)

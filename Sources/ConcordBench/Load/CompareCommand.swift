@@ -41,12 +41,12 @@ extension Bench {
         return report
     }
 
-    // MARK: Two builds
+    // MARK: Two clusters
 
     func compareBuilds() async throws -> ExitCode {
         let report = try await withCluster { new in
             let report = try await withCluster(program: parsed[BenchDeclaration.comparedBuild]) { old in
-                (try await compareBuilds(new, old), true)
+                (try await compare([new, old], names: ["this build", "old build"]), true)
             }
             return (report, true)
         }
@@ -54,13 +54,24 @@ extension Bench {
         return .success
     }
 
-    private func compareBuilds(_ new: TestCluster, _ old: TestCluster) async throws -> ContestReport {
-        let clusters = [new, old]
-        let leaders = [try await new.waitForLeader(), try await old.waitForLeader()]
+    func compareTLS() async throws -> ExitCode {
+        let report = try await withCluster(usesTLS: true) { secured in
+            try secured.requireToken()
+            let report = try await withCluster { plain in
+                (try await compare([secured, plain], names: ["TLS and token", "plain"]), true)
+            }
+            return (report, true)
+        }
+        print(isJSON ? BenchJSON.text(of: report) : report.text(ratioTitle: "secured is"))
+        return .success
+    }
+
+    private func compare(_ clusters: [TestCluster], names: [String]) async throws -> ContestReport {
+        let leaders = [try await clusters[0].waitForLeader(), try await clusters[1].waitForLeader()]
         for cluster in clusters { try await fill(cluster) }
-        var report = ContestReport(parsed, services: ["this build", "old build"])
+        var report = ContestReport(parsed, services: names)
         try report.runRounds(probing: dataDirectory) { round, plan, contest in
-            // Alternate the order, so that neither build benefits from running first.
+            // Alternate the order, so that neither cluster benefits from running first.
             for index in round % 2 == 0 ? [0, 1] : [1, 0] {
                 contest.entries[index].add(try measure(plan, leaders[index], of: clusters[index]))
             }
@@ -73,11 +84,12 @@ extension Bench {
     private func fill(_ cluster: TestCluster) async throws {
         try await LoadRunner.fill(
             cluster.members.map(\.url), keys: parsed[BenchDeclaration.keys],
-            valueBytes: parsed[BenchDeclaration.valueBytes])
+            valueBytes: parsed[BenchDeclaration.valueBytes], options: cluster.credentials.options)
     }
 
     private func measure(_ plan: LoadPlan, _ leader: Int, of cluster: TestCluster) throws -> LoadRow {
         var plan = plan
+        plan.credentials = cluster.credentials
         plan.endpoints = [cluster.members[leader].endpoint]
         return try LoadRunner.measure(
             plan, threads: parsed[BenchDeclaration.threads], servers: cluster.processIdentifiers, warmsUp: false)

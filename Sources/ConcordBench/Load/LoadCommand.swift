@@ -110,18 +110,21 @@ extension Bench {
     }
 
     private func load(_ work: LoadPlan.Work, _ urls: [String], processes: [Int32]?) async throws -> ExitCode {
-        let endpoints = try await targets(urls)
+        let credentials = processes == nil ? try LoadCredentials(parsed) : LoadCredentials()
+        let endpoints = try await targets(urls, options: credentials.options)
         let servers = processes ?? self.servers(at: urls)
         try await LoadRunner.fill(
-            urls, keys: parsed[BenchDeclaration.keys], valueBytes: parsed[BenchDeclaration.valueBytes])
+            urls, keys: parsed[BenchDeclaration.keys], valueBytes: parsed[BenchDeclaration.valueBytes],
+            options: credentials.options)
         let probes = ProbeOutput(try Probes.measure(in: dataDirectory))
         note(probes.text)
         var rows: [LoadRow] = []
         for clients in parsed[BenchDeclaration.clients] {
-            let plan = LoadPlan(
+            var plan = LoadPlan(
                 work: work, clients: clients, seconds: Double(parsed[BenchDeclaration.seconds]),
                 valueBytes: parsed[BenchDeclaration.valueBytes], keys: parsed[BenchDeclaration.keys],
                 endpoints: endpoints, seed: UInt64(clients))
+            plan.credentials = credentials
             rows.append(try LoadRunner.measure(plan, threads: parsed[BenchDeclaration.threads], servers: servers))
         }
         let output = Output(
@@ -138,10 +141,10 @@ extension Bench {
         return rows.allSatisfy { $0.operations > 0 } ? .success : .failure
     }
 
-    private func targets(_ urls: [String]) async throws -> [HostAndPort] {
+    private func targets(_ urls: [String], options: ConcordClient.Options) async throws -> [HostAndPort] {
         var wanted = urls
         if parsed[BenchDeclaration.target] == "leader" {
-            let client = try ConcordClient(endpoints: urls)
+            let client = try ConcordClient(endpoints: urls, options: options)
             defer { client.shutdown() }
             wanted = try await client.cluster().members.filter(\.isLeader).compactMap(\.clientURL)
         }
@@ -158,8 +161,10 @@ extension Bench {
 
 enum LoadRunner {
     /// Creates the nodes that the workload accesses.
-    static func fill(_ urls: [String], keys: Int, valueBytes: Int) async throws {
-        let client = try ConcordClient(endpoints: urls)
+    static func fill(_ urls: [String], keys: Int, valueBytes: Int, options: ConcordClient.Options = .init())
+        async throws
+    {
+        let client = try ConcordClient(endpoints: urls, options: options)
         defer { client.shutdown() }
         let value = ConcordValue([UInt8](repeating: UInt8(ascii: "x"), count: valueBytes))
         try await client.put(LoadKeys.path(0), value, createsParents: true)

@@ -24,6 +24,7 @@ package struct LoadPlan: Sendable {
     package var seed: UInt64
     /// The index of this thread's first client, when the clients are split across threads.
     package var firstClient = 0
+    var credentials = LoadCredentials()
 
     package init(
         work: Work, clients: Int, seconds: Double, valueBytes: Int = 64, keys: Int = 1, endpoints: [HostAndPort],
@@ -61,6 +62,7 @@ package struct LoadOutcome: Sendable {
 package final class LoadGenerator {
     private final class Client {
         let endpoint: HostAndPort
+        let tls: TLSContext?
         var socket: StreamSocket
         var input = ByteQueue()
         var scanner = HTTPResponseScanner()
@@ -73,14 +75,15 @@ package final class LoadGenerator {
         /// Whether the connection has failed and is waiting to be replaced.
         var isBroken = false
 
-        init(_ endpoint: HostAndPort) throws(SystemError) {
+        init(_ endpoint: HostAndPort, tls: TLSContext?) throws(SystemError) {
+            self.tls = tls
             self.endpoint = endpoint
-            socket = try LoadGenerator.connect(endpoint)
+            socket = try LoadGenerator.connect(endpoint, tls)
         }
 
         /// Opens a new connection and resets the parser state.
         func reconnect() throws(SystemError) {
-            socket = try LoadGenerator.connect(endpoint)
+            socket = try LoadGenerator.connect(endpoint, tls)
             input = ByteQueue()
             scanner = HTTPResponseScanner()
             isWriting = false
@@ -104,20 +107,15 @@ package final class LoadGenerator {
         random = SeededRandom(seed: plan.seed)
         requests = LoadRequests(plan)
         for index in 0..<plan.clients {
-            let client = try Client(plan.endpoints[(plan.firstClient + index) % plan.endpoints.count])
+            let client = try Client(
+                plan.endpoints[(plan.firstClient + index) % plan.endpoints.count], tls: plan.credentials.tls)
             try loop.watch(client.socket.number, token: UInt64(index), interest: .readable)
             clients.append(client)
         }
     }
 
-    private static func connect(_ endpoint: HostAndPort) throws(SystemError) -> StreamSocket {
-        guard let address = try SocketAddress.resolve(endpoint).first else {
-            throw SystemError(operation: "resolve \(endpoint)", text: "no address is known")
-        }
-        let socket = try StreamSocket.connect(to: address)
-        guard try socket.descriptor.waitWritable(milliseconds: 5000) else { throw .timeout("connect to \(endpoint)") }
-        if let error = socket.connectionResult() { throw error }
-        return socket
+    private static func connect(_ endpoint: HostAndPort, _ tls: TLSContext?) throws(SystemError) -> StreamSocket {
+        try BlockingStream.connect(to: endpoint, tls: tls, timeoutMilliseconds: 5000).takeSocket()
     }
 
     /// Runs for `seconds`, without waiting for operations that are still in flight at the end.

@@ -11,7 +11,7 @@ struct LoadRequests {
         case .put, .get, .localGet:
             perOperation = 1
             let value = String(repeating: "x", count: plan.valueBytes)
-            all = (0..<plan.keys).map { LoadRequests.request(plan.work, "/v1/kv\(LoadKeys.path($0))", value) }
+            all = (0..<plan.keys).map { LoadRequests.request(plan, "/v1/kv\(LoadKeys.path($0))", value) }
         case .lock(let leases, let isShared):
             perOperation = 2
             all = (plan.firstClient..<plan.firstClient + plan.clients).flatMap { client in
@@ -25,11 +25,11 @@ struct LoadRequests {
         }
     }
 
-    private static func request(_ work: LoadPlan.Work, _ path: String, _ value: String) -> [UInt8] {
-        switch work {
-        case .put: HTTPConnection.request("PUT", path, body: value)
-        case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local")
-        case .get, .lock: HTTPConnection.request("GET", path)
+    private static func request(_ plan: LoadPlan, _ path: String, _ value: String) -> [UInt8] {
+        switch plan.work {
+        case .put: HTTPConnection.request("PUT", path, body: value, token: plan.credentials.token)
+        case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local", token: plan.credentials.token)
+        case .get, .lock: HTTPConnection.request("GET", path, token: plan.credentials.token)
         }
     }
 

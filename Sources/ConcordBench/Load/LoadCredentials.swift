@@ -1,0 +1,32 @@
+import ConcordClient
+import ConcordCommandLine
+import ConcordLinux
+
+/// The TLS context and the token of a load, and the same settings for the client library.
+struct LoadCredentials: Sendable {
+    private(set) var tls: TLSContext?
+    private(set) var token: String?
+    private(set) var options = ConcordClient.Options()
+
+    init() {}
+
+    init(usesTLS: Bool, caFile: String?) throws(SystemError) {
+        guard usesTLS else { return }
+        tls = try TLSContextSource(.client, files: TLSFiles(authorities: caFile)).current
+        options.tls.caFile = caFile
+    }
+
+    /// Takes the credentials for `--endpoints` from the command line.
+    init(_ parsed: ParsedArguments) throws(SystemError) {
+        let usesTLS = parsed[BenchDeclaration.endpoints]?.contains { $0.scheme == "https" } ?? false
+        try self.init(usesTLS: usesTLS, caFile: parsed[BenchDeclaration.caFile])
+        if let file = parsed[BenchDeclaration.tokenFile] { try useToken(in: file) }
+    }
+
+    mutating func useToken(in file: String) throws(SystemError) {
+        // The library validates the file before any load starts, so whatever is not visible ASCII is padding.
+        options.tokenFile = file
+        let bytes = try Descriptor.reading(file).read(count: 4096)
+        token = String(decoding: bytes.filter { $0 > 0x20 && $0 < 0x7F }, as: UTF8.self)
+    }
+}

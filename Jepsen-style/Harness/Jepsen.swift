@@ -14,6 +14,8 @@ package enum Jepsen {
             let outcome =
                 switch parsed.command.first {
                 case "run": RunCommand(parsed).run()
+                case "suite": SuiteCommand(parsed).run()
+                case "list": ListCommand(parsed).run()
                 case "trial": await trial(parsed)
                 default: CheckCommand(parsed).run()
                 }

@@ -10,7 +10,7 @@ package enum JepsenDeclaration {
         "model", short: "m", .choice(of: Model.allCases.map(\.rawValue)),
         help: "The model to check against; by default inferred from the history.")
     static let workload = OptionalFlag(
-        "workload", short: "w", .choice(of: Workloads.names),
+        "workload", short: "w", .name(of: Workloads.names),
         help: "Check the history of a 'concord-jepsen run' with this workload's checker.")
     static let initial = OptionalFlag(
         "initial", .json, help: "The object's value before the history, in JSON; by default null, or 0 for a counter.")
@@ -29,7 +29,7 @@ package enum JepsenDeclaration {
             read, or the command line is wrong.
             """,
         version: "0.1.0",
-        subcommands: [check, RunDeclaration.command, TrialDeclaration.command])
+        subcommands: [check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, TrialDeclaration.command])
 
     private static let check = CommandDeclaration(
         "check", summary: "Checks a history.",
@@ -38,7 +38,7 @@ package enum JepsenDeclaration {
             The file format is detected from the content; see docs/histories.md. \
             DIR/verdicts.json is a list of {"file", "model", "initial", "valid"}.
             """,
-        arguments: [history], flags: [model, workload, initial, all, seconds],
+        arguments: [history], flags: [model, workload, RunDeclaration.target, initial, all, seconds],
         examples: [
             .init("check history.jsonl", "Infer the model from the history"),
             .init("check --model cas-register --initial 0 history.edn", "A register that starts at 0"),

@@ -50,7 +50,11 @@ package struct CheckCommand {
                 guard chosen == nil, initial == nil else {
                     return refusal("'--workload' cannot be combined with '--model' or '--initial'")
                 }
-                result = try CheckResult(file: file, workload: Workloads.named(name), name: name, seconds: seconds)
+                let workload: any Workload
+                do { workload = try Workloads.named(name, on: RunCommand.adapter(arguments)) } catch {
+                    return refusal("\(error)".printable)
+                }
+                result = try CheckResult(file: file, workload: workload, name: name, seconds: seconds)
             } else {
                 result = try CheckResult(file: file, model: chosen, initial: initial, seconds: seconds)
             }

@@ -8,19 +8,49 @@ import Synchronization
 /// All members use the same proxy port to reach b, so the proxy looks up the dialling member for each connection.
 package final class LinkProxy: Sendable {
     /// The state of the one-way link from one member to another.
-    package enum Link: Sendable {
+    package enum Link: Equatable, Sendable {
         case open
         /// Traffic stops silently and connections stay open, as if the network dropped all packets.
         case cut
         /// Existing and new connections are closed immediately, as if a firewall rejected them.
         case closed
+        /// Data arrives after half to all of this time, in order.
+        case delayed(Duration)
+        /// This share of the packets is lost. TCP retransmits them, so the stream stalls with exponential backoff.
+        case lossy(percent: Int)
+        case slow(bytesPerSecond: Int)
+        /// This share of the packets arrives in part, followed by a TCP reset.
+        case resetting(percent: Int)
+    }
+
+    /// The direction from one member to another.
+    package struct Route: Hashable, Sendable {
+        package let sender: Int
+        package let receiver: Int
+
+        package init(from sender: Int, to receiver: Int) {
+            self.sender = sender
+            self.receiver = receiver
+        }
+    }
+
+    /// One fault on some links. Several may apply to the same link, and each is healed separately.
+    package final class Fault: Sendable {
+        let link: Link
+        let routes: Set<Route>
+        let hits = Atomic<Int>(0)
+        /// Whether to close the connections that the fault stalled, which simulates a TCP timeout.
+        let isClosingHeld = Atomic<Bool>(false)
+
+        fileprivate init(_ link: Link, _ routes: Set<Route>) {
+            self.link = link
+            self.routes = routes
+        }
     }
 
     private struct State {
-        /// Indexed by sender, then receiver.
-        var links: [[Link]]
-        /// Whether to close the connections that a cut stalled, which simulates a TCP timeout.
-        var isClosingHeld = false
+        var faults: [Fault] = []
+        var hasChanged = false
         var isStopping = false
     }
 
@@ -29,7 +59,7 @@ package final class LinkProxy: Sendable {
 
     private let listeners: [LoopbackSocket]
     private let targets: [UInt16]
-    private let state: Mutex<State>
+    private let state = Mutex(State())
     private let identify: @Sendable (LoopbackSocket) -> Int?
 
     /// - Parameter targets: each member's real peer port.
@@ -40,31 +70,49 @@ package final class LinkProxy: Sendable {
         self.listeners = listeners
         self.targets = targets
         self.identify = identify
-        let row = [Link](repeating: .open, count: targets.count)
-        state = Mutex(State(links: [[Link]](repeating: row, count: targets.count)))
     }
 
     /// The proxy port at which each member's peers reach it.
     package var ports: [UInt16] { listeners.map(\.port) }
 
     package func set(_ link: Link, from sender: Int, to receiver: Int) {
-        state.withLock { $0.links[sender][receiver] = link }
+        let fault = Fault(link, [Route(from: sender, to: receiver)])
+        change { $0 = $0.filter { $0.routes != fault.routes } + [fault] }
+    }
+
+    package func inject(_ link: Link, on routes: [Route]) -> Fault {
+        let fault = Fault(link, Set(routes))
+        change { $0.append(fault) }
+        return fault
     }
 
     /// - Parameter closingHeld: whether connections stalled by a cut are closed instead of resumed.
+    /// - Returns: the number of connections that the fault cut, closed or reset, or of packets that it held back.
+    @discardableResult
+    package func heal(_ fault: Fault, closingHeld: Bool = false) -> Int {
+        fault.isClosingHeld.store(closingHeld, ordering: .relaxed)
+        change { $0.removeAll { $0 === fault } }
+        return fault.hits.load(ordering: .relaxed)
+    }
+
+    /// Heals all faults.
     package func heal(closingHeld: Bool) {
+        for fault in state.withLock({ $0.faults }) { heal(fault, closingHeld: closingHeld) }
+    }
+
+    private func change(_ body: (inout [Fault]) -> Void) {
         state.withLock { state in
-            for sender in state.links.indices {
-                for receiver in state.links.indices { state.links[sender][receiver] = .open }
-            }
-            state.isClosingHeld = closingHeld
+            body(&state.faults)
+            state.hasChanged = true
         }
     }
 
-    package func start() {
+    /// - Parameter seed: decides which packets are lost, and how long each is delayed.
+    package func start(seed: UInt64 = 0) {
         let thread = Thread { [self] in
             var connections: [ProxiedConnection] = []
-            while turn(&connections) {}
+            var random = RunRandom(seed: seed, stream: 999)
+            while turn(&connections, &random) {}
         }
         thread.name = "link proxy"
         thread.start()
@@ -73,112 +121,27 @@ package final class LinkProxy: Sendable {
     package func stop() { state.withLock { $0.isStopping = true } }
 
     /// Runs one iteration of the event loop. Returns `false` once the proxy is stopped.
-    private func turn(_ connections: inout [ProxiedConnection]) -> Bool {
-        let (links, isClosingHeld, isStopping) = state.withLock { state in
-            defer { state.isClosingHeld = false }
-            return (state.links, state.isClosingHeld, state.isStopping)
+    private func turn(_ connections: inout [ProxiedConnection], _ random: inout RunRandom) -> Bool {
+        let current = state.withLock { state in
+            defer { state.hasChanged = false }
+            return state
         }
-        if isStopping { return false }
-        connections.removeAll { connection in
-            connection.apply(links)
-            return connection.isOver || isClosingHeld && connection.wasHeld
-        }
+        if current.isStopping { return false }
+        if current.hasChanged { for connection in connections { connection.apply(current.faults) } }
+        connections.removeAll(where: \.isOver)
         var poll = SocketPoll()
         let accepting = listeners.map { poll.add($0, reading: true) }
         for connection in connections { connection.register(in: &poll) }
         poll.wait(milliseconds: Self.turnMilliseconds)
-        for connection in connections { connection.move() }
+        for connection in connections { connection.move(poll, &random) }
         for (receiver, index) in accepting.enumerated() where poll.isReady(index) {
             while let socket = listeners[receiver].accepted() {
-                guard let sender = identify(socket), links[sender][receiver] != .closed else { continue }
-                connections.append(ProxiedConnection(socket, from: sender, to: receiver, port: targets[receiver]))
+                guard let sender = identify(socket) else { continue }
+                let connection = ProxiedConnection(socket, from: sender, to: receiver, port: targets[receiver])
+                connection.apply(current.faults)
+                connections.append(connection)
             }
         }
         return true
-    }
-}
-
-/// The two sockets of a proxied connection between members. Only the proxy's thread accesses it.
-final class ProxiedConnection {
-    /// One direction of the connection, with the bytes received but not yet forwarded.
-    private struct Direction {
-        var waiting: [UInt8] = []
-        var isOpen = true
-        var hasEnded = false
-        var hasForwardedEnd = false
-    }
-
-    private static let waitingBytesMax = 1 << 18
-
-    private let dialer: LoopbackSocket
-    private var acceptor: LoopbackSocket?
-    private let (sender, receiver): (Int, Int)
-    private let port: UInt16
-    private var there = Direction()
-    private var back = Direction()
-    private(set) var isOver = false
-    /// Whether a cut has ever stalled this connection.
-    private(set) var wasHeld = false
-
-    init(_ dialer: LoopbackSocket, from sender: Int, to receiver: Int, port: UInt16) {
-        self.dialer = dialer
-        self.sender = sender
-        self.receiver = receiver
-        self.port = port
-    }
-
-    func apply(_ links: [[LinkProxy.Link]]) {
-        let (forth, reverse) = (links[sender][receiver], links[receiver][sender])
-        if forth == .closed || reverse == .closed { isOver = true }
-        there.isOpen = forth == .open
-        back.isOpen = reverse == .open
-        if !there.isOpen || !back.isOpen { wasHeld = true }
-        // A TCP handshake needs both directions, so connect only while neither is cut.
-        guard acceptor == nil, there.isOpen, back.isOpen, !isOver else { return }
-        do throws(SocketError) { acceptor = try LoopbackSocket.connecting(to: port) } catch { isOver = true }
-    }
-
-    func register(in poll: inout SocketPoll) {
-        guard let acceptor else { return }
-        register(there, from: dialer, to: acceptor, in: &poll)
-        register(back, from: acceptor, to: dialer, in: &poll)
-    }
-
-    private func register(
-        _ direction: Direction, from source: LoopbackSocket, to target: LoopbackSocket, in poll: inout SocketPoll
-    ) {
-        guard direction.isOpen else { return }
-        if !direction.hasEnded && direction.waiting.count < Self.waitingBytesMax { _ = poll.add(source, reading: true) }
-        if !direction.waiting.isEmpty { _ = poll.add(target, writing: true) }
-    }
-
-    func move() {
-        guard let acceptor else { return }
-        move(&there, from: dialer, to: acceptor)
-        move(&back, from: acceptor, to: dialer)
-        if there.hasForwardedEnd && back.hasForwardedEnd { isOver = true }
-    }
-
-    private func move(_ direction: inout Direction, from source: LoopbackSocket, to target: LoopbackSocket) {
-        guard direction.isOpen, !isOver else { return }
-        if !direction.hasEnded && direction.waiting.count < Self.waitingBytesMax {
-            switch source.receive() {
-            case .moved(let bytes): direction.waiting += bytes
-            case .blocked: break
-            case .ended: direction.hasEnded = true
-            case .failed: isOver = true
-            }
-        }
-        if !direction.waiting.isEmpty {
-            switch target.send(direction.waiting) {
-            case .moved(let left): direction.waiting = left
-            case .blocked: break
-            case .ended, .failed: isOver = true
-            }
-        }
-        if direction.hasEnded && direction.waiting.isEmpty && !direction.hasForwardedEnd {
-            target.finishSending()
-            direction.hasForwardedEnd = true
-        }
     }
 }

@@ -1,4 +1,3 @@
-import ConcordChecker
 package import Foundation
 import Glibc
 import Synchronization
@@ -12,74 +11,108 @@ package final class LocalCluster: Sendable {
     }
 
     private struct Member {
-        var process: Process?
+        var launch: MemberLaunch
         var clock: MemberClock.Setting?
+        var process: Process?
+        /// How many faults keep the member down, and how many keep it paused.
+        var holdsCount = 0
+        var pausesCount = 0
+        /// The exit statuses that each active fault explains.
+        var allowances: [String: Allowance] = [:]
         /// Describes each exit that the harness did not cause.
         var unexpectedEnds: [String] = []
     }
 
+    private struct Allowance {
+        /// A death by signal is 128 plus its number.
+        let statuses: Set<Int32>
+        /// A process that must survive the fault anyway.
+        let excluded: Int32?
+        var wasUsed = false
+    }
+
     package let addresses: [MemberAddress]
     package let proxy: LinkProxy
-    private let program: String
+    let target: any Target
+    let disks: [MemberDisk]
     private let directory: String
     private let members: Mutex<[Member]>
     private let clock: MemberClock?
+    private let hasFaultyDisks: Bool
     private let table: ProcessTable
     private let reaper: MemberReaper
+    private let reservation: LoopbackSocket
     private let isOver = RunSignal()
+    private static let diskLibrary = "disk-faults.so"
 
     /// - Parameter directory: holds the members' data and logs.
     /// - Parameter clock: if given, members run with fake clocks.
-    package init(_ count: Int, program: String, directory: String, clock: MemberClock? = nil) throws {
-        let ports = try LocalCluster.freePorts(2 * count)
-        addresses = (0..<count).map { index in
-            MemberAddress(name: "m\(index + 1)", clientPort: ports[2 * index], peerPort: ports[2 * index + 1])
+    /// - Parameter arguments: further flags of `concordd serve`.
+    package convenience init(
+        _ count: Int, program: String, directory: String, clock: MemberClock? = nil, arguments: [String] = []
+    ) throws {
+        try self.init(
+            count, target: ConcordTarget(program: program, arguments: arguments), directory: directory, clock: clock,
+            hasFaultyDisks: false)
+    }
+
+    init(_ count: Int, target: any Target, directory: String, clock: MemberClock?, hasFaultyDisks: Bool) throws {
+        reservation = try LocalCluster.reservePorts(2 * count)
+        let base = reservation.port
+        addresses = (1...UInt16(count)).map { (number: UInt16) in
+            let port = base + 2 * number
+            return MemberAddress(name: "m\(number)", clientPort: port - 1, peerPort: port)
         }
-        self.program = program
+        self.target = target
         self.directory = directory
         self.clock = clock
+        self.hasFaultyDisks = hasFaultyDisks
+        if hasFaultyDisks { try MemberDisk.buildLibrary(at: "\(directory)/\(Self.diskLibrary)") }
+        disks = addresses.map { MemberDisk(data: "\(directory)/\($0.name)") }
         let table = ProcessTable()
         self.table = table
         proxy = try LinkProxy(targets: addresses.map(\.peerPort)) { table.member(of: $0) }
         reaper = try MemberReaper(directory: directory)
-        let clocks = clock.map { _ in MemberClock.Setting.wall(offsetSeconds: 0, rate: 1) }
-        members = Mutex(Array(repeating: Member(clock: clocks), count: count))
+        let setting = clock.map { _ in MemberClock.Setting.wall(offsetSeconds: 0, rate: 1) }
+        let peers = zip(addresses, proxy.ports).map { "\($0.name)=127.0.0.1:\($1)" }.joined(separator: ",")
+        let launches = zip(addresses, proxy.ports).map {
+            MemberLaunch(address: $0, data: "\(directory)/\($0.name)", proxyPort: $1, peers: peers)
+        }
+        members = Mutex(launches.map { Member(launch: $0, clock: setting) })
     }
 
     // MARK: Processes
 
-    /// Starts a member unless it is already running.
+    /// Starts a member unless it is already running or a fault keeps it down.
     /// - Parameter clock: defaults to the member's previous setting.
     package func start(_ index: Int, clock setting: MemberClock.Setting? = nil) throws {
         try members.withLock { members in
-            // Two nemeses may have killed the same member, and both try to restart it.
             guard members[index].process == nil, !isOver.isSet else { return }
             if let setting { members[index].clock = setting }
-            let process = try process(index, clock: members[index].clock)
+            guard members[index].holdsCount == 0 else { return }
+            let process = try process(index, members[index])
             try process.run()
             members[index].process = process
+            members[index].pausesCount = 0
             table.set(process.processIdentifier, for: index)
         }
     }
 
-    private func process(_ index: Int, clock setting: MemberClock.Setting?) throws -> Process {
-        let memberAddress = addresses[index]
-        let list = zip(addresses, proxy.ports).map { "\($0.name)=127.0.0.1:\($1)" }.joined(separator: ",")
-        let arguments = [
-            "serve", "--name", memberAddress.name, "--data", "\(directory)/\(memberAddress.name)", "--listen",
-            "127.0.0.1:\(memberAddress.clientPort)", "--peer-listen", "127.0.0.1:\(memberAddress.peerPort)",
-            "--cluster", list,
-            // A low threshold makes even short runs take snapshots.
-            "--snapshot-after", "1MiB",
-        ]
+    private func process(_ index: Int, _ member: Member) throws -> Process {
         var environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("CONCORD_") }
-        if let clock, let setting {
+        environment["JEPSEN_STORE"] = directory
+        if let clock, let setting = member.clock {
             environment.merge(try clock.environment(setting, path: clockFile(index))) { $1 }
+        }
+        if hasFaultyDisks {
+            environment.merge(try disks[index].environment()) { $1 }
+            // Unlike LD_PRELOAD, the search path may contain spaces.
+            environment.merge(["LD_PRELOAD": Self.diskLibrary, "LD_LIBRARY_PATH": directory]) { "\($1):\($0)" }
         }
         let process = Process()
         process.environment = environment
-        let log = try LocalCluster.appending("\(directory)/\(memberAddress.name).log")
-        reaper.prepare(process, program, arguments, log: log)
+        let command = target.command(for: member.launch)
+        reaper.prepare(process, command[0], Array(command.dropFirst()), log: try LocalCluster.appending(logFile(index)))
         return process
     }
 
@@ -95,7 +128,7 @@ package final class LocalCluster: Sendable {
     /// Kills the given members simultaneously with SIGKILL.
     package func kill(_ indices: [Int]) {
         members.withLock { members in
-            for index in indices { noteEnd(&members[index], addresses[index]) }
+            for index in indices { noteEnd(&members[index], index) }
             let processes = indices.compactMap { members[$0].process }.filter(\.isRunning)
             for process in processes { signal(process, SIGKILL) }
             for process in processes {
@@ -113,36 +146,115 @@ package final class LocalCluster: Sendable {
         kill(Array(addresses.indices))
     }
 
-    package func pause(_ index: Int) { signal(index, SIGSTOP) }
+    /// Removes the files that controlled faults. Call it after `end`.
+    func removeFiles(includingData: Bool) {
+        let suffixes = [".disk", ".clock"] + (includingData ? [""] : [])
+        for name in addresses.flatMap({ address in suffixes.map { address.name + $0 } }) + [Self.diskLibrary] {
+            try? FileManager.default.removeItem(atPath: "\(directory)/\(name)")
+        }
+    }
 
-    package func resume(_ index: Int) { signal(index, SIGCONT) }
+    package func pause(_ index: Int) { changePauses(index, by: 1) }
+
+    /// Ends one `pause`. The member continues when none is left.
+    package func resume(_ index: Int) { changePauses(index, by: -1) }
+
+    private func changePauses(_ index: Int, by change: Int) {
+        members.withLock { members in
+            let count = max(0, members[index].pausesCount + change)
+            members[index].pausesCount = count
+            if let process = members[index].process { signal(process, count > 0 ? SIGSTOP : SIGCONT) }
+        }
+    }
+
+    /// The ID of a member's process, if it is running.
+    package func processID(_ index: Int) -> Int32? {
+        members.withLock { $0[index].process.flatMap { $0.isRunning ? $0.processIdentifier : nil } }
+    }
+
+    func logFile(_ index: Int) -> String { "\(directory)/\(addresses[index].name).log" }
 
     /// Describes each member exit that the harness did not cause.
     package var unexpectedEnds: [String] {
         members.withLock { members in
-            for index in members.indices { noteEnd(&members[index], addresses[index]) }
+            for index in members.indices { noteEnd(&members[index], index) }
             return members.flatMap(\.unexpectedEnds)
         }
     }
 
-    private func noteEnd(_ member: inout Member, _ memberAddress: MemberAddress) {
+    private func noteEnd(_ member: inout Member, _ index: Int) {
         guard let process = member.process, !process.isRunning else { return }
-        let how = process.terminationReason == .exit ? "status" : "signal"
-        member.unexpectedEnds.append(
-            "\(memberAddress.name) exited unexpectedly with \(how) \(process.terminationStatus)")
         MemberClock.removeRemains(of: process.processIdentifier)
         member.process = nil
-    }
-
-    private func signal(_ index: Int, _ signal: Int32) {
-        members.withLock { members in
-            if let process = members[index].process { self.signal(process, signal) }
-        }
+        let hasExited = process.terminationReason == .exit
+        let status = process.terminationStatus + (hasExited ? 0 : 128)
+        let faults = member.allowances.filter { $1.statuses.contains(status) && $1.excluded != process.processIdentifier }
+        for fault in faults.keys { member.allowances[fault]?.wasUsed = true }
+        guard faults.isEmpty else { return }
+        let lines = Machine.text(of: logFile(index), from: Machine.size(of: logFile(index)) - 16_384).split(separator: "\n")
+        let line = lines.last { $0.contains("Fatal error") || $0.contains("Precondition failed") } ?? lines.last
+        member.unexpectedEnds.append(
+            "\(addresses[index].name) exited unexpectedly with \(hasExited ? "status" : "signal") "
+                + "\(process.terminationStatus)" + (line.map { ": \($0.prefix(400))" } ?? ""))
     }
 
     private func signal(_ process: Process, _ signal: Int32) {
         if process.isRunning { _ = Glibc.kill(process.processIdentifier, signal) }
     }
+
+    // MARK: Overlapping faults
+
+    /// Kills members and keeps them down until `release`, even if another fault tries to restart them.
+    /// - Returns: how many were running.
+    @discardableResult
+    func hold(_ indices: [Int]) -> Int {
+        members.withLock { for index in indices { $0[index].holdsCount += 1 } }
+        defer { kill(indices) }
+        return indices.count { processID($0) != nil }
+    }
+
+    func release(_ indices: [Int]) throws {
+        members.withLock { for index in indices { $0[index].holdsCount -= 1 } }
+        for index in indices { try start(index) }
+    }
+
+    /// Like `hold`, but first sends SIGTERM and waits ten seconds, as a service manager would.
+    /// - Returns: whether the member exited by itself.
+    func holdGracefully(_ index: Int, for fault: String) -> Bool {
+        allowExit(index, with: [0, 128 + SIGTERM], for: fault)
+        members.withLock { members in
+            members[index].holdsCount += 1
+            if let process = members[index].process { signal(process, SIGTERM) }
+        }
+        eventually(within: .seconds(10)) { processID(index) == nil }
+        kill([index])
+        return forbidExit(index, for: fault)
+    }
+
+    /// Treats these exit statuses as a correct reaction to `fault`, until `forbidExit`.
+    func allowExit(_ index: Int, with statuses: Set<Int32>, for fault: String, except process: Int32? = nil) {
+        members.withLock { members in
+            noteEnd(&members[index], index)
+            members[index].allowances[fault] = Allowance(statuses: statuses, excluded: process)
+        }
+    }
+
+    func hasExited(_ index: Int, for fault: String) -> Bool {
+        members.withLock { members in
+            noteEnd(&members[index], index)
+            return members[index].allowances[fault]?.wasUsed == true
+        }
+    }
+
+    /// - Returns: whether the member exited while it was allowed to.
+    @discardableResult
+    func forbidExit(_ index: Int, for fault: String) -> Bool {
+        defer { members.withLock { $0[index].allowances[fault] = nil } }
+        return hasExited(index, for: fault)
+    }
+
+    /// Changes how a member is started from now on.
+    func configure(_ index: Int, _ change: (inout MemberLaunch) -> Void) { members.withLock { change(&$0[index].launch) } }
 
     // MARK: Clocks
 
@@ -163,45 +275,35 @@ package final class LocalCluster: Sendable {
     // MARK: Status
 
     /// Returns the first member that reports itself as leader, if any.
-    package func leader() -> Int? {
-        let client = HTTPClient()
-        return addresses.indices.first { index in
-            let reply = client.send(
-                .init("GET", "/v1/status"), to: addresses[index].clientPort, within: .milliseconds(300))
-            guard case .answered(let answer) = reply else { return false }
-            return answer.document["role"] == .text("leader")
-        }
-    }
+    package func leader() -> Int? { addresses.firstIndex { target.isLeader(port: $0.clientPort) } }
 
     /// - Returns: the members that were not ready by the deadline.
     package func waitUntilReady(within time: Duration) -> [String] {
-        let deadline = ContinuousClock.now + time
-        let client = HTTPClient()
-        var waiting = Array(addresses.indices)
-        while !waiting.isEmpty, ContinuousClock.now < deadline {
-            waiting.removeAll { index in
-                let reply = client.send(.init("GET", "/readyz"), to: addresses[index].clientPort, within: .seconds(1))
-                guard case .answered(let answer) = reply else { return false }
-                return answer.status == 200
-            }
-            if !waiting.isEmpty { Thread.sleep(forTimeInterval: 0.05) }
+        var waiting = addresses
+        eventually(within: time) {
+            waiting.removeAll { target.isReady(port: $0.clientPort) }
+            return waiting.isEmpty
         }
-        return waiting.map { addresses[$0].name }
+        return waiting.map(\.name)
     }
 
     // MARK: Setup
 
     /// Picks ports below the kernel's ephemeral range, so that they are still free when a member restarts.
-    private static func freePorts(_ count: Int) throws -> [UInt16] {
+    /// - Returns: a listener on the port before them, which keeps other clusters out of this block.
+    private static func reservePorts(_ count: Int) throws -> LoopbackSocket {
+        let blockSize: UInt16 = 40
+        precondition(count < blockSize, "too many members for one block of ports")
         for _ in 0..<1000 {
-            let base = UInt16.random(in: 10_000..<30_000)
-            let ports = (0..<count).map { base + UInt16($0) }
-            if ports.allSatisfy({ (try? LoopbackSocket.listening(on: $0)) != nil }) { return ports }
+            let base = UInt16.random(in: 10_000..<30_000) / blockSize * blockSize
+            guard let reservation = try? LoopbackSocket.listening(on: base) else { continue }
+            let ports = (1...count).map { base + UInt16($0) }
+            if ports.allSatisfy({ (try? LoopbackSocket.listening(on: $0)) != nil }) { return reservation }
         }
         throw RunError("no free ports were found between 10000 and 30000")
     }
 
-    private static func appending(_ path: String) throws -> FileHandle {
+    static func appending(_ path: String) throws -> FileHandle {
         if !FileManager.default.fileExists(atPath: path) {
             _ = FileManager.default.createFile(atPath: path, contents: nil)
         }
@@ -215,7 +317,12 @@ package final class LocalCluster: Sendable {
 private final class ProcessTable: Sendable {
     private let processes = Mutex<[Int32: Int]>([:])
 
-    func set(_ process: Int32, for member: Int) { processes.withLock { $0[process] = member } }
+    func set(_ process: Int32, for member: Int) {
+        processes.withLock { processes in
+            processes = processes.filter { $0.value != member }
+            processes[process] = member
+        }
+    }
 
     func member(of accepted: LoopbackSocket) -> Int? {
         let processes = processes.withLock { $0 }

@@ -13,13 +13,11 @@ package struct MemberClock: Sendable {
         var text: String {
             switch self {
             case .wall(let offset, let rate): String(format: "%+ds x%.4f\n", offset, rate)
-            case .all(let rate): String(format: "+0s x%.4f\n", rate)
+            // The offset makes the setting visible from outside.
+            case .all(let rate): String(format: "+3600s x%.4f\n", rate)
             }
         }
     }
-
-    static let missing =
-        "the nemesis 'clock' needs libfaketime: install Debian's package 'faketime' (apt install faketime)"
 
     let library: String
 

@@ -17,22 +17,10 @@ enum SocketOwner {
 
     /// Returns the inode of the socket that connects port `local` to port `remote`.
     private static func inode(from local: UInt16, to remote: UInt16) -> String? {
-        let table = contents(of: "/proc/net/tcp")
-        let ends = (String(format: ":%04X", Int(local)), String(format: ":%04X", Int(remote)))
-        for line in String(decoding: table, as: UTF8.self).split(separator: "\n") {
-            let columns = line.split(separator: " ")
-            guard columns.count > 9, columns[1].hasSuffix(ends.0), columns[2].hasSuffix(ends.1) else { continue }
-            return String(columns[9])
-        }
-        return nil
-    }
-
-    /// Reads in a loop, because /proc returns one page at a time and `FileManager` treats a short read as end of file.
-    private static func contents(of path: String) -> Data {
-        var contents = Data()
-        guard let file = FileHandle(forReadingAtPath: path) else { return contents }
-        defer { try? file.close() }
-        while let piece = try? file.read(upToCount: 1 << 16), !piece.isEmpty { contents += piece }
-        return contents
+        let table = Machine.contents(of: "/proc/net/tcp")
+        let ends = String(format: ":%04X 0100007F:%04X", Int(local), Int(remote))
+        guard let found = table.range(of: Data(ends.utf8)) else { return nil }
+        let columns = String(decoding: table[found.upperBound...].prefix(120), as: UTF8.self).split(separator: " ")
+        return columns.count > 6 ? String(columns[6]) : nil
     }
 }

@@ -1,65 +1,144 @@
 import ConcordChecker
+import Foundation
 
 /// One kind of fault, which is injected and healed repeatedly. Several nemeses can run concurrently.
 protocol Nemesis: Sendable {
-    /// The name used on the command line.
-    var name: String { get }
     /// Injects a fault and returns it, or returns `nil` if no fault applies.
-    func strike(_ cluster: LocalCluster, _ random: inout RunRandom) throws -> InjectedFault?
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault?
 }
 
 /// An injected fault, active until it is healed.
 struct InjectedFault {
-    var details: HistoryValue
+    var members: [Int]
+    var description: String
     /// How long to wait before healing.
     var duration: Duration
-    var heal: () throws -> Void
+    /// Called repeatedly until then, for faults that take continuous work. It must not return at once.
+    var sustain: (() throws -> Void)?
+    /// Ends the fault, and returns the observed evidence that it took effect, if any.
+    var heal: () throws -> String?
 }
 
-enum Nemeses {
-    static let names = ["none", "kill", "pause", "partition", "clock"]
+/// A fault as the report shows it. Times are those of the history.
+struct FaultRecord: Sendable {
+    var name: String
+    var start: Int64
+    var end: Int64
+    var members: [String]
+    var description: String
+    var effect: String?
+}
 
-    static func named(_ name: String) -> (any Nemesis)? {
-        switch name {
-        case "kill": KillNemesis()
-        case "pause": PauseNemesis()
-        case "partition": PartitionNemesis()
-        case "clock": ClockNemesis()
-        default: nil
-        }
+/// The cluster failed to do something that it must do once faults are healed.
+struct RecoveryFailure: Error {
+    let message: String
+}
+
+/// What the nemeses of a run share.
+final class FaultContext: Sendable {
+    /// The time allowed for recovery after the last fault. It is generous even for a slow machine.
+    static let recoveryTime = Duration.seconds(60)
+    /// How many further strikes a nemesis gets after the end of a run if none has shown an effect.
+    private static let extraStrikesMax = 8
+
+    let cluster: LocalCluster
+    let recorder: HistoryRecorder
+    let options: RunOptions
+    let end = RunSignal()
+    let start = ContinuousClock.now
+    /// Held from the destruction of a member's data until its recovery, since only a minority may lose data.
+    private let dataLoss = NSLock()
+
+    init(cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions) {
+        self.cluster = cluster
+        self.recorder = recorder
+        self.options = options
     }
 
     /// Injects faults until `end` is set, and heals the last one before returning.
-    /// - Parameter count: the number of nemeses. Pauses grow with it, so that the cluster is sometimes healthy.
-    static func run(
-        _ nemesis: any Nemesis, of count: Int, on cluster: LocalCluster, random: RunRandom, recorder: HistoryRecorder,
-        until end: RunSignal
-    ) throws {
+    func run(_ kind: NemesisKind, random: RunRandom) throws {
         var random = random
         // Inject the first fault early, so that even a short run has one.
-        var calm = random.duration(0.2...0.8)
-        while !end.wait(for: calm) {
-            calm = random.duration(0.5...3) * count
-            guard let strike = try nemesis.strike(cluster, &random) else { continue }
-            recorder.record(fault: nemesis.name, strike.details, isCounted: true)
-            end.wait(for: strike.duration)
-            try strike.heal()
-            recorder.record(fault: "\(nemesis.name)-healed", .null, isCounted: false)
+        end.wait(for: random.duration(0.5...1.5))
+        var extraStrikes = Self.extraStrikesMax
+        while cluster.unexpectedEnds.isEmpty {
+            if end.isSet {
+                guard extraStrikes > 0 else { return }
+                extraStrikes -= 1
+            }
+            // Each strike has its own generator, so that what one finds in the cluster does not shift later choices.
+            if try strike(kind, RunRandom(seed: random.next())) { extraStrikes = 0 }
+            // Pauses grow with the number of nemeses, so that the cluster is sometimes healthy.
+            end.wait(for: random.duration(1...3) * options.nemeses.count)
         }
     }
+
+    /// - Returns: whether the fault showed an effect.
+    private func strike(_ kind: NemesisKind, _ random: RunRandom) throws -> Bool {
+        var random = random
+        if kind.destroysData { dataLoss.lock() }
+        defer { if kind.destroysData { dataLoss.unlock() } }
+        let began = recorder.time
+        guard let fault = try kind.nemesis.strike(self, &random) else { return false }
+        var record = FaultRecord(
+            name: kind.name, start: began, end: began, members: fault.members.sorted().map { cluster.names([$0]) },
+            description: fault.description)
+        recorder.record(fault: kind.name, .text(fault.description), isCounted: true)
+        defer {
+            record.end = recorder.time
+            recorder.record(healed: record)
+        }
+        let injected = ContinuousClock.now
+        while ContinuousClock.now - injected < (end.isSet ? min(fault.duration, .seconds(1.5)) : fault.duration) {
+            if let sustain = fault.sustain { try sustain() } else { Thread.sleep(forTimeInterval: 0.05) }
+        }
+        record.effect = try fault.heal()
+        return record.effect != nil
+    }
+
+    /// Waits for something that other faults may delay, but that must happen once they have ended.
+    func require(_ what: String, _ condition: () throws -> Bool) throws {
+        var lastFault = ContinuousClock.now
+        while try !condition() {
+            if !end.isSet { lastFault = .now }
+            guard cluster.unexpectedEnds.isEmpty else { throw RunError("a member exited before \(what)") }
+            guard ContinuousClock.now - lastFault < Self.recoveryTime else {
+                throw RecoveryFailure(message: "waited in vain until \(what), for \(Self.recoveryTime) after the run")
+            }
+            Thread.sleep(forTimeInterval: 0.1)
+        }
+    }
+}
+
+/// The members that a fault affects.
+enum FaultScope {
+    /// Usually the leader, because its loss has the greatest effect.
+    case one
+    case majority
+    case all
+    /// One of the others, at random.
+    case any
 }
 
 extension LocalCluster {
-    /// Picks the members to disrupt, favouring the leader because its loss has the greatest effect.
-    func targets(_ random: inout RunRandom) -> [Int] {
+    func targets(_ scope: FaultScope, _ random: inout RunRandom) -> [Int] {
         let all = addresses.indices.shuffled(using: &random)
-        switch random.below(10) {
-        case 0..<5: return [leader() ?? all[0]]
-        case 5..<7: return [all[0]]
-        case 7..<9: return Array(all.prefix(all.count / 2 + 1))
-        default: return all
+        switch (scope, random.below(10)) {
+        case (.one, 0..<7), (.any, 0..<5): return [leader() ?? all[0]]
+        case (.one, _), (.any, 5..<7): return [all[0]]
+        case (.majority, _), (.any, 7..<9): return Array(all.prefix(all.count / 2 + 1))
+        case (.all, _), (.any, _): return all
         }
     }
 
-    func names(_ members: [Int]) -> HistoryValue { .list(members.sorted().map { .text(addresses[$0].name) }) }
+    func names(_ members: [Int]) -> String { members.sorted().map { addresses[$0].name }.joined(separator: ", ") }
+
+    /// Whether a member is ready and a write through it commits.
+    func isServing(_ index: Int) -> Bool {
+        let port = addresses[index].clientPort
+        return target.isReady(port: port) && target.probe(port: port, bytes: 1)
+    }
 }
+
+/// Formats the evidence of a fault, or returns `nil` if the count is 0.
+func evidence(_ what: String, _ count: Int) -> String? { count > 0 ? "\(what): \(count)" : nil }

@@ -1,73 +1,99 @@
-import ConcordChecker
+import Foundation
 
 /// Kills members with SIGKILL and restarts them.
 struct KillNemesis: Nemesis {
-    let name = "kill"
+    let scope: FaultScope
 
-    func strike(_ cluster: LocalCluster, _ random: inout RunRandom) throws -> InjectedFault? {
-        let targets = cluster.targets(&random)
-        cluster.kill(targets)
-        return InjectedFault(details: cluster.names(targets), duration: random.duration(0...3)) {
-            for target in targets { try cluster.start(target) }
-        }
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        let targets = cluster.targets(scope, &random)
+        let killed = cluster.hold(targets)
+        return InjectedFault(
+            members: targets, description: "killed \(cluster.names(targets))", duration: random.duration(0...3),
+            heal: {
+                try cluster.release(targets)
+                return evidence("processes ended", killed)
+            })
     }
 }
 
 /// Pauses members with SIGSTOP and resumes them, simulating a VM migration or a long GC pause.
 struct PauseNemesis: Nemesis {
-    let name = "pause"
-
-    func strike(_ cluster: LocalCluster, _ random: inout RunRandom) throws -> InjectedFault? {
-        let targets = cluster.targets(&random)
-        for target in targets { cluster.pause(target) }
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        let targets = cluster.targets(.any, &random)
+        targets.forEach(cluster.pause)
         // Pauses range from about one election timeout to longer than the workloads' lease TTLs.
-        return InjectedFault(details: cluster.names(targets), duration: random.duration(0.2...5)) {
-            for target in targets { cluster.resume(target) }
-        }
+        return InjectedFault(
+            members: targets, description: "paused \(cluster.names(targets))", duration: random.duration(0.2...5),
+            heal: {
+                defer { targets.forEach(cluster.resume) }
+                return evidence("processes seen stopped", targets.count(where: cluster.isStopped))
+            })
     }
 }
 
-/// Skews the members' clocks.
-struct ClockNemesis: Nemesis {
-    let name = "clock"
-    /// The clock drift that leases tolerate; see docs/guarantees.md.
-    private static let rates = 0.99...1.01
-
-    func strike(_ cluster: LocalCluster, _ random: inout RunRandom) throws -> InjectedFault? {
-        let target = cluster.targets(&random)[0]
-        let rate = Double.random(in: Self.rates, using: &random)
-        if random.oneIn(4) {
-            // Changing the rate in a running process would make its monotonic clock jump, so restart it.
-            cluster.kill([target])
-            try cluster.start(target, clock: .all(rate: rate))
-            return strike(cluster, target, "rate", .real(rate), &random)
-        }
-        let (offset, wallRate) = (
-            Self.offset(&random), random.oneIn(2) ? 1 : Double.random(in: 0.1...10, using: &random)
-        )
-        guard try cluster.setWallClock(target, offsetSeconds: offset, rate: wallRate) else {
-            cluster.kill([target])
-            try cluster.start(target, clock: .wall(offsetSeconds: offset, rate: wallRate))
-            return strike(cluster, target, "offset_s", .int(Int64(offset)), &random)
-        }
-        return strike(cluster, target, "offset_s", .int(Int64(offset)), &random)
+/// Lets members run only in short slices, as a cgroup's CPU quota does. Signals need no privileges.
+struct StarvationNemesis: Nemesis {
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        let targets = cluster.targets(.any, &random)
+        let milliseconds = 50 + random.below(250)
+        var stops = 0
+        return InjectedFault(
+            members: targets, description: "5 ms of CPU every \(milliseconds) ms for \(cluster.names(targets))",
+            duration: random.duration(2...6),
+            sustain: {
+                targets.forEach(cluster.pause)
+                Thread.sleep(forTimeInterval: Double(milliseconds) / 1000)
+                stops += targets.count(where: cluster.isStopped)
+                targets.forEach(cluster.resume)
+                Thread.sleep(forTimeInterval: 0.005)
+            }, heal: { evidence("stops seen", stops) })
     }
+}
 
-    private func strike(
-        _ cluster: LocalCluster, _ target: Int, _ what: String, _ value: HistoryValue, _ random: inout RunRandom
-    ) -> InjectedFault {
-        InjectedFault(
-            details: .object(["member": .text(cluster.addresses[target].name), what: value]),
-            duration: random.duration(1...4)
-        ) {
-            // Resetting the wall clock causes another jump.
-            _ = try cluster.setWallClock(target, offsetSeconds: 0, rate: 1)
+/// Lowers a member's limit of open files, and uses up the rest with idle connections.
+struct DescriptorNemesis: Nemesis {
+    private static let name = "descriptors"
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
+        let cluster = context.cluster
+        let target = cluster.targets(.one, &random)[0]
+        try context.require("\(cluster.names([target])) served") { cluster.isServing(target) }
+        guard let process = cluster.processID(target) else { return nil }
+        let table = "/proc/\(process)/fd"
+        /// Fails if another fault has killed the process.
+        func prlimit(_ arguments: String...) -> String? {
+            guard cluster.processID(target) == process else { return nil }
+            return try? Machine.run("prlimit", ["--pid", "\(process)"] + arguments)
         }
+        guard let original = prlimit("--nofile", "--output=SOFT", "--noheadings") else { return nil }
+        let limit = Machine.names(in: table).count + random.below(4)
+        // A member that cannot open its next file may stop, as after any storage error.
+        cluster.allowExit(target, with: cluster.target.storageExits, for: Self.name)
+        let isLimited = prlimit("--nofile=\(limit):") != nil
+        var idle = (0..<16).compactMap { _ in try? LoopbackSocket.connecting(to: cluster.addresses[target].clientPort) }
+        let isFull = isLimited && eventually(within: .seconds(1)) { Machine.names(in: table).count >= limit }
+        return InjectedFault(
+            members: [target], description: "limited \(cluster.names([target])) to \(limit) descriptors",
+            duration: random.duration(1...5),
+            heal: {
+                _ = prlimit("--nofile=\(original):")
+                idle.removeAll()
+                try context.require("\(cluster.names([target])) served again") {
+                    cluster.processID(target) != process || cluster.isServing(target)
+                }
+                let hasExited = cluster.forbidExit(target, for: Self.name)
+                try cluster.start(target)
+                return hasExited ? "it stopped with a storage error" : isFull ? "all descriptors were in use" : nil
+            })
     }
+}
 
-    /// Returns an offset between one second and about four years, in either direction.
-    private static func offset(_ random: inout RunRandom) -> Int {
-        let size = 1 << random.below(28)
-        return random.oneIn(2) ? size : -size
+extension LocalCluster {
+    /// Whether the kernel reports a member's process as stopped.
+    fileprivate func isStopped(_ index: Int) -> Bool {
+        processID(index).map { Machine.text(of: "/proc/\($0)/stat").contains(") T ") } ?? false
     }
 }

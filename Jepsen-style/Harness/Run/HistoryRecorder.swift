@@ -16,6 +16,7 @@ package final class HistoryRecorder: Sendable {
 
     private struct State {
         var counts = Counts()
+        var faults: [FaultRecord] = []
         var text = ""
         /// Whether a write failed. A history truncated by a full disk must not pass as valid.
         var isBroken = false
@@ -36,7 +37,7 @@ package final class HistoryRecorder: Sendable {
     package var counts: Counts { state.withLock { $0.counts } }
 
     /// Nanoseconds since the start of the run, including time that the machine was suspended.
-    private var time: Int64 { Int64((ContinuousClock.now - start) / .nanoseconds(1)) }
+    var time: Int64 { Int64((ContinuousClock.now - start) / .nanoseconds(1)) }
 
     package func record(_ event: HistoryEvent) {
         state.withLock { state in
@@ -63,6 +64,13 @@ package final class HistoryRecorder: Sendable {
             if isCounted { state.counts.faults[fault, default: 0] += 1 }
         }
     }
+
+    func record(healed fault: FaultRecord) {
+        record(fault: "\(fault.name)-healed", fault.effect.map(HistoryValue.text) ?? .null, isCounted: false)
+        state.withLock { $0.faults.append(fault) }
+    }
+
+    var faults: [FaultRecord] { state.withLock { $0.faults.sorted { $0.start < $1.start } } }
 
     /// Flushes the buffer and returns whether the whole history was written.
     package func finish() -> Bool {

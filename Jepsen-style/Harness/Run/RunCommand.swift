@@ -10,27 +10,70 @@ package struct RunCommand {
 
     package func run() -> CheckCommand.Outcome {
         do {
-            let result = try TrialRun(try options()).run()
-            return CheckCommand.Outcome(code: result.code, output: result.text)
+            var options = try options()
+            let adapter = try Self.adapter(arguments)
+            let workload = try Workloads.named(options.workload, on: adapter)
+            let target: any Target =
+                try adapter ?? ConcordTarget(program: Self.server(options.program), snapshotAfter: "32KiB")
+            let skipped = options.skipImpossibleFaults(adapter: adapter)
+            guard skipped.isEmpty || !options.nemeses.isEmpty else {
+                throw RunError("no fault can be injected: " + skipped.joined(separator: "; "))
+            }
+            let directory = try Self.store(arguments, name: options.name)
+            for line in skipped { StandardStream.error.write("skipped     \(line.printable)\n") }
+            var report = try TrialRun(options, target: target, workload: workload, directory: directory).run()
+            report.skipped = skipped
+            do {
+                try report.write()
+            } catch {
+                report.failures.append("the report could not be written: \(error)")
+            }
+            return CheckCommand.Outcome(code: report.code, output: report.text)
         } catch {
             return CheckCommand.Outcome(code: .usage, error: "concord-jepsen run: \("\(error)".printable)\n")
         }
     }
 
-    private func options() throws -> TrialRun.Options {
+    private func options() throws -> RunOptions {
         let names = arguments[RunDeclaration.nemesis]
         guard names == ["none"] || !names.contains("none"), Set(names).count == names.count else {
             throw RunError("--nemesis must not repeat a kind or combine 'none' with others")
         }
-        let program = try RunCommand.server(arguments[RunDeclaration.program])
-        return TrialRun.Options(
-            workload: arguments[RunDeclaration.workload], nemeses: names.filter { $0 != "none" },
-            time: arguments[RunDeclaration.time],
-            seed: arguments[RunDeclaration.seed].map { UInt64($0) } ?? UInt64.random(in: 0...UInt64(Int.max)),
-            directory: try RunCommand.newDirectory(arguments[RunDeclaration.store]),
-            membersCount: arguments[RunDeclaration.members], program: program,
-            clientsCount: arguments[RunDeclaration.clients], rate: arguments[RunDeclaration.rate],
-            checkSeconds: arguments[JepsenDeclaration.seconds])
+        let workload = arguments[RunDeclaration.workload]
+        let clientsCount = arguments[RunDeclaration.clients] ?? RunOptions.defaultClients(of: workload)
+        guard clientsCount >= Workloads.clientsMin(workload) else {
+            throw RunError("the workload '\(workload)' needs at least \(Workloads.clientsMin(workload)) clients")
+        }
+        return RunOptions(
+            target: arguments[RunDeclaration.target], workload: workload, nemeses: names.filter { $0 != "none" },
+            time: arguments[RunDeclaration.time], seed: Self.seed(arguments),
+            membersCount: arguments[RunDeclaration.members], clientsCount: clientsCount,
+            rate: arguments[RunDeclaration.rate], checkSeconds: arguments[JepsenDeclaration.seconds],
+            program: arguments[RunDeclaration.program], oldProgram: try Self.oldServer(arguments))
+    }
+
+    static func seed(_ arguments: ParsedArguments) -> UInt64 {
+        UInt64(arguments[RunDeclaration.seed] ?? Int.random(in: 0..<1_000_000_000))
+    }
+
+    /// - Returns: `nil` if the target is Concord.
+    static func adapter(_ arguments: ParsedArguments) throws -> AdapterTarget? {
+        let target = arguments[RunDeclaration.target]
+        return target == "concord" ? nil : try AdapterTarget(target)
+    }
+
+    static func oldServer(_ arguments: ParsedArguments) throws -> String? {
+        guard let path = arguments[RunDeclaration.oldProgram] else { return nil }
+        guard FileManager.default.isExecutableFile(atPath: path) else {
+            throw RunError("--old-concordd: there is no program '\(path)'")
+        }
+        return URL(fileURLWithPath: path).path
+    }
+
+    /// Creates the directory of `--store`, or by default one below `store`.
+    static func store(_ arguments: ParsedArguments, name: String) throws -> String {
+        let stamp = Date().ISO8601Format(.init(timeSeparator: .omitted, includingFractionalSeconds: true))
+        return try newDirectory(arguments[RunDeclaration.store] ?? "store/\(stamp)-\(name.prefix(80))")
     }
 
     /// Returns the path of the server binary to test.
@@ -40,7 +83,7 @@ package struct RunCommand {
         guard FileManager.default.isExecutableFile(atPath: program) else {
             throw RunError("there is no program '\(program)': build it, or say where it is with --concordd")
         }
-        return program
+        return URL(fileURLWithPath: program).path
     }
 
     package static func besideThisProgram(_ name: String) throws -> String {
@@ -55,6 +98,7 @@ package struct RunCommand {
         guard try FileManager.default.contentsOfDirectory(atPath: absolute).isEmpty else {
             throw RunError("--store \(path) is not empty: give a new directory")
         }
-        return absolute
+        // Disk faults recognise files by their real paths.
+        return URL(fileURLWithPath: absolute).resolvingSymlinksInPath().path
     }
 }

@@ -3,10 +3,10 @@ import ConcordCommandLine
 /// The command line of `concord-jepsen run`.
 enum RunDeclaration {
     static let workload = Flag(
-        "workload", short: "w", .choice(of: Workloads.names), default: "register",
+        "workload", short: "w", .name(of: Workloads.names), default: "register",
         help: "The client operations to run and check.")
     static let nemesis = Flag(
-        "nemesis", short: "n", .list(of: .choice(of: Nemeses.names)), default: "none",
+        "nemesis", short: "n", .list(of: .name(of: ["none"] + NemesisKind.names)), default: "none",
         help: "The faults to inject; separate several kinds with commas.")
     static let time = Flag(
         "time", short: "t", .duration(in: .seconds(1)...(.seconds(86_400))), default: "60s",
@@ -14,12 +14,16 @@ enum RunDeclaration {
     static let seed = OptionalFlag(
         "seed", .integer(in: 0...Int.max),
         help: "Seeds the choice of requests and faults; random by default.")
-    static let store = Flag(
-        required: "store", .path("DIR"), help: "Where the history, the members' logs and their data go; new or empty.")
+    static let store = OptionalFlag(
+        "store", .path("DIR"), help: "A new or empty directory for the results; by default a new one below ./store.")
+    static let target = Flag(
+        "target", .path("NAME"), default: "concord", help: "The system to test: concord, etcd or the path of an adapter.")
+    static let oldProgram = OptionalFlag(
+        "old-concordd", .path("PATH"), help: "The older server that the 'upgrade' fault starts from.")
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "How many members.")
     static let program = OptionalFlag(
         "concordd", .path("PATH"), help: "The server to test; by default the one beside this program.")
-    static let clients = Flag("clients", .integer(in: 1...200), default: "10", help: "How many clients.")
+    static let clients = OptionalFlag("clients", .integer(in: 1...200), help: "How many clients; by default 10, or 30 for mix.")
     static let rate = Flag(
         "rate", .integer(in: 1...100_000), default: "400",
         help: "Operations per second, across all clients.")
@@ -27,13 +31,13 @@ enum RunDeclaration {
     static let command = CommandDeclaration(
         "run", summary: "Runs a cluster, injects faults and checks what clients saw.",
         discussion: """
-            Starts members on this machine, which reach each other through a proxy. Clients send every request once. \
+            Starts members on this machine, which reach each other through a proxy. \
             Finally, all faults are healed and everything is read again. DIR/history.jsonl holds what clients saw and \
             what was done to the members; 'concord-jepsen check --workload' checks it again.
 
-            The 'clock' nemesis needs Debian's faketime package.
+            'concord-jepsen list' shows the workloads and faults. Faults that this machine cannot do are skipped.
             """,
-        flags: [workload, nemesis, time, seed, store, members, program, clients, rate, JepsenDeclaration.seconds],
+        flags: [workload, nemesis, time, seed, store, target, members, program, oldProgram, clients, rate, JepsenDeclaration.seconds],
         examples: [
             .init("run --store /tmp/run1", "Registers for a minute, without faults"),
             .init(
@@ -43,4 +47,13 @@ enum RunDeclaration {
                 "run --workload lock --nemesis pause --store /tmp/run3", "Locks with stalled holders and paused members"
             ),
         ])
+}
+
+extension ValueParser where Value == String {
+    /// A choice among too many words to show in the help's flag column.
+    static func name(of words: [String]) -> ValueParser<String> {
+        ValueParser(placeholder: "NAME", expectation: "one of " + words.joined(separator: ", ")) {
+            words.contains($0) ? $0 : nil
+        }
+    }
 }

@@ -2,23 +2,24 @@ import ConcordChecker
 import ConcordCommandLine
 import Foundation
 
-/// The human-readable result of a run.
+/// The result of a run.
 struct RunReport {
-    let options: TrialRun.Options
-    let counts: HistoryRecorder.Counts
-    let seconds: Double
+    let options: RunOptions
+    let directory: String
+    let target: String
+    let started = Date()
+    /// When the clients began and ended their work, on the history's clock.
+    var began: Int64 = 0
+    var ended: Int64 = 0
+    var counts = HistoryRecorder.Counts()
+    var faults: [FaultRecord] = []
+    var skipped: [String] = []
     var verdict = Verdict.unknown("the history was not checked")
     var history: History?
     /// Cluster failures that the history does not show, such as members that crashed or did not recover.
     var problems: [String] = []
     /// Harness failures that make the run inconclusive.
     var failures: [String] = []
-
-    init(options: TrialRun.Options, counts: HistoryRecorder.Counts, seconds: Double) {
-        self.options = options
-        self.counts = counts
-        self.seconds = seconds
-    }
 
     var code: ExitCode {
         if case .violation = verdict { return .failure }
@@ -27,8 +28,10 @@ struct RunReport {
         return .success
     }
 
+    var label: String { code == .success ? "valid" : code == .failure ? "VIOLATED" : "unknown" }
+
     var text: String {
-        let faults = counts.faults.sorted { $0.key < $1.key }.map { "\($0.value) × \($0.key)" }
+        let seconds = Double(ended - began) / 1e9
         let rate = Int(Double(counts.ok) / max(seconds, 0.001))
         var text = """
             workload    \(options.workload), \(options.membersCount) members, \(options.clientsCount) clients, \
@@ -37,16 +40,22 @@ struct RunReport {
 
             """
         if counts.deliveries > 0 { text += "deliveries  \(counts.deliveries)\n" }
-        text += "faults      \(faults.isEmpty ? "none" : faults.joined(separator: ", "))\n"
+        if counts.faults.isEmpty { text += "faults      none\n" }
+        for (name, count) in counts.faults.sorted(by: { $0.key < $1.key }) {
+            let effects = faults.filter { $0.name == name }.compactMap(\.effect)
+            let example = effects.last.map { " (last: \($0.printable))" } ?? ""
+            text += "faults      \(count) × \(name), \(effects.count) with a visible effect\(example)\n"
+        }
         for problem in problems { text += "problem     \(problem.printable)\n" }
         for failure in failures { text += "run         \(failure.printable)\n" }
-        text += "history     \(options.directory)/history.jsonl\n"
-        text += "logs        \(options.directory)/m1.log and so on\n"
-        switch code {
-        case .success: text += "verdict     valid\n"
-        case .failure: text += "verdict     VIOLATED\n"
-        case .usage, .partial, .unavailable, .noSpace, .outputFailed: text += "verdict     unknown\n"
-        }
+        text += """
+            command     \(options.command)
+            history     \(directory)/history.jsonl
+            logs        \(directory)/m1.log and so on
+            report      \(directory)/report.html
+            verdict     \(label)
+
+            """
         return text + explanation
     }
 

@@ -53,3 +53,14 @@ package final class RunSignal: Sendable {
 
     package func wait() { while !wait(for: .seconds(3600)) {} }
 }
+
+/// Polls `condition`, and returns whether it held before the time was over.
+@discardableResult
+func eventually(within time: Duration, _ condition: () throws -> Bool) rethrows -> Bool {
+    let deadline = ContinuousClock.now + time
+    while try !condition() {
+        guard ContinuousClock.now < deadline else { return false }
+        Thread.sleep(forTimeInterval: 0.05)
+    }
+    return true
+}

@@ -5,67 +5,105 @@ import Synchronization
 
 /// One run: starts a cluster and clients, injects faults and checks the history.
 struct TrialRun {
-    struct Options: Sendable {
-        var workload: String
-        var nemeses: [String]
-        var time: Duration
-        var seed: UInt64
-        var directory: String
-        var membersCount: Int
-        var program: String
-        var clientsCount: Int
-        var rate: Int
-        var checkSeconds: Int
-    }
+    /// How long clients keep working once the cluster has recovered.
+    private static let calmSeconds = 2.0
 
-    /// The time allowed for recovery after the last fault. It is generous even for a slow machine.
-    private static let recoveryTime = Duration.seconds(60)
-
-    let options: Options
+    private let options: RunOptions
+    private let directory: String
     private let cluster: LocalCluster
     private let recorder: HistoryRecorder
     private let workload: any Workload
 
-    init(_ options: Options) throws {
+    init(_ options: RunOptions, target: any Target, workload: any Workload, directory: String) throws {
         self.options = options
-        let clock = options.nemeses.contains("clock") ? MemberClock() : nil
-        guard clock != nil || !options.nemeses.contains("clock") else { throw RunError(MemberClock.missing) }
+        self.directory = directory
+        self.workload = workload
+        let needs = options.kinds.flatMap(\.needs)
         cluster = try LocalCluster(
-            options.membersCount, program: options.program, directory: options.directory, clock: clock)
-        recorder = try HistoryRecorder(path: options.directory + "/history.jsonl")
-        workload = Workloads.named(options.workload)
+            options.membersCount, target: target, directory: directory,
+            clock: needs.contains(.fakeClock) ? MemberClock() : nil, hasFaultyDisks: needs.contains(.faultyDisk))
+        recorder = try HistoryRecorder(path: directory + "/history.jsonl")
+        guard needs.contains(.oldServer) else { return }
+        for index in cluster.addresses.indices { cluster.configure(index) { $0.program = options.oldProgram } }
     }
 
-    func run() throws -> RunReport {
-        defer { cluster.end() }
-        Interruption.install { [cluster, recorder, options] in
+    func run() -> RunReport {
+        Interruption.install { [cluster, recorder, directory] in
             cluster.end()
+            cluster.removeFiles(includingData: true)
             _ = recorder.finish()
-            StandardStream.error.write("interrupted; the history so far is in \(options.directory)/history.jsonl\n")
+            StandardStream.error.write("interrupted; the history so far is in \(directory)/history.jsonl\n")
         }
-        cluster.proxy.start()
+        var report = RunReport(options: options, directory: directory, target: cluster.target.name)
+        do {
+            try start()
+            exercise(&report)
+            cluster.end()
+            report.problems = cluster.unexpectedEnds + report.problems
+            check(&report)
+        } catch {
+            cluster.end()
+            report.failures += ["\(error)"] + cluster.unexpectedEnds
+        }
+        if let adapterFailure {
+            // A broken adapter makes a healthy cluster look unavailable.
+            report.failures.insert(adapterFailure, at: 0)
+            report.problems = []
+        }
+        cluster.removeFiles(includingData: report.code == .success)
+        return report
+    }
+
+    private var adapterFailure: String? { (cluster.target as? AdapterTarget)?.failure }
+
+    private var isBroken: Bool { adapterFailure != nil || !cluster.unexpectedEnds.isEmpty }
+
+    private func start() throws {
+        cluster.proxy.start(seed: options.seed)
         for index in cluster.addresses.indices { try cluster.start(index) }
-        let absent = cluster.waitUntilReady(within: Self.recoveryTime)
+        let absent = waitUntilServing()
         guard absent.isEmpty else {
-            throw RunError(
-                "the cluster did not start; see the log of \(absent.joined(separator: ", ")) in \(options.directory)")
+            throw RunError("the cluster did not start; see the log of \(cluster.names(absent)) in \(directory)")
         }
         try workload.prepare(client(options.clientsCount))
+    }
 
-        let (faultsEnd, stepsEnd, healed) = (RunSignal(), RunSignal(), RunSignal())
-        let clients = startClients(until: stepsEnd, healed: healed)
-        let start = ContinuousClock.now
-        let failures = runNemeses(until: faultsEnd)
+    /// - Returns: the members through which no write was committed in time.
+    private func waitUntilServing() -> [Int] {
+        var waiting = Array(cluster.addresses.indices)
+        eventually(within: FaultContext.recoveryTime) {
+            waiting.removeAll(where: cluster.isServing)
+            return waiting.isEmpty || isBroken
+        }
+        return waiting
+    }
+
+    private func exercise(_ report: inout RunReport) {
+        let (stepsEnd, recovered) = (RunSignal(), RunSignal())
+        report.began = recorder.time
+        let clients = startClients(until: stepsEnd, recovered: recovered)
+        for (name, error) in runNemeses() {
+            if let failure = error as? RecoveryFailure {
+                report.problems.append(failure.message)
+            } else {
+                report.failures.append("the nemesis '\(name)' failed: \(error)")
+            }
+        }
+        // A nemesis that gave up has not healed its fault.
+        if report.problems.isEmpty, report.failures.isEmpty {
+            let silent = waitUntilServing()
+            if silent.isEmpty {
+                recovered.set()
+                if !options.nemeses.isEmpty { Thread.sleep(forTimeInterval: Self.calmSeconds) }
+            } else if !isBroken {
+                report.problems.append(
+                    "\(cluster.names(silent)) accepted no write within \(FaultContext.recoveryTime) after the last fault")
+            }
+        }
         stepsEnd.set()
-        let seconds = (ContinuousClock.now - start) / .seconds(1)
-        let silent = cluster.waitUntilReady(within: Self.recoveryTime)
-        healed.set()
+        report.ended = recorder.time
         clients.join()
-        var problems = cluster.unexpectedEnds
-        problems += workload.problems
-        problems += silent.map { "\($0) was not ready \(Self.recoveryTime) after the last fault was healed" }
-        cluster.end()
-        return report(seconds: seconds, problems: problems, failures: failures)
+        report.problems += workload.problems
     }
 
     private func client(_ index: Int) -> WorkloadClient {
@@ -74,68 +112,60 @@ struct TrialRun {
             seed: options.seed, pause: .seconds(Double(options.clientsCount) / Double(options.rate)))
     }
 
-    private func startClients(until end: RunSignal, healed: RunSignal) -> RunThreads {
-        let threads = RunThreads()
+    private func startClients(until end: RunSignal, recovered: RunSignal) -> RunThreads {
+        let (threads, idle) = (RunThreads(), RunSignal())
+        let working = Mutex(options.clientsCount)
         for index in 0..<options.clientsCount {
             threads.start("client \(index)") {
                 let client = client(index)
                 let actor = workload.actor(index)
                 while !end.isSet { actor.step(client) }
-                healed.wait()
-                actor.finish(client)
+                working.withLock { count in
+                    count -= 1
+                    if count == 0 { idle.set() }
+                }
+                // Final reads begin after every client's last write.
+                idle.wait()
+                if recovered.isSet { actor.finish(client) }
             }
         }
         return threads
     }
 
     /// Injects faults for the duration of the run, then heals them.
-    /// - Returns: the errors of any nemeses that failed.
-    private func runNemeses(until end: RunSignal) -> [String] {
+    /// - Returns: the nemeses that failed.
+    private func runNemeses() -> [(name: String, error: any Error)] {
         let threads = RunThreads()
-        let failures = FailureList()
-        for (number, name) in Nemeses.names.enumerated() where options.nemeses.contains(name) {
-            guard let nemesis = Nemeses.named(name) else { continue }
-            let random = RunRandom(seed: options.seed, stream: UInt64(number))
-            threads.start("nemesis \(name)") {
-                do {
-                    try Nemeses.run(
-                        nemesis, of: options.nemeses.count, on: cluster, random: random, recorder: recorder, until: end)
-                } catch {
-                    failures.append("the nemesis '\(name)' failed: \(error)")
+        let context = FaultContext(cluster: cluster, recorder: recorder, options: options)
+        let errors = Mutex<[(name: String, error: any Error)]>([])
+        for (number, kind) in NemesisKind.all.enumerated() where options.nemeses.contains(kind.name) {
+            threads.start("nemesis \(kind.name)") {
+                do { try context.run(kind, random: RunRandom(seed: options.seed, stream: UInt64(number))) } catch {
+                    errors.withLock { $0.append((kind.name, error)) }
+                    context.end.set()
                 }
             }
         }
-        end.wait(for: options.time)
-        end.set()
+        eventually(within: options.time) { context.end.isSet || isBroken }
+        context.end.set()
         threads.join()
-        return failures.all
+        return errors.withLock { $0 }
     }
 
-    private func report(seconds: Double, problems: [String], failures: [String]) -> RunReport {
-        var report = RunReport(options: options, counts: recorder.counts, seconds: seconds)
-        report.problems = problems
-        report.failures = failures
-        for name in options.nemeses where report.counts.faults[name] == nil {
-            report.failures.append("the nemesis '\(name)' never struck")
+    private func check(_ report: inout RunReport) {
+        (report.counts, report.faults) = (recorder.counts, recorder.faults)
+        for name in options.nemeses where !report.faults.contains(where: { $0.name == name && $0.effect != nil }) {
+            let what = report.counts.faults[name] == nil ? "never struck" : "showed no effect"
+            report.failures.append("the nemesis '\(name)' \(what)")
         }
         if !recorder.finish() { report.failures.append("the history could not be written") }
         do throws(CheckError) {
             let result = try CheckResult(
-                file: options.directory + "/history.jsonl", workload: workload, name: options.workload,
+                file: directory + "/history.jsonl", workload: workload, name: options.workload,
                 seconds: options.checkSeconds)
             (report.verdict, report.history) = (result.verdict, result.history)
         } catch {
             report.failures.append("the history could not be read: \(error.message)")
         }
-        return report
     }
-}
-
-/// Collects error messages from several threads.
-private final class FailureList: Sendable {
-    private let failures = Mutex<[String]>([])
-
-    var all: [String] { failures.withLock { $0 } }
-
-    func append(_ failure: String) { failures.withLock { $0.append(failure) } }
 }

@@ -107,9 +107,12 @@ package final class LoopbackSocket: Sendable {
     // MARK: Sending and receiving
 
     package func receive(_ countMax: Int = 1 << 16) -> Transfer {
-        var bytes = [UInt8](repeating: 0, count: countMax)
-        let count = unsafe bytes.withUnsafeMutableBytes { unsafe recv(descriptor, $0.baseAddress, $0.count, 0) }
-        if count > 0 { return .moved(Array(bytes.prefix(count))) }
+        var count = 0
+        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: countMax) { buffer, filled in
+            count = unsafe recv(descriptor, buffer.baseAddress, countMax, 0)
+            filled = max(count, 0)
+        }
+        if count > 0 { return .moved(bytes) }
         if count == 0 { return .ended }
         return errno == EAGAIN || errno == EINTR ? .blocked : .failed(SocketError("receive").description)
     }
@@ -120,6 +123,12 @@ package final class LoopbackSocket: Sendable {
         let count = unsafe bytes.withUnsafeBytes { unsafe Glibc.send(descriptor, $0.baseAddress, $0.count, flags) }
         if count >= 0 { return .moved(Array(bytes.dropFirst(count))) }
         return errno == EAGAIN || errno == EINTR ? .blocked : .failed(SocketError("send").description)
+    }
+
+    /// Makes closing the socket send a TCP reset.
+    func resetOnClose() {
+        var option = linger(l_onoff: 1, l_linger: 0)
+        _ = unsafe setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &option, socklen_t(MemoryLayout<linger>.size))
     }
 
     /// Shuts down the sending half of the connection.
@@ -143,8 +152,12 @@ package struct SocketPoll {
 
     /// - Returns: the index to pass to `isReady`.
     package mutating func add(_ socket: LoopbackSocket, reading: Bool = false, writing: Bool = false) -> Int {
+        add(descriptor: socket.descriptor, reading: reading, writing: writing)
+    }
+
+    mutating func add(descriptor: Int32, reading: Bool = false, writing: Bool = false) -> Int {
         let events = (reading ? POLLIN : 0) | (writing ? POLLOUT : 0)
-        entries.append(pollfd(fd: socket.descriptor, events: Int16(events), revents: 0))
+        entries.append(pollfd(fd: descriptor, events: Int16(events), revents: 0))
         return entries.count - 1
     }
 

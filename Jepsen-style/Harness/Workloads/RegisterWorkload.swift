@@ -8,14 +8,16 @@ package final class RegisterWorkload: Workload {
     private static let keysCount = 8
     /// Clients switch to new keys after this many operations, because checking one key takes superlinear time.
     private static let operationsOfKeys = 2000
-    /// The total time for which a client retries its final reads.
-    fileprivate static let lastReadsTime = Duration.seconds(30)
     static let root = "/jepsen/registers"
 
     private let operationsCount = Atomic<Int>(0)
     private let lastValue = Atomic<Int>(0)
+    fileprivate let finalKeysCount = Atomic<Int>(0)
+    fileprivate let finalReads = FinalReads()
 
     package init() {}
+
+    package var problems: [String] { finalReads.problems }
 
     package func prepare(_ client: WorkloadClient) throws {}
 
@@ -67,16 +69,12 @@ private final class RegisterActor: WorkloadActor {
         }
     }
 
-    /// Reads every key through every member. Unanswered reads are retried, since they could hide a lost write.
+    /// Reads every key through every member.
     func finish(_ client: WorkloadClient) {
-        let deadline = ContinuousClock.now + RegisterWorkload.lastReadsTime
-        // The last client only sets up the run and does no final reads.
-        let readersCount = client.clientsCount - 1
-        for (position, key) in workload.allKeys.enumerated() where position % readersCount == client.index {
+        let keys = workload.allKeys
+        while case let position = workload.finalKeysCount.add(1, ordering: .relaxed).oldValue, position < keys.count {
             for member in 0..<client.membersCount {
-                while !read(key, client, port: client.port(member)), ContinuousClock.now < deadline {
-                    client.wait(.milliseconds(100))
-                }
+                workload.finalReads.read(keys[position]) { read(keys[position], client, port: client.port(member)) }
             }
         }
     }
@@ -85,7 +83,7 @@ private final class RegisterActor: WorkloadActor {
     @discardableResult
     private func read(_ key: String, _ client: WorkloadClient, port: UInt16? = nil) -> Bool {
         known = nil
-        let completion = client.perform("read", key: key) {
+        let completion = client.perform("read", key: key, isPaced: port == nil) {
             switch client.send("GET", target(key), port: port) {
             case .done(let answer):
                 let text = answer.document["value"]?.text ?? ""

@@ -1,4 +1,5 @@
 package import ConcordChecker
+import Synchronization
 
 /// A pattern of client operations and the check for the resulting history.
 package protocol Workload: Sendable {
@@ -38,4 +39,20 @@ package protocol WorkloadActor {
 
 extension WorkloadActor {
     package func finish(_ client: WorkloadClient) {}
+}
+
+/// Retries the reads at the end of a run, since an unanswered one could hide a lost write.
+final class FinalReads: Sendable {
+    private static let time = Duration.seconds(30)
+    private let unread = Mutex<String?>(nil)
+
+    var problems: [String] {
+        unread.withLock { $0.map { ["\($0) could not be read within \(Self.time) after the faults were healed"] } ?? [] }
+    }
+
+    /// - Parameter attempt: returns whether the read was answered.
+    func read(_ subject: String, _ attempt: () -> Bool) {
+        guard problems.isEmpty, !eventually(within: Self.time, attempt) else { return }
+        unread.withLock { $0 = subject }
+    }
 }

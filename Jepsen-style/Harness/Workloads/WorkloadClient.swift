@@ -10,6 +10,10 @@ package final class WorkloadClient {
         case fail(String)
         /// The operation may have taken effect, or may do so later.
         case info(String)
+
+        var value: HistoryValue? {
+            if case .ok(let value, _) = self { value } else { nil }
+        }
     }
 
     /// The request timeout. It is longer than an election, so that most requests survive one.
@@ -31,6 +35,11 @@ package final class WorkloadClient {
     /// The process ID in the history. It changes after an unknown outcome, because that operation stays pending
     /// forever.
     private(set) var process: Int
+    private var idempotencyKeysCount = 0
+    /// How long a write with an idempotency key is retried. Most faults are shorter.
+    private static let retryTime = Duration.seconds(10)
+    /// Members are chosen by a generator of their own, so that retries do not shift the choice of operations.
+    private var routing: RunRandom
 
     /// - Parameter ports: the members' client ports.
     /// - Parameter pause: the mean pause before each operation.
@@ -43,6 +52,7 @@ package final class WorkloadClient {
         self.recorder = recorder
         self.pause = pause
         random = RunRandom(seed: seed, stream: UInt64(index) + 1000)
+        routing = RunRandom(seed: seed, stream: UInt64(index) + 2000)
         process = index
     }
 
@@ -50,8 +60,8 @@ package final class WorkloadClient {
     /// most of a run waiting for paused members.
     package func anyPort() -> UInt16 {
         let answering = ports.filter { silentSince[$0].map { .now - $0 > Self.avoidedTime } ?? true }
-        let candidates = answering.isEmpty || random.oneIn(20) ? ports : answering
-        return candidates[random.below(candidates.count)]
+        let candidates = answering.isEmpty || routing.oneIn(20) ? ports : answering
+        return candidates[routing.below(candidates.count)]
     }
 
     package func port(_ member: Int) -> UInt16 { ports[member % ports.count] }
@@ -73,6 +83,30 @@ package final class WorkloadClient {
         let request = HTTPClient.Request("PUT", target, headers: headers, body: Array(text.utf8))
         return send(request, to: anyPort(), within: Self.answerTime)
     }
+
+    /// Sends a write with an idempotency key, and repeats it at any member while its outcome is unknown. It also
+    /// repeats some answered writes, as if the answer had been lost.
+    func sendIdempotent(
+        _ method: String, _ target: String, header: (String, String)? = nil, text: String? = nil,
+        json: HistoryValue? = nil
+    ) -> Effect {
+        idempotencyKeysCount += 1
+        var request = HTTPClient.Request(method, target, body: (json?.json ?? text).map { Array($0.utf8) })
+        request.headers = [("Idempotency-Key", "\(index)-\(idempotencyKeysCount)")]
+        if let header { request.headers.append(header) }
+        if json != nil { request.headers.append(("Content-Type", "application/json")) }
+        var effect = send(request, to: anyPort(), within: Self.answerTime)
+        if case .none = effect { return effect }
+        if effect.isEvaluated, !routing.oneIn(20) { return effect }
+        eventually(within: Self.retryTime) {
+            let retry = send(request, to: anyPort(), within: Self.answerTime)
+            if retry.isEvaluated { effect = retry }
+            return effect.isEvaluated
+        }
+        return effect
+    }
+
+    func note(_ port: UInt16, hasAnswered: Bool) { silentSince[port] = hasAnswered ? nil : .now }
 
     private func send(_ request: HTTPClient.Request, to port: UInt16, within time: Duration) -> Effect {
         let reply = http.send(request, to: port, within: time)
@@ -116,6 +150,28 @@ package final class WorkloadClient {
 }
 
 extension Effect {
+    fileprivate var isEvaluated: Bool {
+        switch self {
+        case .done, .refused: true
+        case .none, .unknown: false
+        }
+    }
+
+    /// The completion of a write that has no result and no reason to be refused.
+    var unconditional: WorkloadClient.Completion {
+        if case .refused(let code, _) = self { .fail(code) } else { completion() }
+    }
+
+    /// Converts the outcome of a read to a completion. A read has no effect, so an unknown outcome is a failure.
+    /// - Parameter missing: the result for `not_found`.
+    func reading(missing: HistoryValue, _ value: (HistoryValue) -> HistoryValue) -> WorkloadClient.Completion {
+        switch self {
+        case .done(let answer): .ok(value(answer.document), revision: answer.revision)
+        case .refused("not_found", let answer): .ok(missing, revision: answer.revision)
+        case .refused(let reason, _), .none(let reason), .unknown(let reason): .fail(reason)
+        }
+    }
+
     /// Converts the outcome of a write to a completion. A refusal is recorded as `ok` with its error code.
     package func completion(_ value: (Answer) -> HistoryValue = { _ in .null }) -> WorkloadClient.Completion {
         switch self {

@@ -1,13 +1,56 @@
 /// Maps command-line names to workloads.
 enum Workloads {
-    static let names = ["register", "lock", "watch", "lease"]
+    static let summaries: KeyValuePairs = [
+        "register": "read, write and compare-and-set",
+        "tree": "nested and sequential nodes, listings, deletions and reads of the past",
+        "append": "transactions that read lists and append to them",
+        "counter": "increments, retried with idempotency keys",
+        "set": "additions that every later read must contain",
+        "queue": "enqueue and dequeue, in order and exactly once",
+        "lock": "holders that stall or crash write to fenced resources",
+        "lease": "leases with ephemeral nodes are renewed, revoked or abandoned",
+        "watch": "watchers follow changes and resume at any member",
+        "topic": "publishers and subscribers of one topic",
+        "service": "instances are registered, drained, taken over and looked up",
+        "mix": "all but tree, on one cluster",
+    ]
+
+    static let names = summaries.map(\.key)
+    private static let mixed = names.filter { $0 != "tree" && $0 != "mix" }
+
+    /// Watches and topics need a reader and a writer.
+    static func clientsMin(_ name: String) -> Int {
+        name == "mix" ? 2 * mixed.count : name == "watch" || name == "topic" ? 2 : 1
+    }
 
     static func named(_ name: String) -> any Workload {
         switch name {
+        case "tree": TreeWorkload()
+        case "append": ObjectWorkload(.append) { AppendDriver() }
+        case "counter": ObjectWorkload(.counter) { CounterDriver() }
+        case "set": ObjectWorkload(.set) { SetDriver() }
+        case "queue": ObjectWorkload(.queue) { QueueDriver() }
         case "lock": LockWorkload()
-        case "watch": WatchWorkload()
         case "lease": LeaseWorkload()
+        case "watch": WatchWorkload()
+        case "topic": TopicWorkload()
+        case "service": ServiceWorkload()
+        case "mix": MixedWorkload(parts: mixed.map { ($0, named($0)) })
         default: RegisterWorkload()
         }
+    }
+
+    /// - Parameter adapter: `nil` for Concord.
+    static func named(_ name: String, on adapter: AdapterTarget?) throws -> any Workload {
+        guard let adapter else { return named(name) }
+        guard adapter.workloads.contains(name) else {
+            throw RunError("\(adapter.name) has only the workloads \(adapter.workloads.joined(separator: ", "))")
+        }
+        let driver: @Sendable () -> any Driver = { AdapterDriver(adapter, workload: name) }
+        if name == "lock" { return AdapterLockWorkload(makeDriver: driver) }
+        guard let kind = ObjectWorkload.Kind(rawValue: name) else {
+            throw RunError("the workload '\(name)' works only with Concord")
+        }
+        return ObjectWorkload(kind, driver: driver)
     }
 }

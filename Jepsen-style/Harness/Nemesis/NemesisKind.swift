@@ -1,0 +1,79 @@
+/// A fault that the command line can name.
+struct NemesisKind: Sendable {
+    enum Need {
+        case fakeClock, faultyDisk, prlimit, concord, oldServer
+        /// The other members must be a quorum, because the fault destroys one member's data.
+        case spareMember
+    }
+
+    let name: String
+    let nemesis: any Nemesis
+    let summary: String
+    let needs: [Need]
+
+    private init(_ name: String, _ nemesis: any Nemesis, _ summary: String, _ needs: Need...) {
+        self.name = name
+        self.nemesis = nemesis
+        self.summary = summary
+        self.needs = needs
+    }
+
+    /// A kind's position selects its random stream, so new kinds go at the end.
+    static let all: [NemesisKind] = [
+        .init("kill", KillNemesis(scope: .any), "SIGKILL of one member, a majority or all"),
+        .init("kill-one", KillNemesis(scope: .one), "SIGKILL of one member, usually the leader"),
+        .init("kill-majority", KillNemesis(scope: .majority), "SIGKILL of a majority"),
+        .init("kill-all", KillNemesis(scope: .all), "SIGKILL of all members"),
+        .init("pause", PauseNemesis(), "SIGSTOP for up to 5 s"),
+        .init("partition", PartitionNemesis(shape: nil), "one of the next five, at random"),
+        .init("leader-alone", PartitionNemesis(shape: .leaderAlone), "the leader is cut off"),
+        .init("halves", PartitionNemesis(shape: .halves), "two groups"),
+        .init("bridge", PartitionNemesis(shape: .bridge), "two groups, and a member that reaches both"),
+        .init("one-way", PartitionNemesis(shape: .oneWay), "a member cannot send, or cannot receive"),
+        .init("ring", PartitionNemesis(shape: .ring), "each member reaches a different majority"),
+        .init("loss", LinkNemesis.loss, "5 to 40 % of the packets need retransmission"),
+        .init("delay", LinkNemesis.delay, "latency of up to 400 ms, with jitter"),
+        .init("slow-link", LinkNemesis.slow, "links carry 1 to 16 KiB/s"),
+        .init("reset", LinkNemesis.reset, "connections are reset in the middle of a message"),
+        .init("clock", ClockNemesis(change: nil), "one of the next two, at random", .fakeClock),
+        .init("clock-jump", ClockNemesis(change: .jump), "a wall clock jumps, and races or crawls", .fakeClock),
+        .init("clock-rate", ClockNemesis(change: .rate), "all clocks of a member drift by up to 1 %", .fakeClock),
+        .init("cpu", StarvationNemesis(), "members run in slices of 5 ms"),
+        .init("descriptors", DescriptorNemesis(), "a member runs out of file descriptors", .prlimit),
+        .init("disk-full", FullDiskNemesis(), "files cannot grow", .faultyDisk),
+        .init("disk-slow", StalledDiskNemesis(fault: .slow), "each sync takes 150 ms", .faultyDisk),
+        .init("disk-hang", StalledDiskNemesis(fault: .hang), "syncs do not return", .faultyDisk),
+        .init("fsync", FailedSyncNemesis(), "syncs fail, and their data is lost", .faultyDisk),
+        .init("power-one", PowerCutNemesis(scope: .one), "one member dies and loses unsynced writes", .faultyDisk),
+        .init("power-all", PowerCutNemesis(scope: .all), "all members die and lose unsynced writes", .faultyDisk),
+        .init("rot", RotNemesis(), "a bit flips in a stopped member's files", .concord, .spareMember),
+        .init("membership", MembershipNemesis(), "a member is removed and a new one joins", .concord, .spareMember),
+        .init("restart", RestartNemesis(), "a rolling restart with SIGTERM"),
+        .init("upgrade", UpgradeNemesis(), "rolling upgrades and downgrades", .concord, .oldServer),
+    ]
+
+    static let names = all.map(\.name)
+
+    var destroysData: Bool { needs.contains(.spareMember) }
+
+    /// Returns the reason why this fault must be skipped, if any.
+    /// - Parameter adapter: `nil` for Concord.
+    func obstacle(adapter: AdapterTarget?, membersCount: Int = 3, hasOldServer: Bool) -> String? {
+        for need in needs {
+            if need == .fakeClock || need == .faultyDisk, let adapter, !adapter.allowsPreload {
+                return "LD_PRELOAD has no effect on \(adapter.name)"
+            }
+            switch need {
+            case .fakeClock where MemberClock() == nil: return "needs libfaketime (apt install faketime)"
+            case .faultyDisk where MemberDisk.compiler == nil: return "needs a C compiler (apt install gcc)"
+            case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
+            case .prlimit where Machine.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
+            case .concord where adapter != nil: return "works only with Concord"
+            case .oldServer where !hasOldServer: return "needs --old-concordd"
+            case .spareMember where membersCount < 3: return "needs three members"
+            default: continue
+            }
+        }
+        return nil
+    }
+}

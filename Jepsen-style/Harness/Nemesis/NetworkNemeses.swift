@@ -1,0 +1,95 @@
+/// The links that a partition cuts.
+package enum PartitionShape: String, CaseIterable, Sendable {
+    case leaderAlone = "leader alone"
+    /// Two groups of about the same size.
+    case halves
+    /// Two groups, and one member that can reach both.
+    case bridge
+    /// One member loses either all outgoing or all incoming traffic.
+    case oneWay = "one-way"
+    /// Each member reaches only enough neighbours for a majority. Three members can each send only to the next.
+    case ring
+
+    /// - Parameter members: the first one is isolated, or serves as the bridge.
+    package func cuts(among members: [Int], _ random: inout RunRandom) -> [LinkProxy.Route] {
+        let (count, rest) = (members.count, members.dropFirst())
+        switch self {
+        case .leaderAlone: return routes(between: members.prefix(1), rest)
+        case .halves: return routes(between: members.prefix(count / 2), members.dropFirst(count / 2))
+        case .bridge: return routes(between: rest.prefix(rest.count / 2), rest.dropFirst(rest.count / 2))
+        case .oneWay:
+            let isMute = random.oneIn(2)
+            return rest.map { .init(from: isMute ? members[0] : $0, to: isMute ? $0 : members[0]) }
+        case .ring:
+            let reach = (count / 2 + 1) / 2
+            let distances = count == 3 ? [2] : (0..<count).filter { min($0, count - $0) > reach }
+            return members.indices.flatMap { position in
+                distances.map { LinkProxy.Route(from: members[position], to: members[(position + $0) % count]) }
+            }
+        }
+    }
+}
+
+private func routes(between one: ArraySlice<Int>, _ other: ArraySlice<Int>) -> [LinkProxy.Route] {
+    one.flatMap { a in other.flatMap { b in [LinkProxy.Route(from: a, to: b), LinkProxy.Route(from: b, to: a)] } }
+}
+
+/// Cuts links between members.
+struct PartitionNemesis: Nemesis {
+    /// `nil` picks a shape for each strike.
+    let shape: PartitionShape?
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        let shape = shape ?? PartitionShape.allCases[random.below(PartitionShape.allCases.count)]
+        var members = cluster.addresses.indices.shuffled(using: &random)
+        if shape == .leaderAlone || random.oneIn(2), let leader = cluster.leader() {
+            members = [leader] + members.filter { $0 != leader }
+        }
+        let cuts = shape.cuts(among: members, &random)
+        guard !cuts.isEmpty else { return nil }
+        // Closing a connection affects both of its directions.
+        let isSymmetric = cuts.allSatisfy { cuts.contains(.init(from: $0.receiver, to: $0.sender)) }
+        let link = isSymmetric && random.oneIn(4) ? LinkProxy.Link.closed : .cut
+        let fault = cluster.proxy.inject(link, on: cuts)
+        let closingHeld = random.oneIn(2)
+        let names = cuts.map { "\(cluster.names([$0.sender]))>\(cluster.names([$0.receiver]))" }.sorted()
+        return InjectedFault(
+            members: members, description: "\(shape.rawValue): \(link) \(names.joined(separator: " "))",
+            duration: random.duration(1...6),
+            heal: { evidence("connections \(link)", cluster.proxy.heal(fault, closingHeld: closingHeld)) })
+    }
+}
+
+/// Degrades all links of some members.
+enum LinkNemesis: Nemesis {
+    case loss, delay, slow, reset
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        guard cluster.addresses.count > 1 else { return nil }
+        let targets = cluster.targets(.any, &random)
+        let (link, description, effect) = draw(&random)
+        let fault = cluster.proxy.inject(link, on: routes(between: targets[...], ArraySlice(cluster.addresses.indices)))
+        return InjectedFault(
+            members: targets, description: "\(description) on the links of \(cluster.names(targets))",
+            duration: random.duration(2...6), heal: { evidence(effect, cluster.proxy.heal(fault)) })
+    }
+
+    private func draw(_ random: inout RunRandom) -> (LinkProxy.Link, description: String, effect: String) {
+        switch self {
+        case .loss:
+            let percent = 5 + random.below(36)
+            return (.lossy(percent: percent), "\(percent) % loss", "packets retransmitted")
+        case .delay:
+            let milliseconds = 25 << random.below(5)
+            return (.delayed(.milliseconds(milliseconds)), "up to \(milliseconds) ms of delay", "packets delayed")
+        case .slow:
+            let rate = 1 << random.below(5)
+            return (.slow(bytesPerSecond: rate << 10), "\(rate) KiB/s", "packets throttled")
+        case .reset:
+            let percent = 2 + random.below(9)
+            return (.resetting(percent: percent), "a reset in \(percent) % of the packets", "connections reset")
+        }
+    }
+}

@@ -1,0 +1,124 @@
+import ConcordChecker
+
+// The procedures of docs/operations.md, carried out while clients work.
+
+/// Removes a member, running or dead, and later adds a new one with the same name and addresses.
+struct MembershipNemesis: Nemesis {
+    private static let name = "membership"
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
+        let cluster = context.cluster
+        let target = cluster.targets(.one, &random)[0]
+        let isDead = random.oneIn(3)
+        cluster.allowExit(target, with: [ConcordTarget.Exit.removed], for: Self.name)
+        if isDead { cluster.hold([target]) }
+        try context.remove(target)
+        if !isDead { cluster.hold([target]) }
+        cluster.forbidExit(target, for: Self.name)
+        return InjectedFault(
+            members: [target], description: "\(isDead ? "killed and " : "")removed \(cluster.names([target]))",
+            duration: random.duration(0...3), heal: { "the new member \(try context.joinAgain(target)) became a voter" })
+    }
+}
+
+/// Restarts the members one at a time.
+struct RestartNemesis: Nemesis {
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let order = context.cluster.addresses.indices.shuffled(using: &random)
+        return InjectedFault(
+            members: order, description: "rolling restart", duration: .zero,
+            heal: { evidence("graceful exits", try context.roll(order, for: "restart") { _ in }) })
+    }
+}
+
+/// Mixes old and new builds during the first half of a run, then completes the upgrade. Members start as old builds.
+struct UpgradeNemesis: Nemesis {
+    private static let name = "upgrade"
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
+        let cluster = context.cluster
+        let order = cluster.addresses.indices.shuffled(using: &random)
+        let isFinal = ContinuousClock.now - context.start > context.options.time / 2
+        let upgraded = isFinal ? order : Array(order.prefix(1 + random.below(order.count)))
+        let names = upgraded.map { cluster.addresses[$0].name }
+        let before = try context.featureLevel()
+        return InjectedFault(
+            members: order,
+            description: isFinal ? "complete upgrade" : "new build on \(cluster.names(upgraded)), old on any others",
+            duration: .zero,
+            heal: {
+                let exits = try context.roll(order, for: Self.name) { launch in
+                    let isNew = names.contains(launch.address.name)
+                    launch.program = isNew ? nil : context.options.oldProgram
+                    launch.featureLevelMax = isFinal || !isNew ? nil : before
+                }
+                let after = try context.featureLevel()
+                return evidence("graceful exits", exits).map { "\($0), feature level \(before) to \(after)" }
+            })
+    }
+}
+
+extension FaultContext {
+    /// Removes a member from the cluster's configuration.
+    func remove(_ member: Int) throws {
+        try require("\(cluster.names([member])) was removed") {
+            guard let (port, list) = settledMembers() else { return false }
+            guard let id = entry(of: member, in: list)?["id"] else { return true }
+            let request = HTTPClient.Request(
+                "POST", "/v1/cluster/change", headers: [("Content-Type", "application/json")],
+                body: Array(HistoryValue.object(["remove": .list([id])]).json.utf8))
+            _ = HTTPClient().send(request, to: port, within: .seconds(1))
+            return false
+        }
+    }
+
+    /// Wipes a member that is removed and held, releases it and waits until it is a voter.
+    /// - Returns: its new ID.
+    @discardableResult
+    func joinAgain(_ member: Int) throws -> String {
+        try cluster.disks[member].wipe()
+        let ports = cluster.addresses.map(\.clientPort)
+        cluster.configure(member) { $0.joinPorts = ports.filter { $0 != ports[member] } }
+        try cluster.release([member])
+        var id = ""
+        try require("a new \(cluster.names([member])) joined") {
+            guard let (_, list) = settledMembers(), let entry = entry(of: member, in: list) else { return false }
+            id = entry["id"]?.text ?? ""
+            return entry["role"] == .text("voter") && cluster.isServing(member)
+        }
+        return id
+    }
+
+    /// - Returns: how many members exited by themselves after SIGTERM.
+    fileprivate func roll(_ order: [Int], for fault: String, _ change: (inout MemberLaunch) -> Void) throws -> Int {
+        try order.count { member in
+            let wasGraceful = cluster.holdGracefully(member, for: fault)
+            cluster.configure(member, change)
+            try cluster.release([member])
+            try require("\(cluster.names([member])) served after its restart") { cluster.isServing(member) }
+            return wasGraceful
+        }
+    }
+
+    fileprivate func featureLevel() throws -> Int64 {
+        var level: Int64?
+        try require("the cluster reported its feature level") {
+            level = settledMembers()?.list["feature_level"]?.int
+            return level != nil
+        }
+        return level ?? 1
+    }
+
+    /// Returns the member list and the port that served it, unless a membership change is in progress.
+    private func settledMembers() -> (port: UInt16, list: HistoryValue)? {
+        for port in cluster.addresses.map(\.clientPort) {
+            guard let list = ConcordTarget.get("/v1/cluster", port: port)?.document else { continue }
+            return list["change"] == nil ? (port, list) : nil
+        }
+        return nil
+    }
+
+    private func entry(of member: Int, in list: HistoryValue) -> HistoryValue? {
+        list["members"]?.list?.first { $0["name"]?.text == cluster.addresses[member].name }
+    }
+}

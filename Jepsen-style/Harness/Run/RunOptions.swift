@@ -1,0 +1,64 @@
+import ConcordCommandLine
+import Foundation
+
+/// Everything that defines a run.
+struct RunOptions: Sendable {
+    var target: String
+    var workload: String
+    var nemeses: [String]
+    var time: Duration
+    var seed: UInt64
+    var membersCount: Int
+    var clientsCount: Int
+    var rate: Int
+    var checkSeconds: Int
+    /// The values of `--concordd` and `--old-concordd`.
+    var program: String?
+    var oldProgram: String?
+
+    static func defaultClients(of workload: String) -> Int { max(10, Workloads.clientsMin(workload) * 3 / 2) }
+
+    /// For example, `lock-kill+ring`.
+    var name: String { "\(workload)-\(nemeses.isEmpty ? "none" : nemeses.joined(separator: "+"))" }
+
+    /// The arguments that repeat the run in a new directory.
+    var arguments: [String] {
+        let flags: KeyValuePairs<String, String?> = [
+            "target": target == "concord" ? nil : target,
+            "workload": workload,
+            "nemesis": nemeses.isEmpty ? nil : nemeses.joined(separator: ","),
+            "time": DecimalText.text(time),
+            "rate": "\(rate)",
+            "seed": "\(seed)",
+            "members": membersCount == 3 ? nil : "\(membersCount)",
+            "clients": clientsCount == Self.defaultClients(of: workload) ? nil : "\(clientsCount)",
+            "seconds": checkSeconds == 60 ? nil : "\(checkSeconds)",
+            "concordd": program,
+            "old-concordd": nemeses.contains("upgrade") ? oldProgram : nil,
+        ]
+        return ["run"] + flags.flatMap { flag, value in value.map { ["--\(flag)", $0] } ?? [] }
+    }
+
+    /// The same, quoted for a shell.
+    var command: String {
+        (["concord-jepsen"] + arguments).map { word in
+            let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_.,/+".contains($0) }
+            return isPlain ? word : "'\(word.replacingOccurrences(of: "'", with: "'\\''"))'"
+        }.joined(separator: " ")
+    }
+
+    var kinds: [NemesisKind] { NemesisKind.all.filter { nemeses.contains($0.name) } }
+
+    /// Removes the faults that this machine or the target cannot do.
+    /// - Returns: their names, each with the reason.
+    mutating func skipImpossibleFaults(adapter: AdapterTarget?) -> [String] {
+        var skipped: [String] = []
+        for kind in kinds {
+            guard let reason = kind.obstacle(adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
+            else { continue }
+            skipped.append("\(kind.name): \(reason)")
+            nemeses.removeAll { $0 == kind.name }
+        }
+        return skipped
+    }
+}

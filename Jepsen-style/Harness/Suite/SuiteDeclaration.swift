@@ -1,0 +1,37 @@
+import ConcordCommandLine
+
+/// The command lines of `concord-jepsen suite` and `list`.
+enum SuiteDeclaration {
+    static let name = Argument("SUITE", .choice(of: ["quick", "full"]), help: "quick or full.")
+    static let jobs = Flag("jobs", short: "j", .integer(in: 1...64), default: "1", help: "How many runs at a time.")
+    static let only = OptionalFlag(
+        "only", .list(of: .text),
+        help: "Selects runs by number (7), range (1-36), workload, fault or name (lock-pause).")
+    static let time = OptionalFlag(
+        "time", short: "t", .duration(in: .seconds(1)...(.seconds(86_400))),
+        help: "The length of each run; by default 10s for quick and 60s for full.")
+    static let rate = Flag(
+        "rate", .integer(in: 1...100_000), default: "150", help: "Operations per second in each run.")
+    static let dryRun = Switch("dry-run", help: "Only print the command of each run.")
+
+    static let command = CommandDeclaration(
+        "suite", summary: "Runs every workload and every fault.",
+        discussion: """
+            'quick' has 12 short runs. 'full' runs each workload with three faults in turn, and then 40 random pairs \
+            of faults. Each result is printed with the command that repeats it.
+            """,
+        arguments: [name],
+        flags: [
+            jobs, only, time, rate, dryRun, RunDeclaration.seed, RunDeclaration.store, RunDeclaration.target,
+            RunDeclaration.program, RunDeclaration.oldProgram, JepsenDeclaration.seconds,
+        ],
+        examples: [
+            .init("suite quick", "Everything once"),
+            .init("suite full --jobs 4 --seed 1", "76 runs of a minute, four at a time"),
+            .init("suite full --only lock,power-all", "The runs with locks or power cuts"),
+        ])
+
+    static let list = CommandDeclaration(
+        "list", summary: "Lists the workloads and faults, and what this machine cannot do.",
+        flags: [RunDeclaration.target], examples: [.init("list --target etcd", "What works with etcd")])
+}

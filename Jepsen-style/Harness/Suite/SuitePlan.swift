@@ -1,0 +1,52 @@
+/// The runs of a suite. They depend only on its name and seed, so their numbers are the same on every machine.
+package enum SuitePlan {
+    package struct Run: Equatable, Sendable {
+        package let workload: String
+        package let nemeses: [String]
+        package let seed: UInt64
+
+        /// Among three members, these partitions only isolate one member or cut one direction.
+        var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }
+    }
+
+    /// Every workload once, and every specific fault once.
+    private static let quick: KeyValuePairs = [
+        "register": "leader-alone power-all", "tree": "membership delay", "append": "kill-majority loss",
+        "counter": "upgrade reset", "set": "rot disk-slow", "queue": "fsync one-way", "lock": "pause clock-rate",
+        "lease": "clock-jump bridge cpu", "watch": "kill-all ring", "topic": "disk-full slow-link power-one",
+        "service": "disk-hang halves descriptors", "mix": "kill-one restart",
+    ]
+
+    /// Each fault gets a run of its own. `upgrade` needs a workload that old builds support.
+    private static let singles: KeyValuePairs = [
+        "register": "leader-alone kill rot", "tree": "kill-all membership upgrade",
+        "append": "partition kill-majority disk-slow", "counter": "reset kill-one loss",
+        "set": "power-all fsync disk-full", "queue": "halves power-one cpu", "lock": "pause ring clock-rate",
+        "lease": "clock-jump kill-one disk-hang", "watch": "kill bridge slow-link",
+        "topic": "one-way power-all restart", "service": "delay descriptors kill", "mix": "partition clock membership",
+    ]
+
+    private static let pairsCount = 40
+
+    package static func runs(of suite: String, seed: UInt64) -> [Run] {
+        var random = RunRandom(seed: seed)
+        var runs: [Run] = []
+        func add(_ workload: String, _ nemeses: [String]) {
+            runs.append(Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000))))
+        }
+        guard suite == "full" else {
+            for (workload, faults) in quick { add(workload, faults.split(separator: " ").map(String.init)) }
+            return runs
+        }
+        for (workload, faults) in singles {
+            for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
+        }
+        let workloads = Workloads.names.shuffled(using: &random)
+        var pairs: Set<[String]> = []
+        while pairs.count < pairsCount {
+            let pair = NemesisKind.names.filter { $0 != "upgrade" }.shuffled(using: &random).prefix(2).sorted()
+            if pairs.insert(pair).inserted { add(workloads[pairs.count % workloads.count], pair) }
+        }
+        return runs
+    }
+}

@@ -1,0 +1,82 @@
+import ConcordChecker
+
+/// A system under test: how to start its members and ask for their status.
+protocol Target: Sendable {
+    var name: String { get }
+    /// Returns the program and the arguments that run a member.
+    func command(for member: MemberLaunch) -> [String]
+    func isReady(port: UInt16) -> Bool
+    func isLeader(port: UInt16) -> Bool
+    /// Sends a write of about `bytes` that no workload can observe, and returns whether it was committed.
+    func probe(port: UInt16, bytes: Int) -> Bool
+    /// The statuses with which a member may exit when its disk fails.
+    var storageExits: Set<Int32> { get }
+}
+
+/// What a member is started with.
+struct MemberLaunch: Sendable {
+    let address: LocalCluster.MemberAddress
+    let data: String
+    /// The port at which the other members reach this one.
+    let proxyPort: UInt16
+    /// All members, as `NAME=HOST:PORT,…`.
+    let peers: String
+    /// If not empty, the member joins a running cluster through these client ports.
+    var joinPorts: [UInt16] = []
+    /// Replaces the target's server.
+    var program: String?
+    var featureLevelMax: Int64?
+}
+
+struct ConcordTarget: Target {
+    /// The exit codes of docs/operations-reference.md that faults can cause.
+    enum Exit {
+        static let corrupt: Int32 = 65
+        static let removed: Int32 = 69
+        static let storageFailed: Int32 = 74
+    }
+
+    let name = "concord"
+    let storageExits: Set = [Exit.storageFailed]
+    let program: String
+    /// A low threshold makes even short runs take snapshots.
+    var snapshotAfter = "1MiB"
+    var arguments: [String] = []
+
+    func command(for member: MemberLaunch) -> [String] {
+        var command = [
+            member.program ?? program, "serve", "--name", member.address.name, "--data", member.data,
+            "--listen", "127.0.0.1:\(member.address.clientPort)",
+            "--peer-listen", "127.0.0.1:\(member.address.peerPort)", "--snapshot-after", snapshotAfter,
+        ]
+        if member.joinPorts.isEmpty {
+            command += ["--cluster", member.peers]
+        } else {
+            let urls = member.joinPorts.map { "http://127.0.0.1:\($0)" }.joined(separator: ",")
+            command += ["--join", urls, "--advertise-peer", "127.0.0.1:\(member.proxyPort)"]
+        }
+        if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }
+        return command + arguments
+    }
+
+    func isReady(port: UInt16) -> Bool { Self.get("/readyz", port: port) != nil }
+
+    func isLeader(port: UInt16) -> Bool {
+        Self.get("/v1/status", port: port, within: .milliseconds(300))?.document["role"] == .text("leader")
+    }
+
+    /// A write whose condition fails goes through the log, but changes nothing and takes no revision.
+    func probe(port: UInt16, bytes: Int) -> Bool {
+        let request = HTTPClient.Request(
+            "PUT", "/v1/kv/probe", headers: [("If-Match", "\"1\"")], body: [UInt8](repeating: 120, count: bytes))
+        guard case .refused = HTTPClient().send(request, to: port, within: .seconds(1)).effect else { return false }
+        return true
+    }
+
+    /// - Returns: the response, if it is a success.
+    static func get(_ target: String, port: UInt16, within time: Duration = .seconds(1)) -> Answer? {
+        let reply = HTTPClient().send(.init("GET", target), to: port, within: time)
+        if case .done(let answer) = reply.effect { return answer }
+        return nil
+    }
+}

@@ -1,0 +1,157 @@
+import ConcordChecker
+import Synchronization
+
+/// Clients register, drain, take over and remove service instances, and look up each other's.
+///
+/// An instance has one owner, so each change states the port that lists must show from then on (`listed`, or null).
+/// That makes each instance a register, which must be linearizable.
+final class ServiceWorkload: Workload {
+    /// Each client's current instance, as SERVICE/ID.
+    fileprivate let instances = Mutex<[Int: String]>([:])
+    fileprivate let finalReads = FinalReads()
+
+    var problems: [String] { finalReads.problems }
+
+    func prepare(_ client: WorkloadClient) throws { try client.requireEndpoint("/v1/services") }
+
+    func actor(_ index: Int) -> any WorkloadActor { ServiceActor(self) }
+
+    func check(_ history: History, limits: CheckLimits) -> Verdict {
+        guard history.hasAnswer("register", with: nil) else { return .unknown("no instance was registered") }
+        var accesses: [RecordedOperation] = []
+        for operation in history.operations {
+            var access = operation
+            if operation.function == "lookup" {
+                access.function = "read"
+            } else if let listed = operation.argument["listed"] {
+                guard operation.result["refused"] == nil else {
+                    return .violation(Violation("the owner of an instance was refused a change", [operation]))
+                }
+                (access.function, access.argument, access.result) = ("write", listed, listed)
+            } else if operation.function == "stale-deregister", operation.outcome == .ok, operation.result == .null {
+                let before = history.operations.filter {
+                    $0.key == operation.key && $0.function == "register" && $0.invoked < operation.invoked
+                }
+                return .violation(Violation("a replaced lease removed its successor's instance", before + [operation]))
+            } else {
+                continue
+            }
+            // A change that changes nothing takes no revision.
+            access.revision = nil
+            accesses.append(access)
+        }
+        let verdict = Checker.check(accesses, model: .register, limits: limits)
+        guard case .violation(let violation) = verdict else { return verdict }
+        let positions = Set(violation.operations.map(\.invoked))
+        return .violation(
+            Violation(
+                "a lookup contradicts the changes to an instance: " + violation.explanation,
+                history.operations.filter { positions.contains($0.invoked) }))
+    }
+}
+
+private final class ServiceActor: WorkloadActor {
+    private struct Instance {
+        let name: String
+        var lease: String
+        var formerLease: String?
+        var port: Int64 = 0
+        var isDraining = false
+
+        var target: String { "/v1/services/\(name)" }
+    }
+
+    /// The lease workload covers expiry. Here, leases end only by revocation.
+    private static let ttl = Duration.seconds(86_400)
+
+    private let workload: ServiceWorkload
+    private var instance: Instance?
+    private var names: [String] = []
+
+    init(_ workload: ServiceWorkload) { self.workload = workload }
+
+    func step(_ client: WorkloadClient) {
+        if let instance { change(instance, client) } else { create(client) }
+        let all = workload.instances.withLock { $0.values.sorted() }
+        if let name = client.random.oneIn(2) ? names.last : all.randomElement(using: &client.random) {
+            lookUp(name, client)
+        }
+    }
+
+    func finish(_ client: WorkloadClient) {
+        for name in names { workload.finalReads.read(name) { lookUp(name, client, isPaced: false) } }
+    }
+
+    private func create(_ client: WorkloadClient) {
+        guard let lease = client.grantLease(ttl: Self.ttl) else { return }
+        let name = "s\(client.index % 3)/c\(client.index)-\(names.count)"
+        names.append(name)
+        workload.instances.withLock { $0[client.index] = name }
+        register(Instance(name: name, lease: lease.id), client)
+    }
+
+    private func change(_ current: Instance, _ client: WorkloadClient) {
+        var next = current
+        switch client.random.below(12) {
+        case 0..<4: register(next, client)
+        case 4..<7:
+            next.isDraining.toggle()
+            let body = HistoryValue.object(["draining": .bool(next.isDraining)])
+            apply(next.isDraining ? "drain" : "undrain", current, next, client) {
+                client.sendIdempotent("PUT", "\(current.target)/drain?lease=\(current.lease)", json: body)
+            }
+        case 7..<10:
+            if let former = current.formerLease {
+                client.perform("stale-deregister", key: current.name, .object(["lease": .text(former)])) {
+                    client.send("DELETE", "\(current.target)?lease=\(former)").completion()
+                }
+                revoke(former, client)
+                instance?.formerLease = nil
+            } else if let lease = client.grantLease(ttl: Self.ttl) {
+                (next.formerLease, next.lease, next.isDraining) = (current.lease, lease.id, false)
+                register(next, client)
+            }
+        case 10:
+            apply("deregister", current, nil, client) {
+                client.sendIdempotent("DELETE", "\(current.target)?lease=\(current.lease)")
+            }
+            // If the removal failed, ending the lease removes the instance.
+            fallthrough
+        default:
+            apply("revoke", current, nil, client) { client.send("DELETE", "/v1/leases/\(current.lease)") }
+            if let former = current.formerLease { revoke(former, client) }
+        }
+    }
+
+    private func revoke(_ lease: String, _ client: WorkloadClient) {
+        client.revoke(HeldLease(id: lease, ttl: Self.ttl, renewed: .now))
+    }
+
+    private func register(_ current: Instance, _ client: WorkloadClient) {
+        var next = current
+        next.port += 1
+        let body = HistoryValue.object(["lease": .text(next.lease), "address": .text("127.0.0.1"), "port": .int(next.port)])
+        apply("register", current, next, client) { client.sendIdempotent("PUT", current.target, json: body) }
+    }
+
+    /// Abandons the instance unless the change is acknowledged, because its state is then uncertain.
+    private func apply(
+        _ function: String, _ current: Instance, _ next: Instance?, _ client: WorkloadClient, _ send: () -> Effect
+    ) {
+        let listed = next.map { $0.isDraining ? HistoryValue.null : .int($0.port) } ?? .null
+        let argument = HistoryValue.object(["lease": .text(current.lease), "listed": listed])
+        let completion = client.perform(function, key: current.name, argument) { send().completion() }
+        instance = completion.value == .null ? next : nil
+    }
+
+    /// - Returns: whether the lookup was answered.
+    @discardableResult
+    private func lookUp(_ name: String, _ client: WorkloadClient, isPaced: Bool = true) -> Bool {
+        let parts = name.split(separator: "/").map(String.init)
+        return client.perform("lookup", key: name, isPaced: isPaced) {
+            client.send("GET", "/v1/services/\(parts[0])").reading(missing: .null) { service in
+                service["instances"]?.list?.first { $0["id"]?.text == parts[1] }?["port"] ?? .null
+            }
+        }.value != nil
+    }
+}

@@ -135,7 +135,8 @@ package final class LinkProxy: Sendable {
         poll.wait(milliseconds: Self.turnMilliseconds)
         for connection in connections { connection.move(poll, &random) }
         for (receiver, index) in accepting.enumerated() where poll.isReady(index) {
-            while let socket = listeners[receiver].accepted() {
+            // One connection per turn, so that a member that keeps dialling cannot stall the other links.
+            if let socket = listeners[receiver].accepted() {
                 guard let sender = identify(socket) else { continue }
                 let connection = ProxiedConnection(socket, from: sender, to: receiver, port: targets[receiver])
                 connection.apply(current.faults)

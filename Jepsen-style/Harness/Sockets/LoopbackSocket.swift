@@ -73,6 +73,13 @@ package final class LoopbackSocket: Sendable {
         return LoopbackSocket(owning: number)
     }
 
+    /// Opens a netlink socket on which the kernel describes other sockets; see sock_diag(7).
+    static func diagnostics() -> LoopbackSocket? {
+        let sockDiag: Int32 = 4
+        let number = socket(AF_NETLINK, Int32(SOCK_DGRAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), sockDiag)
+        return number >= 0 ? LoopbackSocket(owning: number) : nil
+    }
+
     private static func make() throws(SocketError) -> LoopbackSocket {
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
         let number = socket(AF_INET, kind, 0)

@@ -48,12 +48,14 @@ struct ConcordTarget: Target {
             member.program ?? program, "serve", "--name", member.address.name, "--data", member.data,
             "--listen", "127.0.0.1:\(member.address.clientPort)",
             "--peer-listen", "127.0.0.1:\(member.address.peerPort)", "--snapshot-after", snapshotAfter,
+            // Without this, a restarted member announces its own port, and its peers bypass the proxy.
+            "--advertise-peer", "127.0.0.1:\(member.proxyPort)",
         ]
         if member.joinPorts.isEmpty {
             command += ["--cluster", member.peers]
         } else {
             let urls = member.joinPorts.map { "http://127.0.0.1:\($0)" }.joined(separator: ",")
-            command += ["--join", urls, "--advertise-peer", "127.0.0.1:\(member.proxyPort)"]
+            command += ["--join", urls]
         }
         if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }
         return command + arguments

@@ -29,7 +29,9 @@ package enum JepsenDeclaration {
             read, or the command line is wrong.
             """,
         version: "0.1.0",
-        subcommands: [check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, TrialDeclaration.command])
+        subcommands: [
+            check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, TrialDeclaration.command,
+        ])
 
     private static let check = CommandDeclaration(
         "check", summary: "Checks a history.",

@@ -188,10 +188,13 @@ package final class LocalCluster: Sendable {
         member.process = nil
         let hasExited = process.terminationReason == .exit
         let status = process.terminationStatus + (hasExited ? 0 : 128)
-        let faults = member.allowances.filter { $1.statuses.contains(status) && $1.excluded != process.processIdentifier }
+        let faults = member.allowances.filter {
+            $1.statuses.contains(status) && $1.excluded != process.processIdentifier
+        }
         for fault in faults.keys { member.allowances[fault]?.wasUsed = true }
         guard faults.isEmpty else { return }
-        let lines = Machine.text(of: logFile(index), from: Machine.size(of: logFile(index)) - 16_384).split(separator: "\n")
+        let lines = Machine.text(of: logFile(index), from: Machine.size(of: logFile(index)) - 16_384).split(
+            separator: "\n")
         let line = lines.last { $0.contains("Fatal error") || $0.contains("Precondition failed") } ?? lines.last
         member.unexpectedEnds.append(
             "\(addresses[index].name) exited unexpectedly with \(hasExited ? "status" : "signal") "
@@ -254,7 +257,9 @@ package final class LocalCluster: Sendable {
     }
 
     /// Changes how a member is started from now on.
-    func configure(_ index: Int, _ change: (inout MemberLaunch) -> Void) { members.withLock { change(&$0[index].launch) } }
+    func configure(_ index: Int, _ change: (inout MemberLaunch) -> Void) {
+        members.withLock { change(&$0[index].launch) }
+    }
 
     // MARK: Clocks
 

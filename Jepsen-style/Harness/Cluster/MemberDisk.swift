@@ -90,7 +90,9 @@ package final class MemberDisk: Sendable {
     private static func undo(_ records: Data, _ path: String, _ survives: () -> Bool) throws -> Int {
         let recordBytes = headerBytes + sectorBytes
         guard records.count >= recordBytes else { return 0 }
-        func integer(at start: Int) -> UInt64 { records[start..<start + 8].reversed().reduce(0) { $0 << 8 | UInt64($1) } }
+        func integer(at start: Int) -> UInt64 {
+            records[start..<start + 8].reversed().reduce(0) { $0 << 8 | UInt64($1) }
+        }
         let file = try FileHandle(forUpdating: URL(fileURLWithPath: path))
         defer { try? file.close() }
         let written = try file.seekToEnd()

@@ -5,7 +5,9 @@ enum SocketOwner {
     /// - Parameter candidates: process IDs, which must belong to the current user.
     static func find(of accepted: LoopbackSocket, among candidates: [Int32]) -> Int32? {
         let (local, remote) = (accepted.remotePort, accepted.port)
-        guard let inode = queriedInode(from: local, to: remote) ?? listedInode(from: local, to: remote) else { return nil }
+        guard let inode = queriedInode(from: local, to: remote) ?? listedInode(from: local, to: remote) else {
+            return nil
+        }
         let wanted = "socket:[\(inode)]"
         return candidates.first { process in
             let directory = "/proc/\(process)/fd"

@@ -54,7 +54,9 @@ struct ClockNemesis: Nemesis {
         formatter.timeZone = .gmt
         formatter.dateFormat = "EEE, dd MMM yyyy HH:mm:ss 'GMT'"
         let header = ConcordTarget.get("/v1/status", port: cluster.addresses[member].clientPort)?.headers["date"]
-        guard let skew = header.flatMap(formatter.date(from:))?.timeIntervalSinceNow, abs(skew) > 2.5 else { return nil }
+        guard let skew = header.flatMap(formatter.date(from:))?.timeIntervalSinceNow, abs(skew) > 2.5 else {
+            return nil
+        }
         return "its Date header was off by \(Int(skew)) s"
     }
 }

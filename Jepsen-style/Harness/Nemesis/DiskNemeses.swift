@@ -91,7 +91,8 @@ struct PowerCutNemesis: Nemesis {
         var lost = 0
         for target in targets { lost += try cluster.disks[target].dropUnsynced { isTorn && random.oneIn(2) } }
         return InjectedFault(
-            members: targets, description: "power cut of \(cluster.names(targets))\(isTorn ? ", with torn writes" : "")",
+            members: targets,
+            description: "power cut of \(cluster.names(targets))\(isTorn ? ", with torn writes" : "")",
             duration: duration,
             heal: {
                 try cluster.release(targets)

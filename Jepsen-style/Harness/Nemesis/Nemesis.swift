@@ -68,6 +68,10 @@ final class FaultContext: Sendable {
             }
             // Each strike has its own generator, so that what one finds in the cluster does not shift later choices.
             if try strike(kind, RunRandom(seed: random.next())) { extraStrikes = 0 }
+            // On a slow machine, restarts would otherwise use up every pause. Some faults still hit a recovering member.
+            if !random.oneIn(4) {
+                eventually(within: .seconds(5)) { end.isSet || cluster.addresses.indices.allSatisfy(cluster.isServing) }
+            }
             // Pauses grow with the number of nemeses, so that the cluster is sometimes healthy.
             end.wait(for: random.duration(1...3) * options.nemeses.count)
         }

@@ -17,7 +17,8 @@ struct MembershipNemesis: Nemesis {
         cluster.forbidExit(target, for: Self.name)
         return InjectedFault(
             members: [target], description: "\(isDead ? "killed and " : "")removed \(cluster.names([target]))",
-            duration: random.duration(0...3), heal: { "the new member \(try context.joinAgain(target)) became a voter" })
+            duration: random.duration(0...3), heal: { "the new member \(try context.joinAgain(target)) became a voter" }
+        )
     }
 }
 

@@ -25,6 +25,7 @@ package struct RunCommand {
             report.skipped = skipped
             do {
                 try report.write()
+                try RunPage.write(directory: directory)
             } catch {
                 report.failures.append("the report could not be written: \(error)")
             }
@@ -48,7 +49,8 @@ package struct RunCommand {
             target: arguments[RunDeclaration.target], workload: workload, nemeses: names.filter { $0 != "none" },
             time: arguments[RunDeclaration.time], seed: Self.seed(arguments),
             membersCount: arguments[RunDeclaration.members], clientsCount: clientsCount,
-            rate: arguments[RunDeclaration.rate], checkSeconds: arguments[JepsenDeclaration.seconds],
+            rate: arguments[RunDeclaration.rate], operationsMin: arguments[RunDeclaration.operationsMin],
+            checkSeconds: arguments[JepsenDeclaration.seconds],
             program: arguments[RunDeclaration.program], oldProgram: try Self.oldServer(arguments))
     }
 

@@ -17,16 +17,21 @@ enum RunDeclaration {
     static let store = OptionalFlag(
         "store", .path("DIR"), help: "A new or empty directory for the results; by default a new one below ./store.")
     static let target = Flag(
-        "target", .path("NAME"), default: "concord", help: "The system to test: concord, etcd or the path of an adapter.")
+        "target", .path("NAME"), default: "concord",
+        help: "The system to test: concord, etcd or the path of an adapter.")
     static let oldProgram = OptionalFlag(
         "old-concordd", .path("PATH"), help: "The older server that the 'upgrade' fault starts from.")
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "How many members.")
     static let program = OptionalFlag(
         "concordd", .path("PATH"), help: "The server to test; by default the one beside this program.")
-    static let clients = OptionalFlag("clients", .integer(in: 1...200), help: "How many clients; by default 10, or 30 for mix.")
+    static let clients = OptionalFlag(
+        "clients", .integer(in: 1...200), help: "How many clients; by default 10, or 30 for mix.")
     static let rate = Flag(
         "rate", .integer(in: 1...100_000), default: "400",
         help: "Operations per second, across all clients.")
+    static let operationsMin = Flag(
+        "operations-min", .integer(in: 0...Int.max), default: "0",
+        help: "A run goes on, for up to four times --time, until it has completed this many operations.")
 
     static let command = CommandDeclaration(
         "run", summary: "Runs a cluster, injects faults and checks what clients saw.",
@@ -37,7 +42,10 @@ enum RunDeclaration {
 
             'concord-jepsen list' shows the workloads and faults. Faults that this machine cannot do are skipped.
             """,
-        flags: [workload, nemesis, time, seed, store, target, members, program, oldProgram, clients, rate, JepsenDeclaration.seconds],
+        flags: [
+            workload, nemesis, time, seed, store, target, members, program, oldProgram, clients, rate, operationsMin,
+            JepsenDeclaration.seconds,
+        ],
         examples: [
             .init("run --store /tmp/run1", "Registers for a minute, without faults"),
             .init(

@@ -11,6 +11,7 @@ struct RunOptions: Sendable {
     var membersCount: Int
     var clientsCount: Int
     var rate: Int
+    var operationsMin: Int
     var checkSeconds: Int
     /// The values of `--concordd` and `--old-concordd`.
     var program: String?
@@ -29,6 +30,7 @@ struct RunOptions: Sendable {
             "nemesis": nemeses.isEmpty ? nil : nemeses.joined(separator: ","),
             "time": DecimalText.text(time),
             "rate": "\(rate)",
+            "operations-min": operationsMin == 0 ? nil : "\(operationsMin)",
             "seed": "\(seed)",
             "members": membersCount == 3 ? nil : "\(membersCount)",
             "clients": clientsCount == Self.defaultClients(of: workload) ? nil : "\(clientsCount)",
@@ -54,7 +56,9 @@ struct RunOptions: Sendable {
     mutating func skipImpossibleFaults(adapter: AdapterTarget?) -> [String] {
         var skipped: [String] = []
         for kind in kinds {
-            guard let reason = kind.obstacle(adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
+            guard
+                let reason = kind.obstacle(
+                    adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
             else { continue }
             skipped.append("\(kind.name): \(reason)")
             nemeses.removeAll { $0 == kind.name }

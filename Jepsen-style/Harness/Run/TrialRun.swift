@@ -97,7 +97,13 @@ struct TrialRun {
                 if !options.nemeses.isEmpty { Thread.sleep(forTimeInterval: Self.calmSeconds) }
             } else if !isBroken {
                 report.problems.append(
-                    "\(cluster.names(silent)) accepted no write within \(FaultContext.recoveryTime) after the last fault")
+                    "\(cluster.names(silent)) accepted no write within \(FaultContext.recoveryTime) after the last fault"
+                )
+                for member in silent {
+                    let lines = Machine.text(of: cluster.logFile(member)).split(separator: "\n")
+                    guard let line = lines.last(where: { $0.contains("error") }) ?? lines.last else { continue }
+                    report.problems.append("\(cluster.names([member])) logged \(line.prefix(400))")
+                }
             }
         }
         stepsEnd.set()
@@ -147,6 +153,9 @@ struct TrialRun {
             }
         }
         eventually(within: options.time) { context.end.isSet || isBroken }
+        eventually(within: options.time * 3) {
+            context.end.isSet || isBroken || recorder.counts.ok >= options.operationsMin
+        }
         context.end.set()
         threads.join()
         return errors.withLock { $0 }
@@ -157,6 +166,9 @@ struct TrialRun {
         for name in options.nemeses where !report.faults.contains(where: { $0.name == name && $0.effect != nil }) {
             let what = report.counts.faults[name] == nil ? "never struck" : "showed no effect"
             report.failures.append("the nemesis '\(name)' \(what)")
+        }
+        if report.counts.ok < options.operationsMin {
+            report.failures.append("fewer than \(options.operationsMin) operations were completed")
         }
         if !recorder.finish() { report.failures.append("the history could not be written") }
         do throws(CheckError) {

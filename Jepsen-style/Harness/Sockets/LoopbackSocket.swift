@@ -76,7 +76,8 @@ package final class LoopbackSocket: Sendable {
     /// Opens a netlink socket on which the kernel describes other sockets; see sock_diag(7).
     static func diagnostics() -> LoopbackSocket? {
         let sockDiag: Int32 = 4
-        let number = socket(AF_NETLINK, Int32(SOCK_DGRAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), sockDiag)
+        let number = socket(
+            AF_NETLINK, Int32(SOCK_DGRAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), sockDiag)
         return number >= 0 ? LoopbackSocket(owning: number) : nil
     }
 

@@ -17,7 +17,9 @@ package struct ListCommand {
         }
         var faults = TextTable([("--nemesis", .left), ("fault", .left), ("skipped", .left)])
         for kind in NemesisKind.all {
-            faults.append([kind.name, kind.summary, kind.obstacle(adapter: adapter, hasOldServer: false)?.printable ?? ""])
+            faults.append([
+                kind.name, kind.summary, kind.obstacle(adapter: adapter, hasOldServer: false)?.printable ?? "",
+            ])
         }
         return CheckCommand.Outcome(code: .success, output: workloads.text() + "\n" + faults.text())
     }

@@ -42,8 +42,10 @@ package struct SuiteCommand {
         let runs = plan.enumerated().map { index, run in
             let options = RunOptions(
                 target: arguments[RunDeclaration.target], workload: run.workload, nemeses: run.nemeses, time: time,
-                seed: run.seed, membersCount: run.membersCount, clientsCount: RunOptions.defaultClients(of: run.workload),
-                rate: arguments[SuiteDeclaration.rate], checkSeconds: arguments[JepsenDeclaration.seconds],
+                seed: run.seed, membersCount: run.membersCount,
+                clientsCount: RunOptions.defaultClients(of: run.workload),
+                rate: arguments[SuiteDeclaration.rate], operationsMin: arguments[RunDeclaration.operationsMin],
+                checkSeconds: arguments[JepsenDeclaration.seconds],
                 program: arguments[RunDeclaration.program], oldProgram: oldProgram)
             return SuiteRunner.Run(number: index + 1, options: options)
         }

@@ -22,7 +22,8 @@ enum SuiteDeclaration {
             """,
         arguments: [name],
         flags: [
-            jobs, only, time, rate, dryRun, RunDeclaration.seed, RunDeclaration.store, RunDeclaration.target,
+            jobs, only, time, rate, RunDeclaration.operationsMin, dryRun, RunDeclaration.seed, RunDeclaration.store,
+            RunDeclaration.target,
             RunDeclaration.program, RunDeclaration.oldProgram, JepsenDeclaration.seconds,
         ],
         examples: [

@@ -36,6 +36,7 @@ final class SuiteRunner: Sendable {
             state.withLock { state in
                 for process in state.processes where process.isRunning { process.terminate() }
                 eventually(within: .seconds(10)) { !state.processes.contains(where: \.isRunning) }
+                try? IndexPage.write(directory: directory)
                 StandardStream.error.write("interrupted; the finished runs are in \(directory)\n")
                 exit(2)
             }
@@ -47,6 +48,7 @@ final class SuiteRunner: Sendable {
             }
         }
         threads.join()
+        try IndexPage.write(directory: directory)
         let verdicts = state.withLock { $0.verdicts }
         let counts = ["valid", "VIOLATED", "unknown"].map { verdict in verdicts.count { $0 == verdict } }
         return CheckCommand.Outcome(
@@ -70,7 +72,8 @@ final class SuiteRunner: Sendable {
             let record = try? HistoryValue(json: Array(Machine.contents(of: store + "/run.json")))
             if record?["verdict"] == .text("violated") { verdict = "VIOLATED" }
             if record?["verdict"] == .text("valid"), process.terminationStatus == 0 { verdict = "valid" }
-            details = "\(record?["operations"]?["ok"]?.int ?? 0) operations, \(record?["faults"]?.list?.count ?? 0) faults"
+            details =
+                "\(record?["operations"]?["ok"]?.int ?? 0) operations, \(record?["faults"]?.list?.count ?? 0) faults"
             details += verdict == "valid" ? "\n" + run.options.command : "\n" + Machine.text(of: store + ".txt")
         } catch {
             details = "\(error)"
@@ -78,7 +81,8 @@ final class SuiteRunner: Sendable {
         let indented = details.split(separator: "\n").joined(separator: "\n          ")
         state.withLock { state in
             state.verdicts.append(verdict)
-            StandardStream.output.write("\(verdict.padding(toLength: 10, withPad: " ", startingAt: 0))\(run.name): \(indented)\n")
+            StandardStream.output.write(
+                "\(verdict.padding(toLength: 10, withPad: " ", startingAt: 0))\(run.name): \(indented)\n")
         }
     }
 }

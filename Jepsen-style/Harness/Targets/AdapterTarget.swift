@@ -54,7 +54,8 @@ final class AdapterTarget: Target {
     }
 
     /// - Parameter process: is started on first use.
-    fileprivate func call(_ request: HistoryValue, through process: inout AdapterProcess?) -> WorkloadClient.Completion {
+    fileprivate func call(_ request: HistoryValue, through process: inout AdapterProcess?) -> WorkloadClient.Completion
+    {
         guard failure == nil else { return .fail("the adapter has failed") }
         do {
             let running = try process ?? AdapterProcess(program, "client")

@@ -5,7 +5,10 @@ import ConcordChecker
 struct CounterDriver: Driver {
     func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "read" else {
-            return client.sendIdempotent("PATCH", call.node, json: .object(["increment": call.argument])).unconditional
+            let body = HistoryValue.object(["increment": call.argument])
+            // A key would hide the duplicates that members can cause when they forward a write again.
+            if client.random.oneIn(2) { return client.send("PATCH", call.node, body: body).unconditional }
+            return client.sendIdempotent("PATCH", call.node, json: body).unconditional
         }
         return client.send("GET", call.node).reading(missing: .int(0)) { number($0["value"]?.text) }
     }

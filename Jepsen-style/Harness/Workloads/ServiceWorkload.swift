@@ -42,10 +42,13 @@ final class ServiceWorkload: Workload {
         }
         let verdict = Checker.check(accesses, model: .register, limits: limits)
         guard case .violation(let violation) = verdict else { return verdict }
-        let positions = Set(violation.operations.map(\.invoked))
+        guard let last = violation.operations.last else { return verdict }
+        // The latest changes show what the lookup should have returned.
+        let changes = accesses.filter { $0.key == last.key && $0.function == "write" && $0.invoked < last.returned }
+        let positions = Set((violation.operations + changes.suffix(3)).map(\.invoked))
         return .violation(
             Violation(
-                "a lookup contradicts the changes to an instance: " + violation.explanation,
+                "a lookup of an instance returned another port than its changes had left listed",
                 history.operations.filter { positions.contains($0.invoked) }))
     }
 }
@@ -130,7 +133,9 @@ private final class ServiceActor: WorkloadActor {
     private func register(_ current: Instance, _ client: WorkloadClient) {
         var next = current
         next.port += 1
-        let body = HistoryValue.object(["lease": .text(next.lease), "address": .text("127.0.0.1"), "port": .int(next.port)])
+        let body = HistoryValue.object([
+            "lease": .text(next.lease), "address": .text("127.0.0.1"), "port": .int(next.port),
+        ])
         apply("register", current, next, client) { client.sendIdempotent("PUT", current.target, json: body) }
     }
 

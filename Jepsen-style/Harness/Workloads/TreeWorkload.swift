@@ -70,7 +70,9 @@ private final class TreeActor: WorkloadActor {
         let isRecursive = client.random.oneIn(2)
         client.perform("delete", key: path, .object(["recursive": .bool(isRecursive)])) {
             let effect = client.sendIdempotent("DELETE", "/v1/kv\(path)\(isRecursive ? "?recursive" : "")")
-            if case .done(let answer) = effect, answer.document["deleted_count"] == nil { return .info("values_omitted") }
+            if case .done(let answer) = effect, answer.document["deleted_count"] == nil {
+                return .info("values_omitted")
+            }
             return effect.completion { .object(["number": $0.document["deleted_count"]]) }
         }
     }

@@ -47,7 +47,9 @@ final class FinalReads: Sendable {
     private let unread = Mutex<String?>(nil)
 
     var problems: [String] {
-        unread.withLock { $0.map { ["\($0) could not be read within \(Self.time) after the faults were healed"] } ?? [] }
+        unread.withLock {
+            $0.map { ["\($0) could not be read within \(Self.time) after the faults were healed"] } ?? []
+        }
     }
 
     /// - Parameter attempt: returns whether the read was answered.

@@ -4,7 +4,7 @@ enum Workloads {
         "register": "read, write and compare-and-set",
         "tree": "nested and sequential nodes, listings, deletions and reads of the past",
         "append": "transactions that read lists and append to them",
-        "counter": "increments, retried with idempotency keys",
+        "counter": "increments, with and without idempotency keys",
         "set": "additions that every later read must contain",
         "queue": "enqueue and dequeue, in order and exactly once",
         "lock": "holders that stall or crash write to fenced resources",

@@ -1,0 +1,47 @@
+import ConcordCommandLine
+import ConcordHarness
+import Testing
+
+@Suite struct SuiteTests {
+    private func parse(_ line: String) throws -> ParsedArguments {
+        guard case .run(let parsed) = JepsenDeclaration.program.parse(line.split(separator: " ").map(String.init))
+        else {
+            throw UsageError(command: "suite", .rule("the line was refused: \(line)"))
+        }
+        return parsed
+    }
+
+    @Test func `both suites cover every listed workload and fault`() throws {
+        let rows = ListCommand(try parse("list")).run().output.split(separator: "\n").filter { !$0.hasPrefix("-") }
+        let listed = Set(rows.map { String($0.prefix { $0 != " " }) })
+        let quick = SuitePlan.runs(of: "quick", seed: 1).flatMap { $0.nemeses + [$0.workload] }
+        // These three pick among other faults.
+        #expect(Set(quick + ["kill", "partition", "clock"]) == listed)
+        let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
+        #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
+        #expect(Set(Dictionary(grouping: singles, by: \.workload).values.map(\.count)) == [3])
+    }
+
+    @Test func `the seed decides the forty different pairs`() {
+        let plans = [1, 1, 2].map { SuitePlan.runs(of: "full", seed: $0).map(\.nemeses).filter { Set($0).count == 2 } }
+        #expect(Set(plans[0]).count == 40 && plans[0] == plans[1] && plans[0] != plans[2])
+    }
+
+    @Test(arguments: [
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("77", []), ("upgrade", []),
+    ])
+    func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {
+        let outcome = SuiteCommand(try parse("suite full --seed 1 --dry-run --only \(only)")).run()
+        let lines = outcome.output.split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
+        for words in lines { _ = try parse(words.dropFirst().dropLast(2).joined(separator: " ")) }
+        #expect(lines.compactMap(\.last) == numbers && (outcome.code == .usage) == numbers.isEmpty)
+    }
+
+    @Test(arguments: 3...9) func `in a ring each member reaches a majority of its own`(count: Int) {
+        var random = RunRandom(seed: 1)
+        let members = Array(0..<count)
+        let cuts = PartitionShape.ring.cuts(among: members, &random)
+        let views = members.map { member in members.filter { !cuts.contains(.init(from: member, to: $0)) } }
+        #expect(Set(views.filter { $0.count > count / 2 }).count == count)
+    }
+}

@@ -34,7 +34,7 @@ struct OneSeed {
         if let path = parsed[SimulatorFlags.history], !write(simulation, to: path) { return .failure }
         report.write(
             "seed \(seed): \(simulation.eventsCount) events in \(simulation.now / 1000) virtual ms, "
-                + "\(simulation.seen.operations.count) operations, hash \(String(simulation.eventHash, radix: 16))\n")
+                + "\(simulation.operationsCount) operations, hash \(String(simulation.eventHash, radix: 16))\n")
         for problem in simulation.problems { report.write("FAILED \(problem)\n") }
         return simulation.problems.isEmpty ? .success : .failure
     }

@@ -125,6 +125,7 @@ extension ClusterSimulation {
         case ClusterSimulation.backup: return handleBackupReply(reply, by: member)
         case ClusterSimulation.leaseHolder: return handleHolderReply(reply, by: member)
         case ClusterSimulation.watcher: return handleWatchReply(reply, by: member)
+        case ClusterSimulation.tenant: return handleTenantReply(reply, by: member)
         case ClusterSimulation.poller: return handlePollReply(reply, by: member)
         default: break
         }
@@ -171,6 +172,8 @@ extension ClusterSimulation {
 
     /// Submits a request to the member and records its deadline.
     func submit(_ member: SimulatedMember, _ request: ReplicaRequest, by asker: Int) {
+        var request = request
+        if plan.hasTenants, asker != ClusterSimulation.tenant { request.principal = .local }
         if case .write(let operation, _, _) = request.body { seen.asked.add(operation) }
         member.waiting[request.id] = asker
         member.deadlines[request.id] = member.clock.milliseconds(now) + request.timeoutMilliseconds
@@ -181,6 +184,7 @@ extension ClusterSimulation {
         switch number {
         case ClusterSimulation.leaseHolder: return loseHolderRequest(request)
         case ClusterSimulation.watcher: return loseWatcherRequest(request)
+        case ClusterSimulation.tenant: return loseTenantRequest(request)
         case ClusterSimulation.poller: return losePoll(request)
         default: break
         }

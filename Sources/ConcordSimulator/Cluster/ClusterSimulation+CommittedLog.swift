@@ -14,7 +14,7 @@ struct CommittedCommand {
 extension ClusterSimulation {
     /// Replays the committed log on a fresh state machine.
     /// - Parameter visit: called with each command and the resulting state.
-    private func forEachCommittedCommand(_ visit: (CommittedCommand, StateMachine) -> Void) {
+    func forEachCommittedCommand(_ visit: (CommittedCommand, StateMachine) -> Void) {
         var state = StateMachine()
         if let initial = invariants.configurations.initial { state.configure(initial.members.map(\.clusterMember)) }
         for entry in invariants.committedEntries {

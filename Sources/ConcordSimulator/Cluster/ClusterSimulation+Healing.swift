@@ -201,7 +201,7 @@ extension ClusterSimulation {
 
     /// Whether all clients have finished and the quorum's members have applied the same log.
     var isAtRest: Bool {
-        guard let healing, healing.stage == .served, clientsAreDone else { return false }
+        guard let healing, healing.stage == .served, clientsAreDone, tenantsAreDone else { return false }
         guard membershipChangesAreSettled else { return false }
         let quorum = remainingMembers(healing.quorum)
         guard leasesHaveEnded(at: quorum) else { return false }
@@ -236,6 +236,7 @@ extension ClusterSimulation {
         for number in clients.indices { clients[number].giveUpPostponed(&seen) }
         endBursts()
         checkMessages()
+        guard !plan.hasTenants else { return checkTenants() }
         let limits = CheckLimits(configurationsMax: ClusterSimulation.configurationsMax)
         let (operations, coordinationModel) = replayCommitted()
         check(coordinationModel)

@@ -27,6 +27,7 @@ package final class ClusterSimulation {
         case leaseHolder(HolderEvent)
         case watcher(Int)
         case poller(Int)
+        case tenant(Int)
         case leasesMustHaveEnded
         case fault(PlannedFault)
         /// A later step of a fault, such as its end.
@@ -53,6 +54,7 @@ package final class ClusterSimulation {
     var clientRandom: [SeededRandom] = []
     var lastRequest: UInt64 = 0
     var coordination: CoordinationWorkload
+    var tenants: TenantWorkload
     /// Burst requests awaiting a response.
     var bursts: [RequestID: BurstRequest] = [:]
     var burstsEnded = 0
@@ -96,7 +98,8 @@ package final class ClusterSimulation {
         let all = plan.members + plan.spares
         network = SimulatedNetwork(members: all, conditions: conditions, seed: random.next())
         invariants = ClusterInvariants(members: all)
-        coordination = CoordinationWorkload(seed: plan.seed)
+        coordination = CoordinationWorkload(seed: plan.seed, isIdle: plan.hasTenants)
+        tenants = TenantWorkload(requests: TenantRequests(seed: plan.seed))
         var members: [SimulatedMember] = []
         for position in 0..<all {
             let member = SimulatedMember(
@@ -107,7 +110,7 @@ package final class ClusterSimulation {
         self.members = members
         faultRandom = SeededRandom(seed: random.next())
         seen = ClientObservations(membersCount: plan.classes.contains(.membership) ? nil : plan.members)
-        clients = SimulatedClient.all(of: plan.workload, random: &random)
+        if plan.hasTenants { startTenants() } else { clients = SimulatedClient.all(of: plan.workload, random: &random) }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
@@ -126,7 +129,12 @@ package final class ClusterSimulation {
     }
 
     /// What the clients saw, as JSON lines.
-    package var historyLines: String { HistoryWriter.lines(treeHistory) }
+    package var historyLines: String {
+        HistoryWriter.lines(plan.hasTenants ? tenants.requests.appends.history : treeHistory)
+    }
+
+    /// The number of answers that clients recorded.
+    package var operationsCount: Int { seen.operations.count + tenants.observations.count }
 
     /// Runs to the end and checks what the clients saw.
     package func run() {
@@ -140,7 +148,7 @@ package final class ClusterSimulation {
         }
         if problems.isEmpty { checkTheEnd() }
         recordCoverage()
-        runComponentTrials()
+        if !plan.hasTenants { runComponentTrials() }
     }
 
     private func runComponentTrials() {
@@ -206,6 +214,7 @@ package final class ClusterSimulation {
         case .leaseHolder(let moment): runLeaseHolder(moment)
         case .watcher(let number): runWatcher(number)
         case .poller(let number): runPoller(number)
+        case .tenant(let number): runTenant(number)
         case .leasesMustHaveEnded: checkLeasesHaveEnded()
         case .fault(let fault): if healing == nil { inject(fault) }
         case .perform(let action): if healing == nil { perform(action) }
@@ -338,58 +347,5 @@ package final class ClusterSimulation {
             return message
         }
         return decoded
-    }
-
-    // MARK: Invariants
-
-    func observe(_ notice: Notice, of member: SimulatedMember) {
-        switch notice {
-        case .formed(let cluster):
-            traceEvent("\(member.name) formed \(cluster)")
-            formedMembers.insert(member.position)
-            registerIdentity(of: member)
-            // A member that was wiped before the cluster formed is an ordinary member.
-            wipedMembers.remove(member.position)
-        case .listDiffers, .transferAbandoned, .snapshotPostponed, .statesAgreeAgain, .snapshotUnusable: break
-        case .diskHangs: coverage.reached(.hungLeaderSteppedDown)
-        case .logLossResolved, .logLossUnrecoverable: observeLogLoss(notice, of: member)
-        case .stateDiverged(_, let cause): handleDivergedState(member, cause)
-        case .statesDivided: handleDividedStates(member)
-        case .snapshotInstalled(let index):
-            traceEvent("\(member.name) installs a snapshot up to \(index.rawValue)")
-            coverage.count(.installedSnapshots)
-            seen.snapshotInstalledAt[member.position] = now
-            handleInstalledSnapshot(member)
-        case .snapshotRefused(let identity):
-            problem("\(member.name) received an invalid snapshot: \(identity)")
-        case .raftStatus(let raftStatus):
-            let leader = members.first { $0.id != nil && $0.id == raftStatus.leader }?.name ?? "nobody"
-            traceEvent("\(member.name) is \(raftStatus.role) in term \(raftStatus.term.rawValue), led by \(leader)")
-            highestTerm = max(highestTerm, raftStatus.term)
-            if mustServeSince != nil, !plan.classes.contains(.membership), raftStatus.role != .follower,
-                healing?.quorum.contains(member.position) == true
-            {
-                problem("\(member.name) campaigns although the quorum has a healthy leader")
-            }
-            if raftStatus.role == .candidate { maybeSilenceCandidate(member) }
-            guard raftStatus.role == .leader, let id = member.id else { return }
-            if member.position >= plan.members { coverage.reached(.newMemberLeads) }
-            if invariants.committedCount > 0 { coverage.count(.electionsAfterTheFirst) }
-            invariants.recordLeader(member.position, id: id, term: raftStatus.term)
-            handleElectionWin(member)
-        }
-    }
-
-    func checkState(of member: SimulatedMember, _ position: ConsensusPosition) {
-        guard let running = member.running else { return }
-        let (committed, applied) = (position.commitIndex, running.withReplica { $0.appliedIndex })
-        invariants.recordCommit(member.position, upTo: committed, term: position.term)
-        coordination.observations.recordCommitted(invariants.committedCount, at: now)
-        invariants.checkNewConfigurations()
-        checkWatchdog(of: member)
-        guard applied > member.checkedIndex else { return }
-        member.checkedIndex = applied
-        if applied > committed { problem("\(member.name) applied an uncommitted entry") }
-        compare(member, running.withReplica { $0.state.stateHash }, at: applied)
     }
 }

@@ -99,6 +99,17 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case lockPassedOn = "a lock passed on to the next in its queue"
     case staleTokenRefused = "an old fencing token was refused"
     case watcherCutOff = "a watcher fell behind the retained history"
+    case transactionRolledBack = "a transaction was refused after its first step"
+    case transactionReplayed = "a retried transaction was answered by a replay"
+    case messageExpired = "a message reached its topic's maximum age"
+    case subscriberCutOff = "a subscriber fell behind the retained messages"
+    case tokenExpired = "a token or its previous secret expired"
+    case tokenRevoked = "a token was revoked"
+    case deniedInApply = "a write lost its right between admission and apply"
+    case watchLostItsRight = "a running watch lost its right"
+
+    /// The situations that only runs with tenants can reach.
+    static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack })
 }
 
 /// Coverage counters for one run or for many.
@@ -153,6 +164,10 @@ package struct Coverage: Equatable, Sendable {
         let rare = Occurrence.allCases.filter { self[$0] * 20 < runs }.map {
             "\($0.rawValue): in \(self[$0]) of \(runs) seeds, but 5 % are required"
         }
-        return rare + Sometimes.allCases.filter { self[$0] == 0 }.map { "never: \($0.rawValue)" }
+        return rare + gaps(among: Sometimes.allCases.filter { !Sometimes.ofTenants.contains($0) })
+    }
+
+    func gaps(among required: [Sometimes]) -> [String] {
+        required.filter { self[$0] == 0 }.map { "never: \($0.rawValue)" }
     }
 }

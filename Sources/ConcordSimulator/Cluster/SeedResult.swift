@@ -15,7 +15,7 @@ package struct SeedResult: Sendable {
         eventHash = simulation.eventHash
         virtualMicroseconds = simulation.now
         eventsCount = simulation.eventsCount
-        operationsCount = simulation.seen.operations.count
+        operationsCount = simulation.operationsCount
         coverage = simulation.coverage
         responses = ResponseCoverage { simulation.seen.count($0, $1) > 0 }
     }
@@ -36,11 +36,13 @@ package struct SwarmSummary: Sendable {
     package private(set) var eventsCount: UInt64 = 0
     package private(set) var operationsCount = 0
     private var responses = ResponseCoverage()
+    private var tenantSeeds = 0
 
     package init() {}
 
     package mutating func add(_ result: SeedResult) {
         seeds += 1
+        if SimulationPlan.tenantSeeds.contains(result.seed) { tenantSeeds += 1 }
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
         responses.merge(result.responses)
@@ -50,7 +52,10 @@ package struct SwarmSummary: Sendable {
     }
 
     /// Descriptions of what the seeds failed to cover.
-    package var gaps: [String] { coverage.gaps + responses.gaps }
+    package var gaps: [String] {
+        guard tenantSeeds > 0 else { return coverage.gaps + responses.gaps }
+        return coverage.gaps(among: Sometimes.ofTenants)
+    }
 
     package var virtualHours: Double { Double(virtualMicroseconds) / 3.6e9 }
 }

@@ -34,6 +34,12 @@ package struct SimulationPlan: Sendable {
     static let stateChecks = StateCheckSettings(
         reportMilliseconds: 250, disagreementTimeoutMilliseconds: 3000, stepMilliseconds: 10, pauseMilliseconds: 400)
 
+    /// In these seeds, tenants with tokens, transactions and topics replace the tree clients and lease holders. A range
+    /// of their own keeps the runs of all other seeds, and the failures recorded for them, unchanged.
+    package static let tenantSeeds: Range<UInt64> = 1_000_000_000..<2_000_000_000
+
+    var hasTenants: Bool { SimulationPlan.tenantSeeds.contains(seed) }
+
     package init(seed: UInt64) {
         self.seed = seed
         var random = SeededRandom(seed: seed ^ 0x5157_4152_4D00)
@@ -43,8 +49,11 @@ package struct SimulationPlan: Sendable {
         // These faults are excluded because a permanently lost member would have to be tolerable in every later
         // configuration.
         if classes.contains(.membership) { classes.subtract([.wipe, .bitRot, .badMemory]) }
+        let hasTenants = SimulationPlan.tenantSeeds.contains(seed)
+        // Tenants need feature level 3, and compare the stored outcomes that memory corruption alters.
+        if hasTenants { classes.subtract([.upgrade, .badMemory]) }
         // A few runs outlast the ten-minute retention of idempotency records.
-        let isLong = random.chance(percent: 2)
+        let isLong = random.chance(percent: 2) && !hasTenants
         faultyMicroseconds = isLong ? 700_000_000 : 1_000_000 + random.below(7_000_000)
         encodesMessages = random.chance(percent: 25)
         segmentBytes = [16 << 10, 32 << 10, 64 << 10, 256 << 10][Int(random.below(4))]
@@ -67,6 +76,7 @@ package struct SimulationPlan: Sendable {
         if classes.contains(.wildDrift) || classes.contains(.clockJump) {
             workload.keyLifetimeMicroseconds = 200_000_000
         }
+        if hasTenants { workload.retryModes = Array(repeating: .key, count: 2 + Int(random.below(3))) }
         self.workload = workload
         faults = []
         faults = drawFaults(&random, isLong: isLong)

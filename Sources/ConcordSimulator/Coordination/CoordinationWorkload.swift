@@ -106,11 +106,11 @@ struct CoordinationWorkload {
     static let guardedNode = Key(text: "g/a/0")
     static let ephemeralNode = Key(text: "e/0/0")
 
-    init(seed: UInt64) {
+    init(seed: UInt64, isIdle: Bool) {
         var random = SeededRandom(seed: seed ^ 0x4C45_4153_4553)
         let hasHolders = random.chance(percent: 75)
         hostedCount = random.chance(percent: 30) ? 2 : 0
-        guard hasHolders else { return }
+        guard hasHolders, !isIdle else { return }
         let requestsMax = 30 << Int(random.below(3))
         for number in 0...(hostedCount > 0 ? 3 : 1 + Int(random.below(3))) {
             holders.append(

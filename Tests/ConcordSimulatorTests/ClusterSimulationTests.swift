@@ -13,11 +13,17 @@ import Testing
         }
     }
 
+    @Test func `transactions, topics and rights match their models under random faults`() {
+        for seed in SimulationPlan.tenantSeeds.suffix(Sweep.size(40, short: 8)) {
+            #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+        }
+    }
+
     @Test func `bit rot spares the only member that has formed the cluster`() {
         #expect(SeedResult.run(SimulationPlan(seed: 19_341)).problems.isEmpty)
     }
 
-    @Test(arguments: 7_001...7_006)
+    @Test(arguments: Array(7_001...7_006) + [SimulationPlan.tenantSeeds.lowerBound])
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)
         first.run()
@@ -78,6 +84,6 @@ import Testing
         #expect(
             gaps.contains { $0.hasPrefix("never: \(Sometimes.sevenMembers.rawValue)") }
                 == (coverage[.sevenMembers] == 0))
-        #expect(Coverage().gaps.count == Sometimes.allCases.count)
+        #expect(Coverage().gaps.count == Sometimes.allCases.count - Sometimes.ofTenants.count)
     }
 }

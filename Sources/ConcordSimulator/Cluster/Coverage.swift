@@ -109,7 +109,7 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case watchLostItsRight = "a running watch lost its right"
 
     /// The situations that only runs with tenants can reach.
-    static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack })
+    package static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack })
 }
 
 /// Coverage counters for one run or for many.

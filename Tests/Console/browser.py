@@ -1,0 +1,95 @@
+"""A test case that uses Chromium as a person would: by visible text, clicks and keys."""
+import atexit
+import base64
+import contextlib
+import functools
+import os
+import unittest
+
+from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
+from selenium.webdriver import ActionChains, Keys
+from selenium.webdriver.chrome.service import Service
+
+from cluster import until
+
+
+@functools.cache
+def chromium():
+    options = webdriver.ChromeOptions()
+    for argument in [
+        '--headless=new', '--window-size=1280,900', '--disable-gpu', '--hide-scrollbars',
+        # Containers have little shared memory, and the sandbox does not start as root.
+        '--disable-dev-shm-usage', '--no-sandbox',
+        # The browser reaches nothing but the servers of these tests.
+        '--no-proxy-server', '--disable-component-update', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ]:
+        options.add_argument(argument)
+    options.accept_insecure_certs = True
+    options.set_capability('goog:loggingPrefs', {'browser': 'SEVERE'})
+    driver = webdriver.Chrome(service=Service('/usr/bin/chromedriver'), options=options)
+    atexit.register(driver.quit)
+    driver.set_page_load_timeout(30)
+    return driver
+
+
+class BrowserTest(unittest.TestCase):
+    def setUp(self):
+        self.browser = chromium()
+        self.script = self.browser.execute_script
+
+    def tearDown(self):
+        """Fails on uncaught errors and policy violations. Refused requests are expected."""
+        self.assertNotIn('The console failed', self.text())
+        self.script('document.querySelector("dialog")?.close()')
+        self.assertEqual([entry for entry in self.browser.get_log('browser') if entry['source'] != 'network'], [])
+
+    def open(self, page, *expected, member='a'):
+        self.browser.get(f'{self.cluster.url(member)}/#/{page}')
+        self.see(*expected)
+
+    def text(self, within='body'):
+        return self.script('return document.querySelector(arguments[0])?.innerText ?? ""', within)
+
+    def see(self, *expected, within='body'):
+        until(lambda: all(map(self.text(within).__contains__, expected)), lambda: f'{expected} in {self.text()}')
+
+    def find(self, selector, by='css selector'):
+        return until(lambda: self.browser.find_elements(by, selector), lambda: f'{selector} in {self.text()}')[-1]
+
+    def control(self, label):
+        """Returns the last control with this label, so an open dialog takes precedence."""
+        return self.find(f'//*[self::a or self::button or self::label][normalize-space()="{label}"]', by='xpath')
+
+    def click(self, label):
+        def attempt():
+            with contextlib.suppress(StaleElementReferenceException):
+                self.control(label).click()
+                return True
+        until(attempt)
+
+    def submit(self, label):
+        self.click(label)
+        until(lambda: not self.text('dialog'), lambda: self.text('dialog'))
+
+    def fill(self, selector, text):
+        self.find(selector).send_keys(Keys.CONTROL, 'a', Keys.NULL, text)
+
+    def press(self, *keys):
+        ActionChains(self.browser).send_keys(*keys).perform()
+
+    def check_layout(self, name):
+        """Checks that the page fits a desktop and a phone, and saves screenshots if they are wanted."""
+        command = self.browser.execute_cdp_cmd
+        for variant, width, scheme in [('light', 1280, 'light'), ('dark', 1280, 'dark'), ('phone', 375, 'light')]:
+            command('Emulation.setEmulatedMedia', {'features': [{'name': 'prefers-color-scheme', 'value': scheme}]})
+            screen = {'width': width, 'height': 720, 'deviceScaleFactor': 1, 'mobile': False}
+            command('Emulation.setDeviceMetricsOverride', screen)
+            used, height = self.script('const e = document.documentElement; return [e.scrollWidth, e.scrollHeight]')
+            if directory := os.environ.get('SCREENSHOTS'):
+                os.makedirs(directory, exist_ok=True)
+                command('Emulation.setDeviceMetricsOverride', {**screen, 'height': min(height, 2400)})
+                with open(f'{directory}/{name}-{variant}.png', 'wb') as file:
+                    file.write(base64.b64decode(command('Page.captureScreenshot', {})['data']))
+            command('Emulation.clearDeviceMetricsOverride', {})
+            self.assertLessEqual(used, width, f'{name} scrolls sideways: {variant}')

@@ -1,0 +1,54 @@
+"""The console against a member that requires TLS and tokens."""
+from browser import BrowserTest
+from cluster import Cluster
+
+
+class SignInTests(BrowserTest):
+    def sign_in(self, token):
+        self.fill('dialog input', token)
+        self.click('Sign in')
+
+    def test_the_console_has_the_rights_of_the_token(self):
+        cluster = self.cluster = Cluster(self.addCleanup, 'a', secure=True)
+        for path in ['/app/mode', '/common/motto', '/private/key']:
+            cluster.put(path, f'value of {path}')
+        cluster.call('PUT', '/v1/auth/roles/app', {'rights': [
+            {'scope': 'kv', 'level': 'write', 'prefix': '/app/'},
+            {'scope': 'kv', 'level': 'read', 'prefix': '/common/'}]})
+        token = cluster.call('PUT', '/v1/auth/tokens/ada', {'roles': ['app']})['token']
+
+        self.open('', 'needs the right')
+        self.click('Sign in with a token')
+        self.sign_in('wrong')
+        self.see('unauthenticated', within='dialog')
+        self.check_layout('sign-in')
+        self.sign_in(token)
+        self.see('ada', '/app', '/common')
+        self.check_layout('restricted')
+
+        self.open('tree/common/motto', 'value of /common/motto')
+        self.assertFalse(self.control('Edit').is_enabled())
+        self.open('tree/private/key', 'Your rights cover only')
+        self.open('tree/app/mode', 'value of /app/mode')
+        self.click('Edit')
+        self.fill('textarea', 'fast')
+        self.submit('Save')
+        self.assertEqual(cluster.value('/app/mode'), b'fast')
+        self.click('New node')
+        self.fill('dialog input', '/private/mine')
+        self.click('Create')
+        self.see('403 forbidden', within='dialog')
+        self.submit('Cancel')
+
+        cluster.call('DELETE', '/v1/auth/tokens/ada')
+        self.see('unauthenticated', 'Sign in with a token')
+        self.assertNotIn('fast', self.text())
+        self.click('Sign in')
+        self.sign_in(cluster.token)
+        self.see('fast')
+        self.open('cluster', 'Healthy')
+        self.find('#account').click()
+        self.check_layout('account')
+        self.click('Sign out')
+        self.see('Sign in with a token')
+        self.assertEqual(self.script('return [sessionStorage.length, document.cookie]'), [0, ''])

@@ -9,6 +9,8 @@ let historyJS: StaticString = #"""
     import { Pager } from './view.js';
 
     const eventsPerPage = 10;
+    const timeFormat = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
+    const time = (event) => h('small', event.time_ms ? timeFormat.format(event.time_ms) : '–');
 
     function change(event) {
       if (event.type === 'put') return event.version === 1 ? badge('created', 'good') : badge('changed');
@@ -51,11 +53,11 @@ let historyJS: StaticString = #"""
           return problem.code !== 'not_found' && card('History', h('div', explain(problem)));
         }
         const rows = page.events.map((event, index, events) => [
-          event.revision, change(event), event.type === 'put' && preview(event),
+          [event.revision, ' ', change(event)], time(event), event.type === 'put' && preview(event),
           button('Compare', () => showChange(view, event, events[index + 1], node)),
         ]);
         const ifEmpty = page.next ? 'No changes in this part of the history.' : 'No changes in the retained history.';
-        return card('History', table(['Revision', 'Change', 'Value', ''], rows, ifEmpty), page.controls());
+        return card('History', table(['Revision', 'Time', 'Value', ''], rows, ifEmpty), page.controls());
       };
     }
     """#

@@ -46,6 +46,8 @@ info:
     **Watches.** `GET /v1/watch` streams every node change in order. `?watch` on a lock or service streams its state
     after each change. The response is an open-ended `application/x-ndjson` stream with one JSON document per line.
 
+    **Console.** `/` and `/console/` serve the web console (docs/console.md), which is not part of this API.
+
     **HTTP.** Members support HTTP/1.1 with keep-alive and pipelining, and HTTP/1.0 with one request per connection.
     Bodies use `Content-Length` or `chunked` encoding and are limited to 1,114,112 bytes regardless of the settings.
     `Host` must be an IP address, `localhost` or a name configured on the member. A request with an `Origin` other than

@@ -16,6 +16,7 @@ package enum Jepsen {
                 case "run": RunCommand(parsed).run()
                 case "suite": SuiteCommand(parsed).run()
                 case "list": ListCommand(parsed).run()
+                case "serve": ServeCommand.run(parsed)
                 case "trial": await trial(parsed)
                 default: CheckCommand(parsed).run()
                 }

@@ -30,7 +30,8 @@ package enum JepsenDeclaration {
             """,
         version: "0.1.0",
         subcommands: [
-            check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, TrialDeclaration.command,
+            check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, ServeCommand.declaration,
+            TrialDeclaration.command,
         ])
 
     private static let check = CommandDeclaration(

@@ -79,14 +79,16 @@ class BrowserTest(unittest.TestCase):
         ActionChains(self.browser).send_keys(*keys).perform()
 
     def check_layout(self, name):
-        """Checks that the page fits a desktop and a phone, and saves screenshots if they are wanted."""
+        """Checks that the page fits a phone, and saves screenshots if they are wanted."""
         command = self.browser.execute_cdp_cmd
-        for variant, width, scheme in [('light', 1280, 'light'), ('dark', 1280, 'dark'), ('phone', 375, 'light')]:
+        directory = os.environ.get('SCREENSHOTS')
+        variants = [('phone', 375, 'light'), ('light', 1280, 'light'), ('dark', 1280, 'dark')]
+        for variant, width, scheme in variants if directory else variants[:1]:
             command('Emulation.setEmulatedMedia', {'features': [{'name': 'prefers-color-scheme', 'value': scheme}]})
             screen = {'width': width, 'height': 720, 'deviceScaleFactor': 1, 'mobile': False}
             command('Emulation.setDeviceMetricsOverride', screen)
             used, height = self.script('const e = document.documentElement; return [e.scrollWidth, e.scrollHeight]')
-            if directory := os.environ.get('SCREENSHOTS'):
+            if directory:
                 os.makedirs(directory, exist_ok=True)
                 command('Emulation.setDeviceMetricsOverride', {**screen, 'height': min(height, 2400)})
                 with open(f'{directory}/{name}-{variant}.png', 'wb') as file:

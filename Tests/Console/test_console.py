@@ -30,7 +30,7 @@ class ConsoleTests(BrowserTest):
         self.see('1 found')
         self.check_layout('search')
         self.press('j', Keys.ENTER)
-        self.see('blue')
+        self.see('blue', within='pre')
         self.press('e', Keys.END, 'ish', Keys.TAB, Keys.TAB, Keys.TAB, Keys.ENTER)
         self.see('blueish', within='pre')
         self.assertEqual(self.cluster.value('/shop/eu/colour'), b'blueish')
@@ -56,6 +56,7 @@ class ConsoleTests(BrowserTest):
     def test_a_change_by_another_client_appears_within_a_second(self):
         self.put('/live', 'start')
         self.open('tree/live', 'start')
+        until(lambda: b'\nconcord_watches 1\n' in self.call('GET', '/metrics'))
         delays = []
         for index in range(6):
             self.call('PUT', f'/v1/kv/live/v{index}' if index % 2 else '/v1/kv/live', f'v{index}', member='b')
@@ -117,6 +118,17 @@ class ConsoleTests(BrowserTest):
             node = self.call('GET', f'/v1/kv/exact{index}')
             self.assertEqual((node['version'], node['lease'], self.cluster.value(node['path'])), (2, lease, value))
 
+    def test_a_large_value_is_cut_on_screen_but_saved_whole(self):
+        value = ('0123456789' * 10 + '\n').encode() * 3000
+        self.put('/large/blob', value)
+        self.open('tree/large', 'blob')
+        self.assertNotIn('0123456789', self.text())
+        self.click('blob')
+        self.see('Only the beginning')
+        self.click('Edit')
+        self.submit('Save')
+        self.assertEqual(self.cluster.value('/large/blob'), value)
+
     def test_locks_and_leases_show_their_holders_and_can_be_ended(self):
         holder, waiter = self.cluster.lease(), self.cluster.lease()
         token = self.call('POST', '/v1/locks/billing/run', {'lease': holder, 'value': 'worker-1'})['token']
@@ -133,7 +145,7 @@ class ConsoleTests(BrowserTest):
         self.open('leases', '10 min')
         self.check_layout('leases')
         self.click(waiter)
-        self.see('Remaining', '/billing/run')
+        self.see('Expires in', '/billing/run')
         self.check_layout('lease')
         self.click('Revoke')
         self.submit('Revoke')
@@ -200,6 +212,8 @@ class ConsoleTests(BrowserTest):
         self.open('cluster', 'Degraded', '2 of 3')
         self.check_layout('degraded')
         self.cluster.kill('b')
+        self.see('Unavailable')
+        self.browser.refresh()
         self.see('Unavailable', 'Not ready')
         self.check_layout('no-quorum')
 
@@ -227,7 +241,7 @@ class ConsoleTests(BrowserTest):
         self.call('PUT', f'/v1/services/{name}/{name}',
                   {'lease': lease, 'address': '192.0.2.1', 'port': 1, 'metadata': {'note': value}})
         for page, expected in [
-            ('tree/odd', 'ephemeral'), ('locks', shown_value), (f'leases/{lease}', 'Remaining'),
+            ('tree/odd', 'ephemeral'), ('locks', shown_value), (f'leases/{lease}', 'Expires in'),
             (f'services/{name}', shown_value), (f'topics/{name}', shown_value),
             ('tree/odd?search=script&values', shown_value), (f'tree/odd/{name}', 'History'),
         ]:

@@ -22,7 +22,7 @@ let clusterJS: StaticString = #"""
       h('div.card', h(`div.tile.${tone}`, h('small', title), h('strong', value), h('small', note)));
 
     function healthTile(cluster) {
-      if (!cluster) return tile('Health', 'Unavailable', 'no quorum answers this member', 'bad');
+      if (!cluster) return tile('Health', 'Unavailable', 'the members cannot be listed', 'bad');
       const healthy = cluster.members.filter(isHealthy).length;
       const [label, tone] = healthy === cluster.members.length ? ['Healthy', 'good'] : ['Degraded', 'warn'];
       return tile('Health', label, `${healthy} of ${cluster.members.length} members healthy`, tone);
@@ -42,7 +42,7 @@ let clusterJS: StaticString = #"""
     const memberRow = (member, status) => [
       [memberLink(member), member.id === status.member && muted(' (this member)')],
       member.leader ? badge('leader', 'accent') : member.role === 'voter' ? 'follower' : member.role,
-      badge(...health(member)), member.lag == null ? '–' : count(member.lag),
+      badge(...health(member)), member.match_index && member.lag != null ? count(member.lag) : '–',
       h('code', text(member.client_url ?? '–')), h('code', text(member.peer_address)), text(member.build ?? '–'),
       !member.leader && member.role === 'voter' && isHealthy(member)
         && action('Make leader', ['cluster', 'admin'], () => moveLeadership(member)),
@@ -71,7 +71,7 @@ let clusterJS: StaticString = #"""
         const columns = ['Name', 'Role', 'Health', 'Lag', 'Client URL', 'Peer address', 'Build', ''];
         return [
           h('div.tiles', healthTile(cluster),
-            tile('Leader', cluster?.members.find((member) => member.leader)?.name ?? 'none', `term ${status.term}`),
+            tile('Leader', cluster?.members.find((member) => member.leader)?.name ?? '–', `term ${status.term}`),
             tile('Nodes', count(status.nodes_count), `at revision ${status.revision}`),
             tile('State', size(status.state_bytes), `${Math.floor(used * 100)}% of the quota`,
               used > 0.8 ? 'warn' : '')),
@@ -79,7 +79,7 @@ let clusterJS: StaticString = #"""
             cluster?.change && notice('accent', 'A membership change is in progress', text(cluster.change.waits_for))),
           card('Members', problem ? h('div', explain(problem))
             : table(columns, cluster.members.map((member) => memberRow(member, status)))),
-          h('h2', `Requests served by ${status.name}`), plots(),
+          h('h2', `Requests served by member ${status.name}`), plots(),
           card(`Member ${status.name}`, ownFacts(status, metrics)),
         ];
       }

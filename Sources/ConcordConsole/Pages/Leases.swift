@@ -32,7 +32,7 @@ let leasesJS: StaticString = #"""
               action('Revoke', ['leases', 'write'], () => revoke(lease.lease), { class: 'bad' })),
             facts({
               TTL: duration(lease.ttl_ms), 'Granted at revision': grantRevision(lease.lease),
-              Remaining: [meter, ' ', duration(lease.remaining_ms)],
+              'Expires in': [meter, ' ', duration(lease.remaining_ms)],
             })),
           card('Ephemeral nodes', paths('tree', lease.nodes)),
           card('Locks held or awaited', paths('locks', lease.locks)),
@@ -48,7 +48,7 @@ let leasesJS: StaticString = #"""
         const listing = await pager.read('v1/leases', 'leases');
         const rows = listing.leases
           .map(({ lease, ttl_ms: ttl }) => [leaseLink(lease), duration(ttl), grantRevision(lease)]);
-        return card(null, table(['Lease', 'TTL', 'Granted at revision'], rows, 'There are no leases.'),
+        return card(null, table(['Lease', 'TTL', 'Revision'], rows, 'There are no leases.'),
           listing.controls());
       }
       const open = (id) => location.assign(address('leases', id.trim() && id.trim().padStart(16, '0')));

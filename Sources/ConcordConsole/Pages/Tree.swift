@@ -12,6 +12,9 @@ let treeJS: StaticString = #"""
     import { preview, valueView } from './values.js';
     import { Pager, pageLength } from './view.js';
 
+    // A listing with more than this is reloaded without its values.
+    const previewedCharactersMax = 256 * 1024;
+
     export function treePage(view) {
       const path = view.subject;
       const term = view.parameters.get('search');
@@ -30,16 +33,32 @@ let treeJS: StaticString = #"""
     function childrenCard(node, listing) {
       const rows = listing.nodes.map((child) => [
         [link('tree', child.path, child.path.split('/').pop()), child.lease && [' ', badge('ephemeral')]],
-        child.children_count ? count(child.children_count) : muted('–'), child.revision,
+        'value' in child || child.value_base64 ? preview(child, 40) : muted('…'),
+        child.children_count ? count(child.children_count) : muted('–'),
       ]);
-      return card(['Children ', badge(count(node.children_count)),
-        !listing.isFirst && h('small', ` as of revision ${listing.revision}`)],
-      table(['Name', 'Children', 'Revision'], rows, 'No children.'), listing.controls(node.children_count));
+      const age = !listing.isFirst && h('small', ` as of revision ${listing.revision}`);
+      return card(['Children ', badge(count(node.children_count)), age],
+        table(['Name', 'Value', 'Children'], rows, 'The tree is empty.'), listing.controls(node.children_count));
+    }
+
+    // Returns a function that reads the current page of children.
+    function childrenOf(view, url) {
+      const pager = new Pager(view);
+      let [values, listing, cursor] = [true];
+      return async function read() {
+        // A cursor fixes the revision, so only the first page can change.
+        if (cursor && cursor === pager.cursor) return listing;
+        [cursor, listing] = [pager.cursor, await pager.read(url, 'nodes', { children: true, values })];
+        const total = listing.nodes.reduce((sum, node) => sum + (node.value ?? node.value_base64 ?? '').length, 0);
+        if (!listing.isFirst || total <= previewedCharactersMax) return listing;
+        values = false;
+        return read();
+      };
     }
 
     function browser(view, path) {
       const [url, right] = [nodeURL(path), ['kv', 'write', path]];
-      const pager = new Pager(view);
+      const children = childrenOf(view, url);
       const history = historyOf(view, path);
       const orMissing = (problem) => {
         if (problem.code !== 'not_found') throw problem;
@@ -61,16 +80,14 @@ let treeJS: StaticString = #"""
         }));
 
       async function load() {
-        const [node, listing] = await Promise.all([
-          view.get(url).catch(orMissing), pager.read(url, 'nodes', { children: true }).catch(orMissing),
-        ]);
+        const [node, listing] = await Promise.all([view.get(url).catch(orMissing), children().catch(orMissing)]);
         if (path === '/') return childrenCard(node, listing);
         if (!node || !listing) {
           const create = action('Create it', right, () => createNode(path));
           return [card(null, empty('There is no node at this path. ', create)), await history(null)];
         }
-        return h(node.children_count ? 'div.split' : 'div.split.leaf',
-          childrenCard(node, listing), h('div.stack', nodeCard(node), await history(node)));
+        const details = h('div.stack', nodeCard(node), await history(node));
+        return listing.nodes.length ? h('div.split', childrenCard(node, listing), details) : details;
       }
 
       const watches = ['node', 'children'].map((scope) => ({ id: scope, path, scope }));

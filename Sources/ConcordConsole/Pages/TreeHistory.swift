@@ -53,7 +53,7 @@ let historyJS: StaticString = #"""
           return problem.code !== 'not_found' && card('History', h('div', explain(problem)));
         }
         const rows = page.events.map((event, index, events) => [
-          [event.revision, ' ', change(event)], time(event), event.type === 'put' && preview(event),
+          [event.revision, ' ', change(event)], time(event), event.type === 'put' && preview(event, 40),
           button('Compare', () => showChange(view, event, events[index + 1], node)),
         ]);
         const ifEmpty = page.next ? 'No changes in this part of the history.' : 'No changes in the retained history.';

@@ -5,17 +5,19 @@ let dialogsJS: StaticString = #"""
     // The API's details speak of headers and parameters. These say what to do in the console.
     const advice = {
       already_exists: 'Choose another path, or open the existing node and edit it.',
-      guarded: 'Only the holder of that lock can write here. The Locks page shows who holds it.',
+      guarded: 'Only the holder of the lock can write here. The Locks page shows who holds it.',
       not_empty: 'The node has gained children. Close this dialog and look at them first.',
       revision_mismatch: 'Another client changed the node after you opened it. Nothing was written.',
+      unauthenticated: 'Sign in with a token that has not expired or been revoked.',
       compacted: 'The cluster no longer keeps that part of its history.',
     };
 
     export function explain(problem) {
+      const [hint, detail] = [advice[problem.code], text(problem.message)];
       return notice(problem.isTransient ? 'warn' : 'bad', problem.title ?? 'The console failed',
-        advice[problem.code], text(problem.message),
+        hint ?? detail,
         problem.isInDoubt && 'The change may or may not have been made. Check before you try again.',
-        problem.code && h('small', `${problem.status} ${problem.code}`));
+        problem.code && h('small', `${problem.status} ${problem.code}`, hint && [': ', detail]));
     }
 
     let toastTimer;

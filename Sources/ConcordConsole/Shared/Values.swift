@@ -27,10 +27,11 @@ let valuesJS: StaticString = #"""
       return value == null ? null : encode(value);
     }
 
-    export function preview(item) {
+    export function preview(item, lengthMax = 80) {
       if (item.value_base64) return muted(`binary, ${size(atob(item.value_base64).length)}`);
       if (!item.value) return muted(item.value === '' ? 'empty' : 'no value');
-      return h('code', text(item.value.slice(0, 80).replace(/\n */g, ' ')), item.value.length > 80 && '…');
+      const line = item.value.slice(0, lengthMax).replace(/\n */g, ' ');
+      return h('code', text(line), item.value.length > lengthMax && '…');
     }
 
     function hexDump(bytes) {
@@ -76,7 +77,8 @@ let valuesJS: StaticString = #"""
       const bytes = bytesOf(item);
       if (!bytes?.length) return empty(bytes ? 'The value is empty.' : 'No value.');
       const formats = [isJSON(item.value) && 'JSON', item.value && 'Text', 'Bytes'].filter(Boolean);
-      const format = formats.includes(wanted) ? wanted : formats[0];
+      const looksBinary = item.value?.includes('\0\0');
+      const format = formats.includes(wanted) ? wanted : formats.at(looksBinary ? -1 : 0);
       const content = {
         JSON: () => indentJSON(item.value),
         Text: () => text(item.value.slice(0, shownCharactersMax)),
@@ -121,7 +123,7 @@ let valuesJS: StaticString = #"""
       const bytes = initial ?? new Uint8Array();
       const names = Object.keys(encodings);
       let current = names.find((name) => encodings[name].print(bytes) != null);
-      const area = h('textarea', { rows: 10, spellcheck: 'false', autocapitalize: 'off' });
+      const area = h('textarea', { rows: 8, spellcheck: 'false', autocapitalize: 'off' });
       area.value = encodings[current].print(bytes);
       const read = () => encodings[current].parse(area.value);
       const hint = h('small', { role: 'status' });

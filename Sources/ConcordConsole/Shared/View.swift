@@ -5,8 +5,9 @@ let viewJS: StaticString = #"""
     import { button, count, h, muted, update } from './dom.js';
 
     export const pageLength = 100;
-    const pollMilliseconds = 600;
-    const watchedPollMilliseconds = 5000;
+    const pollMilliseconds = 500;
+    // A watch does not cover everything on a page, such as the number of grandchildren.
+    const watchedPollMilliseconds = 2000;
     // The shortest pause between reloads, however often the data changes.
     const pauseMilliseconds = 150;
     // A watch that delivers this much costs more than polling, so it is suspended for a while.
@@ -40,7 +41,7 @@ let viewJS: StaticString = #"""
 
       // Returns an element that shows the result of `load` and keeps it current.
       live(load, interval = pollMilliseconds) {
-        const [problems, content] = [h('div.stack'), h('div.stack', muted('Loading…'))];
+        const [problems, content] = [h('div.stack.problems'), h('div.stack', muted('Loading…'))];
         this.#reload(load, interval, problems, content);
         return h('div.stack', problems, content);
       }

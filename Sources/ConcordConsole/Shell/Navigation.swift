@@ -67,7 +67,7 @@ let mainJS: StaticString = #"""
       update(find('#outage'), session.identity?.problem && explain(session.identity.problem),
         problem && notice(state[1], problem.title, text(problem.message), [
           'The console keeps trying.',
-          others.map((member, index) => [index ? ' or ' : ' You can also continue on ', memberLink(member)]),
+          others.map((member, index) => [index ? ' or ' : ' You can also try member ', memberLink(member)]),
         ]));
     }
 

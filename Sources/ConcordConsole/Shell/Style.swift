@@ -54,7 +54,7 @@ let styleCSS: StaticString = #"""
     .row { display: flex; flex-wrap: wrap; align-items: center; gap: 8px; }
     .row > h1, .row > h2, .row > .grow { flex: 1 1 auto; }
     .row.end { justify-content: end; }
-    .split { display: grid; grid-template-columns: minmax(0, 2fr) minmax(0, 3fr); gap: 16px; align-items: start; }
+    .split { display: grid; grid-template-columns: repeat(2, minmax(0, 1fr)); gap: 16px; align-items: start; }
     .tiles { display: grid; grid-template-columns: repeat(4, minmax(0, 1fr)); gap: 16px; }
     .card { background: var(--card); border: 1px solid var(--line); border-radius: 10px; overflow: hidden; }
     .card > * { padding: 10px 16px; }
@@ -64,6 +64,7 @@ let styleCSS: StaticString = #"""
     .split .scroll, .value { max-height: 62vh; overflow: auto; }
     .tile strong { display: block; font-size: 22px; font-weight: 600; color: var(--tone); overflow-wrap: anywhere; }
     .card > .empty { padding: 32px 16px; text-align: center; color: var(--muted); }
+    #outage:not(:empty) ~ main .problems:has(.warn) { display: none; }
     .stale { opacity: .55; }
 
     /* Data */
@@ -71,12 +72,14 @@ let styleCSS: StaticString = #"""
     th, td { padding: 8px 16px; text-align: left; }
     th, dt, small { color: var(--muted); font-size: 12px; font-weight: 500; }
     td { border-top: 1px solid var(--line); }
+    td:has(> button) { text-align: right; }
     td bdi { overflow-wrap: anywhere; }
     tbody tr:hover, tbody tr:focus-within { background: var(--page); }
     dl { display: flex; flex-wrap: wrap; gap: 8px 32px; }
     .badge, .escape, .notice, ins, del { background: color-mix(in srgb, var(--tone, gray) 11%, transparent); }
     .badge { display: inline-block; padding: 1px 9px; border-radius: 11px; color: var(--tone); font-size: 12px; }
     .escape { --tone: var(--warn); margin: 0 1px; padding: 0 2px; color: var(--tone); font: 11px var(--mono); }
+    .escape { display: inline-block; }
     .notice { padding: 10px 14px; border-left: 3px solid var(--tone); border-radius: 6px; }
     .notice strong { color: var(--tone); }
     .bytes { white-space: pre; }
@@ -111,7 +114,7 @@ let styleCSS: StaticString = #"""
       background: var(--card); color: inherit;
     }
     dialog::backdrop { background: #0009; }
-    dialog h2 { font-size: 17px; }
+    #dialog-title { font-size: 17px; }
     #toast:not(:empty) {
       position: fixed; bottom: 20px; left: 50%; translate: -50%; padding: 8px 16px; border-radius: 8px;
       background: var(--text); color: var(--card);
@@ -124,7 +127,6 @@ let styleCSS: StaticString = #"""
       header nav a { padding: 11px 4px; }
       main, #outage:not(:empty) { padding-inline: 12px; }
       .split { grid-template-columns: minmax(0, 1fr); }
-      .split.leaf > :first-child { order: 1; }
       .tiles { grid-template-columns: repeat(2, minmax(0, 1fr)); gap: 10px; }
       #shortcuts { display: none; }
     }
@@ -132,7 +134,10 @@ let styleCSS: StaticString = #"""
       /* Safari zooms in on smaller fields. */
       input, select, textarea { font-size: 16px; }
       button { min-height: 36px; }
-      th, td { padding-right: 4px; }
+      button.quiet { padding-inline: 6px; }
+      .row > h1 { width: 100%; }
+      [role=search] { flex: 1; min-width: 0; }
+      th, td { padding-inline: 12px 6px; }
       .tile strong { font-size: 18px; }
       .wide thead, .wide td:empty { display: none; }
       .wide tr { display: flex; flex-wrap: wrap; align-items: end; gap: 6px 20px; padding: 10px 16px; }

@@ -17,6 +17,8 @@ import Testing
         case (.post, "/v1/locks/{path}"): return ("POST \(path)", "{\(lease)}")
         case (.delete, "/v1/locks/{path}"), (.delete, "/v1/services/{name}/{instance}"):
             return ("DELETE \(path)?lease=\(EndpointTableTests.lease)", "")
+        case (.post, "/v1/txn"), (.post, "/v1/topics/{name}"): return ("POST \(path)", "{}")
+        case (.put, "/v1/topics/{name}"): return ("PUT \(path)", "{\"retain\":{}}")
         case (.post, "/v1/watch"): return ("POST \(path)", "{\"watches\":[{\"id\":\"w\",\"path\":\"/a\"}]}")
         case (.put, "/v1/guards/{path}"): return ("PUT \(path)", "{\"lock\":\"/x\"}")
         case (.put, "/v1/services/{name}/{instance}"):

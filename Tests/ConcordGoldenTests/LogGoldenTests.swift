@@ -95,7 +95,29 @@ import Testing
         ("drain an instance", .service(.setDraining(instance, LeaseID(258), true))),
         ("list an instance again", .service(.setDraining(instance, LeaseID(258), false))),
         ("deregister an instance", .service(.deregister(instance, LeaseID(258)))),
+        ("transaction", .transaction(transaction)),
+        ("publish", .topic(.publish(Key(text: "/t"), [7]))),
+        (
+            "set retention",
+            .topic(.retain(Key(text: "/t"), RetentionPolicy(messages: 2, bytes: 3, ageMilliseconds: 1000)))
+        ),
+        ("delete a topic", .topic(.delete(Key(text: "/t")))),
+        ("expire messages", .topic(.expire)),
     ]
+
+    private static let transaction = Transaction(
+        comparisons: [
+            .init(.root, .equal, .exists(true)), .init(.root, .notEqual, .value([7])), .init(.root, .less, .version(3)),
+            .init(.root, .greater, .revision(4)), .init(.root, .equal, .createRevision(5)),
+            .init(.root, .equal, .lease(LeaseID(6))), .init(.root, .equal, .childrenCount(7)),
+            .init(.root, .equal, .held(false)), .init(.root, .equal, .token(9)),
+        ],
+        success: [
+            .write(
+                .delete(DeleteOperation(key: Key(text: "/a"))),
+                tokens: [LockToken(lock: Key(text: "/l"), token: Revision(9))])
+        ],
+        failure: [.get(.root), .list(.init(key: .root, scope: .subtree, withValues: true, limit: 5))])
 
     @Test func `operations match their golden bytes`() throws {
         let golden = try GoldenFile("operations")

@@ -82,9 +82,36 @@ import Testing
         }
     }
 
+    /// A topic with a message, a tombstone, and the stored outcome of a refused transaction.
+    private static var topicsState: StateMachine {
+        var state = StateMachine()
+        state.beginEntry(epoch: Epoch(1), clock: 5)
+        let (kept, gone) = (Key(text: "/t"), Key(text: "/u"))
+        let operations: [Operation] = [
+            .raiseFeatureLevel(3), .topic(.retain(kept, RetentionPolicy(ageMilliseconds: 1000))),
+            .topic(.publish(kept, [7])), .topic(.publish(gone, [])), .topic(.delete(gone)),
+        ]
+        for operation in operations { _ = state.apply(Command(operation: operation)) }
+        let refused = Transaction(success: [.get(gone), .write(.delete(DeleteOperation(key: gone)))])
+        _ = state.apply(Command(operation: .transaction(refused), retry: .key([1])))
+        return state
+    }
+
+    @Test func `an image with topics matches its golden bytes`() throws {
+        try GoldenFile("topics-image").verify(
+            [("topics", Self.topicsState.stateHash)], write: { _ in image(of: Self.topicsState) }
+        ) { bytes in
+            var reader = StateImageReader()
+            try reader.read(bytes)
+            return try reader.finish().stateHash
+        }
+    }
+
     @Test func `the golden state contains every kind of record`() {
         var writer = StateImageWriter(StateGoldenTests.state(level: 3))
         var kinds: Set<UInt8> = []
+        while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
+        writer = StateImageWriter(Self.topicsState)
         while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
         let known = knownKinds { kind throws(ByteError) in
             var reader = StateImageReader()

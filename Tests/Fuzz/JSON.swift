@@ -20,6 +20,7 @@ func fuzz(_ input: [UInt8]) {
     checkRequest(LockRequest.self, input, isJSON: isJSON != nil)
     checkRequest(GuardRequest.self, input, isJSON: isJSON != nil)
     checkRequest(RegistrationRequest.self, input, isJSON: isJSON != nil)
+    checkRequest(RetentionRequest.self, input, isJSON: isJSON != nil)
     checkRequest(DrainRequest.self, input, isJSON: isJSON != nil)
     checkRequest(WatchRequest.self, input, isJSON: isJSON != nil)
     if let leases = KeepAliveScan.leases(in: input) {

@@ -1,0 +1,85 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordEndpoints
+import ConcordHTTP
+import ConcordModel
+import Testing
+
+@Suite struct TransactionAndTopicTests {
+    private let api = EndpointFixture()
+
+    private func list(_ element: String, _ count: Int) -> String {
+        "[" + Array(repeating: element, count: count).joined(separator: ",") + "]"
+    }
+
+    @Test func `an invalid transaction is refused with the place and the cause`() {
+        let steps = [
+            (#""op":"put""#, "either value or"), (#""op":"pot""#, "unknown op"),
+            (#""op":"get","by":1"#, "by is not valid for get"), (#""op":"get","op":"get""#, "duplicate"),
+            (#""op":"get","#, "expected a string"), (#""op":"get","x":1"#, "unknown member"),
+            (#""op":"put","value":1"#, "expected a string"), (#""op":"put","value_base64":"*""#, "base64"),
+            (#""op":"put","value":"\ud800""#, "surrogate"), (#""op":"increment","by":1.5"#, "whole number"),
+            (#""op":"increment","by":9007199254740992"#, "too large"), (#""op":"list","limit":0"#, "limit must"),
+            (#""op":"delete","if_revision":[]"#, "1 to 64"), (#""op":"delete","tokens":[{}]"#, "lock and token"),
+            (#""op":"create","value":"","sequential":"a/""#, "prefix"),
+        ]
+        let rows =
+            steps.map { (#"{"else":[{"op":"get","path":"/"},{"path":"/a",\#($0)}]}"#, "else[1]: ", $1) } + [
+                ("", "", "empty"), ("[]", "", "an object"), ("{} x", "", "follows"), (#"{"if":["#, "", "ends at"),
+                (#"{"if":[{"path":"/a"}]}"#, "if[0]: ", "one field"),
+                (#"{"if":[{"path":"/a","held":true}]}"#, "if[0]: ", "go with lock"),
+                (#"{"then":[{"op":"delete","path":"/"}]}"#, "then[0]: ", "root"),
+            ]
+        for (body, place, cause) in rows {
+            let problem = api.answer("POST /v1/txn", body: body)?.problem
+            let detail = problem?.detail ?? ""
+            #expect(problem?.status == 400 && detail.hasPrefix(place) && detail.contains(cause), "\(body): \(detail)")
+        }
+    }
+
+    @Test func `each limit of a request is reached and not exceeded`() throws {
+        let (get, delete) = (#"{"op":"get","path":"/"}"#, #"{"then":[{"op":"delete","path":"/a","#)
+        let rows: [(Int, (Int) -> (String, String))] = [
+            (1000, { ("POST /v1/txn", #"{"if":\#(list(#"{"path":"/","version":0}"#, $0))}"#) }),
+            (600, { ("POST /v1/txn", #"{"else":\#(list(get, 400)),"then":\#(list(get, $0))}"#) }),
+            (1000, { ("POST /v1/txn", #"{"then":[{"op":"list","path":"/","limit":\#($0)}]}"#) }),
+            (64, { ("POST /v1/txn", delete + #""if_revision":\#(list("1", $0))}]}"#) }),
+            (64, { ("POST /v1/txn", delete + #""tokens":\#(list(#"{"lock":"/l","token":1}"#, $0))}]}"#) }),
+            (253, { ("POST /v1/topics/a/" + String(repeating: "n", count: $0), "") }),
+            (100_000, { ("PUT /v1/topics/t", #"{"retain":{"messages":\#($0)}}"#) }),
+            (256 << 20, { ("PUT /v1/topics/t", #"{"retain":{"bytes":\#($0)}}"#) }),
+            (31_536_000_000, { ("PUT /v1/topics/t", #"{"retain":{"age":"\#($0)ms"}}"#) }),
+            (-1000, { ("PUT /v1/topics/t", #"{"retain":{"age":"\#(-$0)ms"}}"#) }),
+        ]
+        for (limit, request) in rows {
+            let (edge, past) = (request(limit), request(limit + 1))
+            let command = Command(operation: try #require(api.ask(edge.0, body: edge.1)?.operation))
+            let isRefused = [400, 413].contains(api.answer(past.0, body: past.1)?.status)
+            #expect(isRefused && EncodedCommand(command).decoded == command, "\(edge.0) \(limit)")
+        }
+    }
+
+    @Test func `only a transaction may have a body of 4 MiB`() {
+        for (path, bytes, isAccepted) in [
+            ("txn", 4 << 20, true), ("txn", 4 << 20 + 1, false), ("txn2", 2 << 20, false),
+        ] {
+            for framing in [
+                "Content-Length: \(bytes)\r\n", "Transfer-Encoding: chunked\r\n\r\n" + String(bytes, radix: 16),
+            ] {
+                var (parser, input) = (HTTPRequestParser(largeBody: EndpointLimits.largeBody), ByteQueue())
+                input.append([UInt8]("POST /v1/\(path)?timeout=1s HTTP/1.1\r\nHost: h\r\n\(framing)\r\n".utf8))
+                _ = parser.parse(&input)
+                #expect((parser.phase == .readingBody) == isAccepted, "\(path) \(framing)")
+            }
+        }
+    }
+
+    @Test func `parameters that contradict each other are refused`() {
+        let targets = [
+            "topics/t?from=0", "topics/t?from=now", "topics/t?follow&wait=1s", "topics/t?progress=1s",
+            "topics/t?limit=1001", "topics/", "kv/a?history&raw", "kv/a?history&children", "kv/a?history&next=x",
+            "kv/a?history&next=1&revision=1",
+        ]
+        #expect(targets.filter { api.answer("GET /v1/" + $0)?.status != 400 } == [])
+    }
+}

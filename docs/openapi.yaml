@@ -19,7 +19,7 @@ info:
 
     **Query parameters** that are unknown or repeated are rejected, and the error suggests the closest valid name. A
     flag is written `?raw`, `?raw=true` or `?raw=false`. A plus sign is not decoded as a space. Durations need a unit:
-    `250ms`, `2s`, `1m`. The tree parameters `kind`, `ttl` and `history` are rejected as `unsupported`.
+    `250ms`, `2s`, `1m`. The tree parameters `kind` and `ttl` are rejected as `unsupported`.
 
     **JSON** must conform strictly to RFC 8259: UTF-8, at most 64 levels deep, no unknown or duplicate fields, and
     integers below 2^53. JSON responses end with a newline.
@@ -65,6 +65,8 @@ servers:
 tags:
   - name: tree
     description: Nodes, their values and their children.
+  - name: topics
+    description: Messages that every subscriber receives in the same order.
   - name: watches
     description: Streams of changes to the tree.
   - name: leases
@@ -100,6 +102,14 @@ paths:
         descendant). It returns the current state, so `wait` cannot be combined with `revision`, `next` or
         `consistency=local`.
       parameters: &reading
+        - name: history
+          in: query
+          description: |
+            List the node's retained changes, newest first, even if it was deleted. `revision` is the newest one to
+            include, `limit` and `next` page through them, and `values=false` omits the values. Cannot be combined with
+            `raw`, `children`, `recursive` or `count`.
+          schema: {type: boolean}
+          allowEmptyValue: true
         - $ref: "#/components/parameters/raw"
         - $ref: "#/components/parameters/revision"
         - $ref: "#/components/parameters/consistency"
@@ -116,7 +126,7 @@ paths:
         - $ref: "#/components/parameters/ifNoneMatch"
       responses: &readingResponses
         "200":
-          description: The node, its raw value, a page of a listing, or a count.
+          description: The node, its raw value, a page of a listing or of its history, or a count.
           headers:
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
@@ -134,6 +144,7 @@ paths:
                   - $ref: "#/components/schemas/Node"
                   - $ref: "#/components/schemas/Listing"
                   - $ref: "#/components/schemas/Count"
+                  - $ref: "#/components/schemas/History"
               examples:
                 node:
                   summary: GET /v1/kv/config/colour
@@ -496,6 +507,228 @@ paths:
         - $ref: "#/components/parameters/client"
       requestBody: *value
       responses: *sequentialResponses
+  /v1/txn:
+    post:
+      tags: [tree]
+      operationId: transact
+      summary: Run several operations atomically
+      description: |
+        Runs `then` if all comparisons hold, and `else` otherwise, in one revision. A write sees the writes before it,
+        and reads show the state after the whole transaction. If an operation fails, nothing changes and the response
+        is that operation's error with its `index`. The body has at most 4 MiB and 1,000 operations in all.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Transaction"}
+            example:
+              if: [{path: /colour, exists: false}]
+              then: [{op: put, path: /colour, value: blue}]
+              else: [{op: get, path: /colour}]
+      responses:
+        "200":
+          description: One branch ran.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TransactionResult"}
+              example: {succeeded: true, revision: 72, results: [{op: put, path: /colour, created: true}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/ForbiddenWrite"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/LeaseExpired"}
+        "412": {$ref: "#/components/responses/FailedCondition"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/NoSpace"}
+  /v1/topics:
+    get:
+      tags: [topics]
+      operationId: listTopics
+      summary: List topics by name
+      parameters:
+        - name: prefix
+          in: query
+          description: List only this topic and those below it.
+          schema: {type: string}
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/next"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: A page of topics.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TopicList"}
+              example:
+                revision: 72
+                topics:
+                  - {name: news, first_offset: 1, next_offset: 2, messages: 1, bytes: 5, retain: {messages: 10000, bytes: 16777216}}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/topics/{name}:
+    parameters:
+      - name: name
+        in: path
+        required: true
+        description: A path without the leading slash, of at most 255 bytes.
+        schema: {type: string, minLength: 1, maxLength: 255}
+        example: news
+    get:
+      tags: [topics]
+      operationId: readTopic
+      summary: Read or follow the messages of a topic
+      description: |
+        Each line is a JSON document with a `type`. A `message` has `offset`, `revision`, and `value` or `value_base64`.
+        `progress` has `next`, the offset at which to continue. It ends a page, with `more` if the topic goes on. With
+        `follow` it opens the stream and repeats while the stream is idle, and `no_leader` and `end` are sent as in
+        `GET /v1/watch`. `end` also has `next`, and its reason may be `deleted`.
+        With `wait` or `follow`, the topic need not exist yet. `compacted` has the next readable `offset`.
+      parameters:
+        - name: from
+          in: query
+          description: The first offset, the oldest retained message, or the next one to be published.
+          schema: {type: string, pattern: "^([1-9][0-9]*|oldest|next)$", default: oldest}
+        - name: follow
+          in: query
+          description: Stream messages without end. Cannot be combined with `wait`, `limit`, `consistency` or `min_revision`.
+          schema: {type: boolean}
+          allowEmptyValue: true
+        - name: wait
+          in: query
+          description: How long to wait for a message if there is none, up to 5m.
+          schema: {$ref: "#/components/schemas/Duration"}
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/progress"
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/minRevision"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: A page or a stream.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+              example: |
+                {"type":"message","offset":1,"revision":72,"value":"hello"}
+                {"type":"progress","next":2,"revision":75}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "410": {$ref: "#/components/responses/Compacted"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    post:
+      tags: [topics]
+      operationId: publish
+      summary: Append a message, creating the topic if necessary
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: false
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+            example: hello
+      responses:
+        "200":
+          description: The message is durable on a majority.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Published"}
+              example: {offset: 1, revision: 72}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/NoSpace"}
+    put:
+      tags: [topics]
+      operationId: setRetention
+      summary: Replace a topic's retention, creating the topic if necessary
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Retention"}
+            example: {retain: {messages: 500, age: 1h}}
+      responses:
+        "200":
+          description: The retention was replaced.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TopicChange"}
+              example: {name: news, revision: 72}
+        "201":
+          description: The topic was created.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TopicChange"}
+              example: {name: news, revision: 72}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/NoSpace"}
+    delete:
+      tags: [topics]
+      operationId: deleteTopic
+      summary: Delete a topic and its messages
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses:
+        "200":
+          description: The topic is gone.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TopicChange"}
+              example: {name: news, revision: 72}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
   /v1/watch:
     get:
       tags: [watches]
@@ -1987,6 +2220,136 @@ components:
         path: {type: string}
         revision: {type: integer}
         count: {type: integer}
+    History:
+      type: object
+      required: [path, revision, oldest_revision, events]
+      properties:
+        path: {type: string}
+        revision: {type: integer}
+        oldest_revision: {type: integer, description: "Earlier changes have been compacted."}
+        events: {type: array, items: {allOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/EventTime"}]}}
+        next: {type: string}
+    EventTime:
+      type: object
+      required: [revision, time_ms]
+      properties:
+        revision: {type: integer}
+        time_ms: {type: integer, description: "Milliseconds since 1970 on the member that received the write."}
+    Transaction:
+      type: object
+      additionalProperties: false
+      properties:
+        if: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Comparison"}}
+        then: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Step"}}
+        else: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Step"}}
+    Comparison:
+      type: object
+      description: A `lock` with `held` or `token`, or a `path` with one other field. What does not exist has 0 and null.
+      additionalProperties: false
+      properties:
+        path: {type: string}
+        lock: {type: string}
+        op: {type: string, enum: ["=", "!=", "<", ">"], default: "="}
+        exists: {type: boolean}
+        held: {type: boolean}
+        value: {type: [string, "null"]}
+        value_base64: {type: string, contentEncoding: base64}
+        lease: {type: [string, "null"], pattern: "^([0-9a-f]{16}|none)$"}
+        version: {type: integer, minimum: 0}
+        revision: {type: integer, minimum: 0}
+        create_revision: {type: integer, minimum: 0}
+        children_count: {type: integer, minimum: 0}
+        token: {type: integer, minimum: 0}
+    Step:
+      type: object
+      description: Only `put` and `create` take `lease` and `parents`, and they need `value` or `value_base64`.
+      additionalProperties: false
+      required: [op, path]
+      properties:
+        op: {type: string, enum: [put, create, delete, increment, get, list]}
+        path: {type: string}
+        value: {type: [string, "null"]}
+        value_base64: {type: string, contentEncoding: base64}
+        lease: {type: [string, "null"], pattern: "^([0-9a-f]{16}|none)$"}
+        parents: {type: boolean}
+        sequential: {type: string, description: "For `create`, the prefix of a sequential child of `path`."}
+        recursive: {type: boolean, description: "For `delete` and `list`."}
+        by: {type: integer, description: "For `increment`; 1 by default."}
+        values: {type: boolean, description: "For `list`."}
+        limit: {type: integer, minimum: 1, maximum: 1000, description: "For `list`."}
+        if_exists: {type: boolean, description: "For `put`, `delete` and `increment`, as is `if_revision`."}
+        if_revision: {type: [integer, array], minimum: 0, minItems: 1, maxItems: 64, items: {type: integer, minimum: 0}}
+        tokens: {type: array, maxItems: 64, items: {$ref: "#/components/schemas/StepToken"}}
+    StepToken:
+      type: object
+      description: A fencing token for one write.
+      additionalProperties: false
+      required: [lock, token]
+      properties:
+        lock: {type: string}
+        token: {type: integer, minimum: 0}
+    TransactionResult:
+      type: object
+      required: [succeeded, revision, results]
+      properties:
+        succeeded: {type: boolean, description: "Whether all comparisons held."}
+        revision: {type: integer}
+        results: {type: array, items: {$ref: "#/components/schemas/StepResult"}}
+        values_omitted: {type: boolean, description: "This is a replay, and the history cannot supply the nodes of its reads."}
+    StepResult:
+      type: object
+      required: [op, path]
+      properties:
+        op: {type: string, enum: [put, create, delete, increment, get, list]}
+        path: {type: string}
+        created: {type: boolean}
+        value: {type: string, description: "The new value of a counter."}
+        deleted_count: {type: integer}
+        node: {oneOf: [{$ref: "#/components/schemas/Node"}, {type: "null"}]}
+        nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/Node"}}
+        next: {type: string, description: "Continues the listing with `?children` and the same options."}
+    Published:
+      type: object
+      required: [offset, revision]
+      properties:
+        offset: {type: integer}
+        revision: {type: integer}
+    Retention:
+      type: object
+      additionalProperties: false
+      required: [retain]
+      properties:
+        retain: {$ref: "#/components/schemas/RetentionLimits"}
+    RetentionLimits:
+      type: object
+      additionalProperties: false
+      properties:
+        messages: {type: integer, minimum: 1, maximum: 100000, default: 10000}
+        bytes: {type: integer, minimum: 1, maximum: 268435456, default: 16777216}
+        age: {$ref: "#/components/schemas/Duration", description: "From 1s to 8760h; no limit by default."}
+    TopicChange:
+      type: object
+      required: [name, revision]
+      properties:
+        name: {type: string}
+        revision: {type: integer}
+    TopicList:
+      type: object
+      required: [revision, topics]
+      properties:
+        revision: {type: integer}
+        topics: {type: array, items: {$ref: "#/components/schemas/Topic"}}
+        next: {type: string}
+    Topic:
+      type: object
+      required: [name, first_offset, next_offset, messages, bytes, retain]
+      properties:
+        name: {type: string}
+        first_offset: {type: integer}
+        next_offset: {type: integer}
+        messages: {type: integer}
+        bytes: {type: integer}
+        retain: {type: object, properties: {messages: {type: integer}, bytes: {type: integer}, age_ms: {type: integer}}}
     Increment:
       type: object
       additionalProperties: false
@@ -2389,7 +2752,8 @@ components:
         outcome: {type: string, const: unknown, description: The request may have taken effect or may still do so.}
         path: {type: string}
         revision: {type: integer}
-        index: {type: integer}
+        index: {type: integer, description: "In a transaction, the position of the failed element in its list."}
+        offset: {type: integer, description: "For a topic, the nearest offset that can be read."}
         node: {$ref: "#/components/schemas/Node"}
         holder:
           $ref: "#/components/schemas/LockHolder"

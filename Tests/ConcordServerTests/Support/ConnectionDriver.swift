@@ -28,26 +28,28 @@ final class ConnectionDriver {
     private let listener: ListeningSocket
     private let scratch = ScratchBuffer()
 
-    init(connectionsMax: Int) throws {
+    init(connectionsMax: Int, requiresTokens: Bool = false) throws {
         let status = StatusView(
             id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1),
             raftStatus: RaftStatus(role: .leader, term: Term(1), leader: MemberID(1)), leaderClientURL: nil,
             commitIndex: .zero, appliedIndex: .zero, lastIndex: .zero, revision: Revision(1), epoch: Epoch(1),
             clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, agreement: .agreed, comparedIndex: .zero)
         let address = try SocketAddress.resolve(HostAndPort(host: "127.0.0.1", port: 0))[0]
+        var settings = EndpointSettings(version: "test", build: "test")
+        settings.requiresTokens = requiresTokens
         poller = try Poller()
         connections = ClientConnections(
-            poller: poller, endpoints: Endpoints(settings: EndpointSettings(version: "test", build: "test")),
+            poller: poller, endpoints: Endpoints(settings: settings),
             backups: try BackupThread(waking: poller.wakeup),
             localMember: LocalMember(status: status, readiness: .ready), connectionsMax: connectionsMax, now: 0)
         listener = try ListeningSocket(address, name: "loopback")
     }
 
-    func connect() throws -> Client {
+    func connect(isAdmin: Bool = false) throws -> Client {
         let client = try Client(port: try listener.localPort())
         _ = try listener.descriptor.waitReadable(milliseconds: 10_000)
         guard let socket = try listener.accept() else { throw SystemError.timeout("accept") }
-        connections.accept(socket, now: 0)
+        connections.accept(socket, isAdmin: isAdmin, now: 0)
         return client
     }
 

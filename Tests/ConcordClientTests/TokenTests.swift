@@ -1,0 +1,47 @@
+import ConcordClient
+import Foundation
+import Testing
+
+@Suite struct TokenTests {
+    private let (old, new) = (
+        "concord_a_" + String(repeating: "0", count: 64), "concord_a_" + String(repeating: "1", count: 64)
+    )
+    private let refusal = TransportReply(status: 401, body: Array(#"{"code":"unauthenticated"}"#.utf8))
+
+    private func tokens(_ transport: ScriptedTransport) -> [String?] {
+        transport.sent.map {
+            $0.request.headers.first { $0.name == "Authorization" }?.value.replacing("Bearer ", with: "")
+        }
+    }
+
+    @Test func `the token can be replaced while the client runs, but not by a malformed one`() async throws {
+        let transport = ScriptedTransport([.success(refusal)])
+        let client = try client(transport)
+        for token in [old, new + "\n", new + "\r\nX: y", nil] {
+            try? client.setToken(token)
+            _ = try? await client.get("/a")
+        }
+        #expect(tokens(transport) == [old, new, new, nil])
+    }
+
+    @Test func `a refused request is repeated once if the token file has changed`() async throws {
+        let file = FileManager.default.temporaryDirectory.appendingPathComponent("token-\(UUID())")
+        defer { try? FileManager.default.removeItem(at: file) }
+        try Data(old.utf8).write(to: file)
+        var options = ConcordClient.Options()
+        options.tokenFile = file.path
+        let transport = ScriptedTransport { [new, refusal] _, count in
+            try? Data((count == 0 ? new : "").utf8).write(to: file)
+            return .success(refusal)
+        }
+        let client = try client(transport, options: options)
+        for _ in 0..<2 { _ = try? await client.get("/a") }
+        #expect(tokens(transport) == [old, new, new])
+    }
+
+    @Test func `a refusal after a lost reply leaves the outcome unknown`() async throws {
+        let client = try client(ScriptedTransport([.failure(.timedOut), .success(refusal)]))
+        let error = try await failure { () throws(ConcordError) in _ = try await client.put("/a", "v") }
+        #expect(error.code == .unauthenticated && error.outcomeUnknown)
+    }
+}

@@ -280,9 +280,9 @@ package struct Replica: Sendable {
         case .write, .transferLeadership: admit(request, deadline: deadline, isCurrent: false)
         case .poll(let query, let subject, let after, let minimum, let waitMilliseconds):
             let poll = Poll(query: query, subject: subject, after: after, until: now + waitMilliseconds)
-            reads.append(PendingRead(request, deadline: deadline, .poll(poll), minimum: minimum))
+            reads.append(pendingRead(request, deadline: deadline, .poll(poll), minimum: minimum))
         case .watch(let watches):
-            reads.append(PendingRead(request, deadline: deadline, .watch(watches)))
+            reads.append(pendingRead(request, deadline: deadline, .watch(watches)))
         case .keepAlive where state.featureLevel < ReplicaLimits.leasesFeatureLevel:
             reply(request.id, .outcome(unsupportedOutcome))
         case .keepAlive(var keepAlive):
@@ -290,15 +290,15 @@ package struct Replica: Sendable {
             keepAlives.append(request.id, keepAlive, deadline: deadline)
         case .read(let query, let consistency, let minimum):
             enqueue(
-                PendingRead(request, deadline: deadline, .query(query), minimum: minimum),
+                pendingRead(request, deadline: deadline, .query(query), minimum: minimum),
                 consistency)
         case .backup(let consistency, let minimum):
             enqueue(
-                PendingRead(
+                pendingRead(
                     request, deadline: deadline, .backup(isLocal: consistency == .local),
                     minimum: minimum), consistency)
         case .cluster:
-            reads.append(PendingRead(request, deadline: deadline, .cluster))
+            reads.append(pendingRead(request, deadline: deadline, .cluster))
         }
     }
 

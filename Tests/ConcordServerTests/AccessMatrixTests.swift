@@ -108,7 +108,7 @@ import Testing
         token = try cluster.token("user")
         leaseID = try cluster.lease(as: token)
         badTokens = [
-            "wrong": cluster.admin.dropLast(64) + token.suffix(64), "malformed": "x",
+            "wrong": String(cluster.admin.dropLast(64) + token.suffix(64)), "malformed": "x",
             "expired": try cluster.token("expired", ttl: "50ms"), "revoked": try cluster.token("revoked"),
         ]
         for request in [

@@ -35,6 +35,19 @@ import Testing
         #expect(statuses == [401, 401, 401, 401, 201, 200, 200, 404, 200, 200])
     }
 
+    @Test func `a stranger cannot wait for a future revision, but a permitted caller does`() throws {
+        let cluster = try SecuredCluster()
+        let next = cluster.replicas[cluster.leader].revision.rawValue + 1
+        let requests = ["kv/a?", "kv/a?consistency=local&", "kv/a?wait=1s&after=1&", "snapshot?"].map {
+            "GET /v1/\($0)min_revision=\(next)"
+        }
+        let refused = try requests.map { try cluster.ask($0, as: nil).status }
+        let waiting = try requests.map { try cluster.start($0, as: cluster.admin) }
+        try cluster.arrange("PUT /v1/kv/a v")
+        let served = try waiting.map { try cluster.read($0).status }
+        #expect(refused == [401, 401, 401, 401] && served == [200, 200, 200, 200])
+    }
+
     @Test func `a token expires in an idle cluster, and on a member that is cut off`() throws {
         let cluster = try SecuredCluster()
         let token = try cluster.token("short", ttl: "1s")

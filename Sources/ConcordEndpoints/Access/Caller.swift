@@ -71,6 +71,9 @@ extension Endpoints {
         // A leadership transfer does not pass through the log, where a member's stale view would be corrected.
         case .inState(.cluster, .write) where localMember.access.isCatchingUp && !caller.isAfterBarrier:
             return barrier(before: request, parameters)
+        // A stranger must not hold one of the few backup slots while the replica decides.
+        case .inState(.backups, let level) where localMember.status.leaderText != nil:
+            denial = localMember.access.denial(of: Right(.backups, level), to: caller.principal)
         case .inState: break
         case .onMember(let scope, let level):
             denial = localMember.access.denial(of: Right(scope, level), to: caller.principal)

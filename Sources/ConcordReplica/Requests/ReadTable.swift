@@ -25,6 +25,8 @@ struct PendingRead {
     var principal = Principal.anonymous
     /// Whether this is a local read, which may be checked against outdated tokens.
     var skipsBarrier = false
+    /// The minimum revision to wait for once the caller's rights have been checked.
+    var deferredMinimum = Revision.zero
 }
 
 /// Pending linearizable reads. Each waits for a read barrier (ReadIndex) to start, then for a quorum to confirm it,

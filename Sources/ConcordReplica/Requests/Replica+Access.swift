@@ -79,7 +79,7 @@ extension Replica {
         // Principals stay out of the log below their feature level, but this member may not know the level yet.
         let isTooEarly = !principal.bytes.isEmpty && state.featureLevel < AccessLimits.featureLevel
         if !isCurrent, denial != nil || isTooEarly || needsCurrentRights(request.body) {
-            return reads.append(PendingRead(request, deadline: deadline, .admission(request)))
+            return reads.append(pendingRead(request, deadline: deadline, .admission(request)))
         }
         if let denial { return reply(request.id, .failed(.denied(denial))) }
         if isTooEarly { principal = .anonymous }
@@ -99,12 +99,30 @@ extension Replica {
 
     // MARK: Reads
 
+    /// With access control, a read waits for its minimum revision only after a first check, so that strangers cannot
+    /// fill the table of waiting requests.
+    @inline(__always) func pendingRead(
+        _ request: ReplicaRequest, deadline: UInt64, _ question: PendingRead.Question, minimum: Revision = .zero
+    ) -> PendingRead {
+        var read = PendingRead(
+            request: request.id, deadline: deadline, question: question, minimum: minimum, principal: request.principal)
+        if minimum > state.revision, state.isAccessEnabled, !read.isLocalBackup {
+            (read.minimum, read.deferredMinimum) = (.zero, minimum)
+        }
+        return read
+    }
+
     /// Checks a read against the state that would answer it.
-    /// - Returns: false if the read was refused, or was sent through a barrier to be checked again.
+    /// - Returns: false if the read was refused, or was queued to be checked again.
     mutating func authorize(_ read: PendingRead) -> Bool {
-        guard let denial = denial(of: read) else { return true }
+        var read = read
+        guard let denial = denial(of: read) else {
+            guard read.deferredMinimum > state.revision else { return true }
+            read.minimum = read.deferredMinimum
+            reads.appendLocal(read)
+            return false
+        }
         if read.skipsBarrier {
-            var read = read
             read.skipsBarrier = false
             reads.append(read)
         } else {
@@ -153,12 +171,5 @@ extension LeaseRenewal {
         case .unauthenticated: .unauthenticated
         case .forbidden(let level): .forbidden(Right(.leases, level))
         }
-    }
-}
-
-extension PendingRead {
-    init(_ request: ReplicaRequest, deadline: UInt64, _ question: Question, minimum: Revision = .zero) {
-        self.init(
-            request: request.id, deadline: deadline, question: question, minimum: minimum, principal: request.principal)
     }
 }

@@ -74,7 +74,7 @@ final class SecuredCluster {
     {
         let driver = drivers[member ?? follower]
         let exchange = Exchange(try driver.connect(isAdmin: onAdminSocket))
-        let words = request.split(separator: " ", maxSplits: 2) + [""]
+        let words: [Substring] = request.split(separator: " ", maxSplits: 2) + [""]
         var text = "\(words[0]) \(words[1]) HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(words[2].utf8.count)\r\n"
         if let token { text += "Authorization: Bearer \(token)\r\n" }
         try exchange.client.stream.sendAll(Array("\(text)\r\n\(words[2])".utf8), deadline: .max)

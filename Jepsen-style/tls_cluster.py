@@ -1,4 +1,4 @@
-"""The cluster and the load of tls-trial."""
+"""The cluster and the load of tls-trial and access-trial."""
 import contextlib
 import http.client
 import json

@@ -50,8 +50,8 @@ x-environment: &environment
   CONCORD_JOIN: ${CONCORD_JOIN:-}
   CONCORD_CLUSTER_ID: ${CONCORD_CLUSTER_ID:-}
   CONCORD_CLUSTER_SECRET_FILE: /run/secrets/cluster
-  # The client port is reachable from other containers on this network and, as published below, from the host. There is
-  # no authentication yet.
+  # The client port is reachable from other containers on this network and, as published below, from the host. It has
+  # neither TLS nor tokens.
   CONCORD_LISTEN: 0.0.0.0:7400
   CONCORD_ALLOW_UNAUTHENTICATED: "true"
   # The peer port is not published, because only members connect to it.

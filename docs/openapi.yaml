@@ -40,6 +40,10 @@ info:
     that supports it. Until then, writes to them and keep-alives fail with `conflict` and `retryable: true`. See
     docs/guarantees.md for their rules.
 
+    **Access control.** Once a cluster has tokens, requests need `Authorization: Bearer TOKEN` or a client certificate,
+    unless the role `anonymous` allows them. docs/guide/access.md lists the right that each request needs. A stream
+    that loses its right ends with the reason `forbidden`, and can be resumed with a valid token.
+
     **Long polls.** A read with `wait=30s&after=R` returns once something has changed after revision R, or when the wait
     elapses. Use the response's `Concord-Revision` header as the next `after`. `timeout` counts from the end of `wait`.
 
@@ -80,6 +84,11 @@ tags:
   - name: member
     description: The local status of the responding member.
 
+  - name: access
+    description: Tokens and roles. Reading them needs the right `auth:read`, and changing them `auth:admin`.
+security:
+  - {}
+  - token: []
 paths:
   /v1/kv/{path}:
     parameters:
@@ -210,6 +219,7 @@ paths:
             `Concord-Children-Count`, `Concord-Kind` and, for an ephemeral node, `Concord-Lease`.
         "304": {description: The node has one of the tags in `If-None-Match`.}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -225,6 +235,8 @@ paths:
       responses:
         "200": {description: The node exists.}
         "304": {description: The node has one of the tags in `If-None-Match`.}
+        "401": {description: A valid token is required.}
+        "403": {description: The caller lacks the right.}
         "404": {description: There is no such node.}
         "503": {description: The member cannot serve the read right now.}
     put:
@@ -292,6 +304,7 @@ paths:
           headers: *writeHeaders
           content: *written
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "404": {$ref: "#/components/responses/ParentOrLeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -356,6 +369,7 @@ paths:
                 child_revision: 21
                 children_count: 0
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "404": {$ref: "#/components/responses/ParentOrLeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -414,6 +428,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Node"}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -475,6 +490,7 @@ paths:
                   summary: DELETE /v1/kv/jobs?recursive&batch, with nodes left
                   value: {path: /jobs, revision: 30, deleted_count: 10000, more: true}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -538,6 +554,7 @@ paths:
               schema: {$ref: "#/components/schemas/TransactionResult"}
               example: {succeeded: true, revision: 72, results: [{op: put, path: /colour, created: true}]}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -574,6 +591,7 @@ paths:
                 topics:
                   - {name: news, first_offset: 1, next_offset: 2, messages: 1, bytes: 5, retain: {messages: 10000, bytes: 16777216}}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -625,6 +643,7 @@ paths:
                 {"type":"message","offset":1,"revision":72,"value":"hello"}
                 {"type":"progress","next":2,"revision":75}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -654,6 +673,7 @@ paths:
               schema: {$ref: "#/components/schemas/Published"}
               example: {offset: 1, revision: 72}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -693,6 +713,7 @@ paths:
               schema: {$ref: "#/components/schemas/TopicChange"}
               example: {name: news, revision: 72}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -720,6 +741,7 @@ paths:
               schema: {$ref: "#/components/schemas/TopicChange"}
               example: {name: news, revision: 72}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -828,6 +850,7 @@ paths:
                   value: |
                     {"type":"end","reason":"compacted","revision":5}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -884,6 +907,7 @@ paths:
                 {"type":"events","id":"config","revision":72,"events":[{"type":"put","path":"/config/colour","value":"red","version":5,"create_revision":3,"previous_revision":17,"lease":null,"cause":"client"}]}
                 {"type":"progress","revision":75}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -908,6 +932,7 @@ paths:
                 revision: 1010
                 leases: [{lease: "00000000000003e8", ttl_ms: 10000}]
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -937,6 +962,7 @@ paths:
               schema: {$ref: "#/components/schemas/Lease"}
               example: {lease: "00000000000003e8", ttl_ms: 10000, revision: 1000}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -971,6 +997,7 @@ paths:
                   - {lease: "00000000000003e8", ttl_ms: 10000, revision: 1002}
                   - {lease: "00000000000003ea", code: lease_expired}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -1001,6 +1028,7 @@ paths:
                 nodes: [/workers/w1]
                 locks: [/billing/run]
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/LeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1024,6 +1052,7 @@ paths:
               schema: {$ref: "#/components/schemas/LeaseEnd"}
               example: {lease: "00000000000003e8", revision: 1011}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/LeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1053,6 +1082,7 @@ paths:
               schema: {$ref: "#/components/schemas/Lease"}
               example: {lease: "00000000000003e8", ttl_ms: 10000, revision: 1002}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/LeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1089,6 +1119,7 @@ paths:
                     queue: ["00000000000003ea"]
                     waiting: 1
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -1133,6 +1164,7 @@ paths:
                 {"type":"progress","revision":1010}
                 {"path":"/billing/run","revision":1012,"holder":{"lease":"00000000000003ea","token":1012,"value":"worker-2"},"queue":[],"waiting":0}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -1167,6 +1199,7 @@ paths:
                   summary: An earlier request had already acquired the lock
                   value: {path: /billing/run, token: 1001, lease: "00000000000003e8", revision: 1010, repeated: true}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/LeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1222,6 +1255,7 @@ paths:
               schema: {$ref: "#/components/schemas/PathAndRevision"}
               example: {path: /billing/run, revision: 1012}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404":
           description: "`not_found`: the lease neither holds the lock nor waits for it."
@@ -1253,6 +1287,7 @@ paths:
               schema: {$ref: "#/components/schemas/Guard"}
               example: {path: /billing, lock: /billing/run, revision: 1010}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": &noGuard
           description: "`not_found`: the path itself has no guard."
@@ -1288,6 +1323,7 @@ paths:
               schema: {$ref: "#/components/schemas/Guard"}
               example: {path: /billing, lock: /billing/run, revision: 1004}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -1311,6 +1347,7 @@ paths:
               schema: {$ref: "#/components/schemas/PathAndRevision"}
               example: {path: /billing, revision: 1013}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/ForbiddenWrite"}
         "404": *noGuard
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1343,6 +1380,7 @@ paths:
               schema: {$ref: "#/components/schemas/ServiceList"}
               example: {revision: 1010, services: [{name: web, instances: 2}]}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -1419,6 +1457,7 @@ paths:
                 {"service":"web","revision":1014,"instances":[]}
         "304": {description: The list still matches the tag in `If-None-Match`.}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -1465,6 +1504,7 @@ paths:
           description: The instance is registered.
           content: *registered
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/LeaseNotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1494,6 +1534,7 @@ paths:
               schema: {$ref: "#/components/schemas/InstanceChange"}
               example: {service: web, id: web-1, revision: 1014}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": &noInstance
           description: "`not_found`: there is no such instance."
@@ -1532,6 +1573,7 @@ paths:
           description: The draining state was updated.
           content: *changedInstance
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": *noInstance
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1543,6 +1585,245 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         "507": {$ref: "#/components/responses/NoSpace"}
+  /v1/auth/whoami:
+    get:
+      tags: [access]
+      operationId: readIdentity
+      summary: Show the caller's identity and rights
+      description: Needs no right. With `enabled` false, access control is off and tokens are ignored.
+      parameters:
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The current state.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Identity"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/auth/init:
+    post:
+      tags: [access]
+      operationId: initializeAccess
+      summary: Turn access control on and create an admin token
+      description: Served only on a member's admin socket. On the client port, it gets 403.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AccessInitRequest"}
+            example: {keep_anonymous: true}
+      responses: &accessChange201
+        "201":
+          description: The change is in force.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AccessChange"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/auth/roles:
+    get:
+      tags: [access]
+      operationId: listRoles
+      summary: List the roles, 100 at a time
+      parameters:
+        - $ref: "#/components/parameters/accessNext"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The current state.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RoleList"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/auth/roles/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/AccessName"}, example: billing}
+    get:
+      tags: [access]
+      operationId: readRole
+      summary: Read a role
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The current state.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Role"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      tags: [access]
+      operationId: setRole
+      summary: Create a role or replace its rights
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RoleRequest"}
+            example: {rights: [{scope: kv, level: write, prefix: /billing/}, {scope: leases, level: write}]}
+      responses: &accessChange200
+        "200":
+          description: The change is in force.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AccessChange"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [access]
+      operationId: deleteRole
+      summary: Delete a role that no token has
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses: *accessChange200
+  /v1/auth/tokens:
+    get:
+      tags: [access]
+      operationId: listTokens
+      summary: List the tokens, 100 at a time
+      parameters:
+        - $ref: "#/components/parameters/accessNext"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The current state.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenList"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/auth/tokens/{id}:
+    parameters:
+      - {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/AccessName"}, example: billing}
+    get:
+      tags: [access]
+      operationId: readToken
+      summary: Read a token's properties
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The current state.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Token"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      tags: [access]
+      operationId: createToken
+      summary: Create a token
+      description: An id that exists gets 409, and an unknown role 404.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TokenRequest"}
+            example: {roles: [billing], ttl: 720h}
+      responses: *accessChange201
+    patch:
+      tags: [access]
+      operationId: updateToken
+      summary: Change a token's roles, expiry or rate
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TokenUpdate"}
+            example: {ttl: never}
+      responses: *accessChange200
+    delete:
+      tags: [access]
+      operationId: revokeToken
+      summary: Revoke a token
+      description: The last token with the role `admin` and no expiry gets 409.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses: *accessChange200
+  /v1/auth/tokens/{id}/rotate:
+    parameters:
+      - {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/AccessName"}, example: billing}
+    post:
+      tags: [access]
+      operationId: rotateToken
+      summary: Give a token a new secret
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RotationRequest"}
+            example: {overlap: 1h}
+      responses: *accessChange200
   /v1/cluster:
     get:
       tags: [cluster]
@@ -1573,6 +1854,8 @@ paths:
                     match_index: 91
                     lag: 0
                     silent_ms: 0
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/cluster/leader:
@@ -1604,6 +1887,7 @@ paths:
                 leader: {id: 0f1e2d3c4b5a69788796a5b4c3d2e1f0, name: b, client_url: "http://127.0.0.1:7410"}
                 epoch: 12
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404":
           description: "`not_found`: no member has this id or name."
@@ -1658,6 +1942,7 @@ paths:
               schema: {$ref: "#/components/schemas/MemberChangeNumber"}
               example: {change: 7}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
@@ -1684,6 +1969,7 @@ paths:
               schema: {$ref: "#/components/schemas/MemberChangeNumber"}
               example: {change: 7}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -1707,6 +1993,8 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Settings"}
               example: {feature_level: 3, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
@@ -1732,6 +2020,7 @@ paths:
               schema: {$ref: "#/components/schemas/SettingsChange"}
               example: {settings: {value_bytes_max: 65536}}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -1785,6 +2074,8 @@ paths:
             application/octet-stream:
               schema: {type: string, format: binary}
         "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1826,6 +2117,8 @@ paths:
                 term: 4
                 version: 0.1.0
                 waiting_requests: 0
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
   /v1/version:
     get:
       tags: [member]
@@ -1851,6 +2144,8 @@ paths:
           content:
             text/plain:
               schema: {type: string}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
   /livez:
     get:
       tags: [member]
@@ -1878,7 +2173,14 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
 
 components:
+  securitySchemes:
+    token: {type: http, scheme: bearer}
   parameters:
+    accessNext:
+      name: next
+      in: query
+      description: The `next` of the previous page.
+      schema: {type: string}
     path:
       name: path
       in: path
@@ -2196,7 +2498,7 @@ components:
           properties:
             type: {type: string, const: end}
             id: {type: string, description: "The watch's id, for `POST /v1/watch`."}
-            reason: {type: string, enum: [compacted, diverged, stopping]}
+            reason: {type: string, enum: [compacted, diverged, forbidden, stopping]}
             revision: {type: integer, description: The last revision fully sent.}
     Event:
       type: object
@@ -2426,7 +2728,7 @@ components:
                 required: [lease, code]
                 properties:
                   lease: {$ref: "#/components/schemas/LeaseID"}
-                  code: {type: string, enum: [lease_expired, lease_not_found]}
+                  code: {type: string, enum: [lease_expired, lease_not_found, forbidden]}
     LockRequest:
       type: object
       description: At most 64 KiB. `value` and `value_base64` are optional and mutually exclusive.
@@ -2737,6 +3039,104 @@ components:
       required: [status]
       properties:
         status: {type: string, enum: [alive, ready]}
+    AccessName: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"}
+    TokenSecret:
+      type: string
+      pattern: "^[0-9a-fA-F]{64}$"
+      description: |
+        256 random bits. The member chooses them if they are left out. It does not store them, so a request with
+        `Idempotency-Key` or `Concord-Client` must bring its own.
+    Right:
+      type: object
+      required: [scope, level]
+      additionalProperties: false
+      properties:
+        scope: {type: string, enum: [kv, locks, services, topics, leases, cluster, backups, auth]}
+        level: {type: string, enum: [read, write, admin]}
+        prefix: {type: string, pattern: "^/(.+/)?$", maxLength: 512, description: Required for the first four scopes only.}
+    RoleRequest:
+      type: object
+      required: [rights]
+      additionalProperties: false
+      properties:
+        rights: {type: array, maxItems: 64, items: {$ref: "#/components/schemas/Right"}}
+    Role:
+      type: object
+      required: [name, rights]
+      properties:
+        name: {$ref: "#/components/schemas/AccessName"}
+        rights: {type: array, items: {$ref: "#/components/schemas/Right"}}
+    RoleList:
+      type: object
+      required: [roles]
+      properties:
+        roles: {type: array, items: {$ref: "#/components/schemas/Role"}}
+        next: {$ref: "#/components/schemas/AccessName"}
+    TokenRequest:
+      type: object
+      required: [roles]
+      additionalProperties: false
+      properties:
+        roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
+        ttl: {type: string, pattern: "^([0-9]+(ms|s|m|h)|never)$", description: The lifetime from now on; at most 87600h.}
+        requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
+        certificate: {type: string, minLength: 1, maxLength: 256, description: A common name to accept instead of a secret.}
+        secret: {$ref: "#/components/schemas/TokenSecret"}
+    TokenUpdate:
+      type: object
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
+        ttl: {type: string, pattern: "^([0-9]+(ms|s|m|h)|never)$", description: The lifetime from now on; at most 87600h.}
+        requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
+    RotationRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        overlap: {type: string, pattern: "^[0-9]+(ms|s|m|h)$", default: 24h, description: How long the old secret works.}
+        secret: {$ref: "#/components/schemas/TokenSecret"}
+    AccessInitRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        id: {$ref: "#/components/schemas/AccessName"}
+        keep_anonymous: {type: boolean, description: Give the role anonymous all rights except those on auth.}
+        reset: {type: boolean, description: Revoke all tokens that can manage tokens.}
+        secret: {$ref: "#/components/schemas/TokenSecret"}
+    AccessChange:
+      type: object
+      required: [id, revision]
+      properties:
+        id: {$ref: "#/components/schemas/AccessName"}
+        token: {type: string, description: The new bearer token. It cannot be read again.}
+        revision: {type: integer}
+    Token:
+      type: object
+      required: [id, roles]
+      properties:
+        id: {$ref: "#/components/schemas/AccessName"}
+        roles: {type: array, items: {$ref: "#/components/schemas/AccessName"}}
+        certificate: {type: string}
+        expires_in_ms: {type: integer}
+        previous_expires_in_ms: {type: integer}
+        requests_per_second: {type: integer}
+    TokenList:
+      type: object
+      required: [tokens]
+      properties:
+        tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
+        next: {$ref: "#/components/schemas/AccessName"}
+    Identity:
+      type: object
+      required: [enabled, kind, roles, rights]
+      properties:
+        enabled: {type: boolean}
+        kind: {type: string, enum: [token, certificate, anonymous, local]}
+        id: {$ref: "#/components/schemas/AccessName"}
+        roles: {type: array, items: {$ref: "#/components/schemas/AccessName"}}
+        rights: {type: array, items: {$ref: "#/components/schemas/Right"}}
+        expires_in_ms: {type: integer}
     Problem:
       type: object
       description: An error (RFC 9457). `detail` says what is wrong and what to do.
@@ -2773,15 +3173,20 @@ components:
             detail: "unknown parameter 'chldren'; did you mean children?"
             code: invalid_request
             retryable: false
+    Unauthenticated:
+      description: "`unauthenticated`: the token is missing, wrong, expired or revoked."
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Problem"}
     Forbidden:
-      description: "`host_not_allowed` or `origin_not_allowed`."
+      description: "`forbidden`: the token lacks a right. Also `host_not_allowed` and `origin_not_allowed`."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
     ForbiddenWrite:
       description: |
         `guarded`: the path is guarded by the lock named in `detail`, and either the write lacks its fencing token or
-        the lock is not held. Other possible codes are `host_not_allowed` and `origin_not_allowed`.
+        the lock is not held. Other possible codes are `forbidden`, `host_not_allowed` and `origin_not_allowed`.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

@@ -3,9 +3,8 @@ import Foundation
 import Testing
 
 @Suite struct TokenTests {
-    private let (old, new) = (
-        "concord_a_" + String(repeating: "0", count: 64), "concord_a_" + String(repeating: "1", count: 64)
-    )
+    private let old = "concord_a_" + String(repeating: "0", count: 64)
+    private let new = "concord_a_" + String(repeating: "1", count: 64)
     private let refusal = TransportReply(status: 401, body: Array(#"{"code":"unauthenticated"}"#.utf8))
 
     private func tokens(_ transport: ScriptedTransport) -> [String?] {

@@ -90,6 +90,7 @@ import Testing
                         revision: Revision(9), childRevision: Revision(1), nodes: [EndpointFixture.node("/a/b")],
                         count: 1,
                         hasMore: true)))
+        case .read(.access, _, _): .failed(.denied(.unauthenticated))
         case .read(.history, _, _): .answer(.notFound)
         case .read(.topic, _, _): .answer(.topic(.futureOffset(next: 3)))
         case .read(.settings, _, _): .answer(.settings([], featureLevel: 1))

@@ -25,6 +25,11 @@ import Testing
             return ("PUT \(path)", "{\(lease),\"address\":\"h\",\"port\":80}")
         case (.put, "/v1/services/{name}/{instance}/drain"):
             return ("PUT \(path)?lease=\(EndpointTableTests.lease)", "{\"draining\":true}")
+        case (.put, "/v1/auth/roles/{name}"): return ("PUT \(path)", #"{"rights":[]}"#)
+        case (.put, "/v1/auth/tokens/{id}"): return ("PUT \(path)", #"{"roles":["r"],"certificate":"c"}"#)
+        case (.patch, "/v1/auth/tokens/{id}"): return ("PATCH \(path)", #"{"ttl":"1h"}"#)
+        case (.post, "/v1/auth/tokens/{id}/rotate"), (.post, "/v1/auth/init"):
+            return ("POST \(path)", #"{"secret":"\#(String(repeating: "0", count: 64))"}"#)
         default: break
         }
         switch method {
@@ -47,6 +52,8 @@ import Testing
     }
 
     @Test func `every endpoint accepts a valid request`() {
+        var api = api
+        api.caller = Caller(.local)
         for (method, template) in Endpoints.table {
             let (line, body) = example(method, template)
             if let answer = api.answer(line, body: body) {

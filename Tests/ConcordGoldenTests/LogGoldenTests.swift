@@ -70,7 +70,7 @@ import Testing
                 .createSequential(
                     CreateSequentialOperation(parent: .root, prefix: [], value: nil, owner: .lease(LeaseID(258))))
             ),
-        ] + coordination
+        ] + coordination + access
 
     private static let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
     private static let coordination: [(name: String, value: ConcordModel.Operation)] = [
@@ -118,6 +118,22 @@ import Testing
                 tokens: [LockToken(lock: Key(text: "/l"), token: Revision(9))])
         ],
         failure: [.get(.root), .list(.init(key: .root, scope: .subtree, withValues: true, limit: 5))])
+
+    private static let digest = [UInt8](repeating: 7, count: 32)
+    private static let access: [(name: String, value: ConcordModel.Operation)] = [
+        ("initialize access", .access(.initialize(id: [0x74], digest: digest, .keepingAnonymous))),
+        ("set a role", .access(.setRole(AccessRole(name: [0x72], rights: [Right(.locks, .admin, Key(text: "/l"))])))),
+        ("delete a role", .access(.deleteRole([0x72]))),
+        ("create a token", .access(.createToken(id: [0x74], .digest(digest), TokenSettings(roles: [[0x72]])))),
+        ("bind a certificate", .access(.createToken(id: [0x74], .certificate([0x63]), TokenSettings()))),
+        (
+            "update a token",
+            .access(.updateToken(id: [0x74], TokenSettings(ttlMilliseconds: 258, requestsPerSecond: 5)))
+        ),
+        ("rotate a token", .access(.rotateToken(id: [0x74], digest: digest, overlapMilliseconds: 258))),
+        ("revoke a token", .access(.revokeToken([0x74]))),
+        ("expire tokens", .access(.expire)),
+    ]
 
     @Test func `operations match their golden bytes`() throws {
         let golden = try GoldenFile("operations")

@@ -114,6 +114,19 @@ import Testing
         ),
         ("report of a distrusted state", .stateReport(StateReport(points: [], isStateDiverged: true))),
         ("wish for a snapshot", .snapshotRequest(from: LogIndex(77))),
+        (
+            "keep-alive with a caller",
+            .keepAliveRequest(id: 6, KeepAlive(leases: [LeaseID(1)], renews: true).sent(by: .local))
+        ),
+        (
+            "refusal of a keep-alive",
+            .keepAliveResponse(
+                id: 6,
+                [
+                    LeaseRenewal(lease: LeaseID(1), status: .unauthenticated),
+                    LeaseRenewal(lease: LeaseID(2), status: .forbidden(.admin)),
+                ], Revision(3), Epoch(2))
+        ),
         ("keep-alive", .keepAliveRequest(id: 6, KeepAlive(leases: [LeaseID(1), LeaseID(258)], renews: true))),
         (
             "answer to a keep-alive",
@@ -201,5 +214,13 @@ import Testing
         }
         let hello = try PeerHello(decoding: Array(golden[0].bytes[5...].dropLast(4)))
         #expect(hello.identity == PeerGoldenTests.identity(1) && hello.role == .dialer)
+    }
+}
+
+extension KeepAlive {
+    fileprivate func sent(by principal: Principal) -> KeepAlive {
+        var keepAlive = self
+        keepAlive.principal = principal
+        return keepAlive
     }
 }

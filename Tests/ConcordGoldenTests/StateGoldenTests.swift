@@ -107,11 +107,39 @@ import Testing
         }
     }
 
+    /// A rotated token that owns a lease, and a certificate binding that expires.
+    private static var accessState: StateMachine {
+        var state = StateMachine()
+        let (old, new) = ([UInt8](repeating: 7, count: 32), [UInt8](repeating: 8, count: 32))
+        let settings = TokenSettings(roles: [AccessRole.admin], ttlMilliseconds: 1000, requestsPerSecond: 5)
+        let operations: [Operation] = [
+            .raiseFeatureLevel(3), .access(.initialize(id: [0x61], digest: old, .closed)),
+            .access(.rotateToken(id: [0x61], digest: new, overlapMilliseconds: 258)),
+            .access(.createToken(id: [0x62], .certificate([0x63]), settings)),
+        ]
+        for operation in operations { _ = state.apply(Command(operation: operation, principal: Principal.local.bytes)) }
+        let owner = Principal(token: [0x61], digest: new)
+        _ = state.apply(Command(operation: .lease(.grant(ttlMilliseconds: 1000)), principal: owner.bytes))
+        return state
+    }
+
+    @Test func `an image with tokens matches its golden bytes`() throws {
+        try GoldenFile("access-image").verify(
+            [("tokens and roles", Self.accessState.stateHash)], write: { _ in image(of: Self.accessState) }
+        ) { bytes in
+            var reader = StateImageReader()
+            try reader.read(bytes)
+            return try reader.finish().stateHash
+        }
+    }
+
     @Test func `the golden state contains every kind of record`() {
         var writer = StateImageWriter(StateGoldenTests.state(level: 3))
         var kinds: Set<UInt8> = []
         while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
         writer = StateImageWriter(Self.topicsState)
+        while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
+        writer = StateImageWriter(Self.accessState)
         while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
         let known = knownKinds { kind throws(ByteError) in
             var reader = StateImageReader()

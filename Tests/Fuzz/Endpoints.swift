@@ -22,7 +22,12 @@ func fuzz(_ input: [UInt8]) {
     case .failed(let failure): api.endpoints.write(failure, localMember: api.localMember, into: &output)
     case .request(let request):
         isHead = request.method == .head
-        switch api.endpoints.decide(request, localMember: api.localMember) {
+        var caller = Caller(.local)
+        caller.randomBytes = [UInt8](repeating: 7, count: TokenText.secretBytes)
+        let decision = api.endpoints.decide(request, localMember: api.localMember, caller: caller)
+        let record = AuditRecord(request, decision, tokenID: nil)
+        _ = (record.path, record.details(of: AuditResult()))
+        switch decision {
         case .respond(let reply): api.endpoints.write(reply, localMember: api.localMember, into: &output)
         case .submit(let body, _, let pending):
             if case .write(let operation, let retry, let tokens) = body {
@@ -74,7 +79,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
                 status: .deleted, key: delete.key, node: delete.batch == 1 ? nil : ApiFixture.node(delete.key),
                 number: 3))
     case .write(.lease(.expire), _, _), .write(.lock(.expireWaits), _, _), .write(.raiseFeatureLevel, _, _),
-        .write(.memberInfo, _, _), .write(.topic(.expire), _, _):
+        .write(.memberInfo, _, _), .write(.topic(.expire), _, _), .write(.access(.expire), _, _):
         preconditionFailure("a client request produced a leader-only operation")
     case .write(.lease, _, _):
         return applied(OperationResult(status: .leaseGranted, key: .root, node: nil, number: 5000))
@@ -86,6 +91,8 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         let refusal = Refusal(.lockHeld, key: request.lock, number: 2, holder: holder)
         return .outcome(Outcome(revision: Revision(71), verdict: .refused(refusal)))
     case .write(.transaction, _, _): return applied(OperationResult(status: .comparisonsHeld, key: .root, node: nil))
+    case .write(.access, _, _): return applied(OperationResult(status: .accessChanged, key: .root, node: nil))
+    case .read(.access, _, _): return .answer(.access(.role(AccessRole(name: AccessRole.admin, rights: Right.all))))
     case .write(.topic, _, _): return applied(OperationResult(status: .published, key: .root, node: nil, number: 3))
     case .read(.topic, _, _): return .answer(.topic(.compacted(first: 3, isDeleted: false)))
     case .read(.history, _, _):

@@ -49,6 +49,7 @@ struct EndpointFixture {
     var endpoints = Endpoints(
         settings: EndpointSettings(allowedHosts: ["concord.example", "Node-1"], version: "0.1.0", build: "test"))
     var localMember = EndpointFixture.localMember()
+    var caller = Caller.anonymous
 
     static func localMember(
         leader: String? = "http://127.0.0.1:7400", readiness: LocalMember.Readiness = .ready
@@ -80,7 +81,7 @@ struct EndpointFixture {
         var input = ByteQueue()
         input.append([UInt8](text.utf8))
         guard case .request(let request) = parser.parse(&input) else { return nil }
-        return endpoints.decide(request, localMember: localMember)
+        return endpoints.decide(request, localMember: localMember, caller: caller)
     }
 
     /// Returns the request submitted to the replica, or `nil` if the response is immediate.

@@ -37,6 +37,7 @@ package struct Bench {
         case "locks": try await locks()
         case "watches": try await watches()
         case "leases": try await leases()
+        case "overload": try await overload()
         case "failover": try await failover()
         case "durability": try await durability()
         case "frozen-leader": try await frozenLeader()

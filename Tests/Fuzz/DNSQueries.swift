@@ -1,0 +1,22 @@
+import ConcordDNS
+
+private let zone = DNSZone(domain: "concord")
+private let hosts = (1...40).map { "10.0.0.\($0)" } + ["2001:db8::1", "db.example"]
+private let service = DNSService(hosts.map { (ArraySlice($0.utf8), 80, 1) })
+
+/// Fuzzes a DNS query, and the address of an instance. A response must repeat the query's id, fit its transport, and
+/// not be taken for a query.
+func fuzz(_ input: [UInt8]) {
+    _ = DNSService([(input[...], 80, 1)])
+    for isStream in [false, true] {
+        guard let zone, let query = DNSQuery(input, isStream: isStream) else { return }
+        let response =
+            switch zone.decide(query) {
+            case .respond(let response): response
+            case .lookUp: zone.answer(query, from: service)
+            }
+        precondition(response.bytes.starts(with: input.prefix(2)), "the response has another id")
+        precondition(response.bytes.count <= query.responseBytesMax, "the response is too large")
+        precondition(DNSQuery(response.bytes, isStream: isStream) == nil, "the response would be answered")
+    }
+}

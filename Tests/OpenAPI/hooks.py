@@ -1,0 +1,65 @@
+"""Bounds the waits and streams of generated requests, and keeps the member usable for the later ones."""
+
+import re
+
+import requests
+import schemathesis
+
+MEMBER = "http://127.0.0.1:7400"
+UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
+DEFAULT_SETTINGS = requests.get(f"{MEMBER}/v1/cluster/settings").json()["settings"]
+
+
+def shorten(fields, name, limit):
+    """Shortens a valid duration. Invalid ones stay, so that their refusal is tested."""
+    value = fields.get(name)
+    if isinstance(value, list) and len(value) == 1:
+        value = value[0]
+    match = re.fullmatch(r"([0-9]+)(ms|s|m|h)", str(value))
+    if match and 100 < int(match[1]) * UNITS[match[2]] <= limit:
+        fields[name] = "100ms"
+
+
+@schemathesis.hook
+def before_call(context, case, kwargs):
+    if isinstance(case.body, dict):
+        shorten(case.body, "wait", UNITS["h"])
+    if isinstance(case.query, dict):
+        shorten(case.query, "wait", 5 * UNITS["m"])
+        shorten(case.query, "timeout", UNITS["m"])
+        # These can wait for a revision that never comes.
+        if {"min_revision", "revision", "after", "from"} & case.query.keys():
+            case.query.setdefault("timeout", "100ms")
+
+
+@schemathesis.hook
+def after_call(context, case, response):
+    if response.status_code >= 300:
+        return
+    if case.operation.label == "PUT /v1/cluster/settings":
+        requests.put(f"{MEMBER}/v1/cluster/settings", json={"settings": DEFAULT_SETTINGS}).raise_for_status()
+    if case.operation.label == "POST /v1/cluster/change":
+        requests.delete(f"{MEMBER}/v1/cluster/change")
+
+
+@schemathesis.check
+def no_internal_error(context, response, case):
+    """Unlike the built-in check, this allows the documented 501, 503, 504 and 507."""
+    assert response.status_code != 500, "the member responded with 500"
+
+
+def send_without_stream(adapter, request, send=requests.adapters.HTTPAdapter.send, **options):
+    """A stream never ends, so only what it sends at once is checked."""
+    response = send(adapter, request, **options)
+    if response.headers.get("Content-Type") == "application/x-ndjson" and request.method != "HEAD":
+        response.raw.connection.sock.settimeout(0.05)
+        try:
+            first = next(response.iter_content(None), b"")
+        except requests.ConnectionError:
+            first = b""
+        response.close()
+        response._content, response._content_consumed = first, True
+    return response
+
+
+requests.adapters.HTTPAdapter.send = send_without_stream

@@ -1,0 +1,93 @@
+# Prometheus alert rules for Concord. docs/monitoring.md explains the metrics.
+groups:
+  - name: concord
+    rules:
+      - alert: ConcordMemberDown
+        expr: up{job=~"concordd.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped. Check the process and its network."
+      - alert: ConcordNoLeader
+        expr: concord_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader. Check that it reaches a majority of the voters."
+      - alert: ConcordStateDiverged
+        expr: concord_state_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} disagrees with other members about the state. Read its log."
+      - alert: ConcordDiskFull
+        expr: concord_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no space for its log. Free space on its disk."
+      - alert: ConcordFrequentElections
+        expr: increase(concord_raft_leader_changes_total[15m]) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sees many leader changes. Check disks, network and --election-timeout."
+      - alert: ConcordPeerSilent
+        expr: concord_raft_peer_silence_seconds > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not hear from {{ $labels.peer }}. Check its peer port."
+      - alert: ConcordPeerBehind
+        expr: concord_raft_peer_lag_entries > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is far ahead of {{ $labels.peer }}. Check its disk and network."
+      - alert: ConcordStateNearlyFull
+        expr: concord_state_bytes / concord_state_limit_bytes > 0.8 or concord_nodes / concord_nodes_limit > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near a limit of the state. Delete nodes or raise the setting."
+      - alert: ConcordSlowDisk
+        expr: histogram_quantile(0.99, rate(concord_log_fsync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} syncs its log slowly. Give it a faster or a dedicated disk."
+      - alert: ConcordSlowCommits
+        expr: histogram_quantile(0.99, rate(concord_raft_commit_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} commits slowly. Check the disks and the network of the followers."
+      - alert: ConcordLoopSaturated
+        expr: rate(concord_loop_turn_duration_seconds_sum[5m]) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near its capacity. Spread or reduce the load."
+      - alert: ConcordOverloaded
+        expr: rate(concord_overload_refusals_total[5m]) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests ({{ $labels.reason }}). Find the clients that cause it."
+      - alert: ConcordConnectionsNearLimit
+        expr: concord_connections / concord_connections_limit > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near its connection limit. Spread the clients."
+      - alert: ConcordRequestsFailing
+        expr: sum by (job, instance) (rate(concord_http_requests_total{code=~"5.."}[5m]))
+          / sum by (job, instance) (rate(concord_http_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of its requests. Read its log."
+      - alert: ConcordClusterDown
+        expr: max by (job) (up{job=~"concordd.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} can be scraped."

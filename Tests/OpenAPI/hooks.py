@@ -1,5 +1,7 @@
 """Bounds the waits and streams of generated requests, and keeps the member usable for the later ones."""
 
+import itertools
+import json
 import re
 
 import requests
@@ -8,6 +10,7 @@ import schemathesis
 MEMBER = "http://127.0.0.1:7400"
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
 DEFAULT_SETTINGS = requests.get(f"{MEMBER}/v1/cluster/settings").json()["settings"]
+CALLS = itertools.count()
 
 
 def shorten(fields, name, limit):
@@ -20,8 +23,27 @@ def shorten(fields, name, limit):
         fields[name] = "100ms"
 
 
+def use_existing_objects(case):
+    """Random leases, fencing tokens and paths would get nearly every request refused before it reaches the state."""
+    case.headers.clear()
+    path = case.path_parameters or {}
+    if "path" in path:
+        path["path"] = "fixture"
+        requests.put(f"{MEMBER}/v1/kv/fixture", data="1")
+    places = [(fields, "lease") for fields in (case.query, case.body) if isinstance(fields, dict) and "lease" in fields]
+    if case.operation.path.startswith("/v1/leases/{id}"):
+        places.append((path, "id"))
+    for fields, name in places:
+        fields[name] = requests.post(f"{MEMBER}/v1/leases", json={"ttl": "1s"}).json()["lease"]
+        if "instance" in path:
+            path.update(name="web", instance="one")
+            requests.put(f"{MEMBER}/v1/services/web/one", json={"lease": fields[name], "address": "::1", "port": 1})
+
+
 @schemathesis.hook
 def before_call(context, case, kwargs):
+    if next(CALLS) % 2:
+        use_existing_objects(case)
     if isinstance(case.body, dict):
         shorten(case.body, "wait", UNITS["h"])
     if isinstance(case.query, dict):
@@ -48,15 +70,16 @@ def no_internal_error(context, response, case):
     assert response.status_code != 500, "the member responded with 500"
 
 
+@schemathesis.deserializer("application/x-ndjson")
+def first_document(context, response):
+    return json.loads(response.content)
+
+
 def send_without_stream(adapter, request, send=requests.adapters.HTTPAdapter.send, **options):
-    """A stream never ends, so only what it sends at once is checked."""
+    """A stream never ends, so only its first document is checked."""
     response = send(adapter, request, **options)
     if response.headers.get("Content-Type") == "application/x-ndjson" and request.method != "HEAD":
-        response.raw.connection.sock.settimeout(0.05)
-        try:
-            first = next(response.iter_content(None), b"")
-        except requests.ConnectionError:
-            first = b""
+        first = next(response.iter_lines(None))
         response.close()
         response._content, response._content_consumed = first, True
     return response

@@ -11,9 +11,9 @@ final class WatchDriver {
     /// A value that fills a stream's output buffer. `read` leaves it out.
     static let padding = String(repeating: "~", count: ServerLimits.streamOutputBytes)
 
-    private let driver: ConnectionDriver
+    let driver: ConnectionDriver
     private let scratch = ScratchBuffer()
-    private var replica: Replica
+    private(set) var replica: Replica
 
     var connections: ClientConnections { driver.connections }
 

@@ -1,0 +1,139 @@
+import ConcordDNS
+import ConcordModel
+import ConcordReplica
+import ConcordServer
+import Testing
+
+@Suite struct DNSTests {
+    private let zone: DNSZone
+
+    init() throws { zone = try #require(DNSZone(domain: "Concord.")) }
+
+    @Test func `each name and type gets its code and its counts of answers, authorities and additions`() throws {
+        let long = String(repeating: "x", count: 63)
+        let longest = "\(long).\(long).\(long).\(long.prefix(53)).concord"
+        let cases: [(String, UInt8, String)] = [
+            ("wEb.conCORD", 1, "NOERROR 2 0 0"), ("web.concord", 28, "NOERROR 1 0 0"),
+            ("web.concord", 16, "NOERROR 0 1 0"), ("_web._tcp.concord", 33, "NOERROR 4 0 3"),
+            ("_web._udp.concord", 1, "NOERROR 0 1 0"), ("0A000001.web.concord", 1, "NOERROR 1 0 0"),
+            ("0a000001.web.concord", 28, "NOERROR 0 1 0"), ("0a000009.web.concord", 1, "NXDOMAIN 0 1 0"),
+            ("_tcp.concord", 1, "NOERROR 0 1 0"), ("concord", 6, "NOERROR 1 0 0"), ("concord", 252, "REFUSED 0 0 0"),
+            ("web.example", 1, "REFUSED 0 0 0"), ("", 2, "REFUSED 0 0 0"), ("\(long).concord", 1, "NXDOMAIN 0 1 0"),
+            ("x\(long).concord", 1, "FORMERR 0 0 0"), (longest, 1, "NXDOMAIN 0 1 0"),
+            (longest + "x", 1, "FORMERR 0 0 0"),
+        ]
+        let hosts = ["10.0.0.1", "10.0.0.1", "10.0.0.2", "::1", "db.example"]
+        for (name, type, expected) in cases {
+            #expect(try summary(respond(message(name, type), hosts)) == expected, "\(name) \(type)")
+        }
+    }
+
+    @Test func `records have the standard layout and the question keeps its case`() throws {
+        let zeros = [UInt8](repeating: 0, count: 10)
+        let cases: [(String, UInt8, [UInt8])] = [
+            ("10.0.255.7", 1, [10, 0, 255, 7]), ("2001:DB8::1", 28, [0x20, 1, 0x0D, 0xB8] + zeros + [0, 1]),
+            ("::ffff:1.2.3.4", 28, zeros + [255, 255, 1, 2, 3, 4]), ("1:2:3::", 28, [0, 1, 0, 2, 0, 3] + zeros),
+            ("a.b", 33, [0, 1, 1, 0, 0, 80, 1, 0x61, 1, 0x62, 0]),
+        ]
+        for (host, type, data) in cases {
+            let query = message("Web.concord", type)
+            let parts: [[UInt8]] = [
+                [0, 7, 0x85, 0, 0, 1, 0, 1, 0, 0, 0, 0], Array(query[12...]),
+                [0xC0, 12, 0, type, 0, 1, 0, 0, 0, 3, 0, UInt8(data.count)], data,
+            ]
+            #expect(try respond(query, [host]).bytes == Array(parts.joined()), "\(host)")
+        }
+    }
+
+    @Test func `an answer is cut at the size that its transport allows`() throws {
+        let cases: [(fits: Int, payload: Int?, isStream: Bool)] = [
+            (30, nil, false), (29, 100, false), (60, 1000, false), (59, 999, false), (253, 65_535, false),
+            (4094, nil, true),
+        ]
+        for (fits, payload, isStream) in cases {
+            for count in [fits, fits + 1] {
+                let hosts = (0..<count).map { "10.0.\($0 / 256).\($0 % 256)" }
+                let response = try respond(message("web.concord", 1, payload: payload), hosts, isStream: isStream)
+                let flag = count > fits && !isStream ? " TC" : ""
+                #expect(summary(response) == "NOERROR \(fits) 0 \(payload == nil ? 0 : 1)\(flag)")
+            }
+        }
+    }
+
+    @Test func `a malformed query gets an error and a response gets nothing`() throws {
+        let valid = message("web.concord", 1, payload: 1232)
+        func changed(_ offset: Int, _ byte: UInt8) -> [UInt8] { valid.indices.map { $0 == offset ? byte : valid[$0] } }
+        func padded(to size: Int) -> [UInt8] {
+            Array(valid.dropLast(2)) + wire(size - valid.count) + [UInt8](repeating: 0, count: size - valid.count)
+        }
+        var cases: [([UInt8], DNSCode)] = [
+            (changed(2, 0x28), .notImplemented), (changed(5, 2), .formatError), (changed(12, 0xC0), .formatError),
+            (changed(28, 3), .refused), (changed(35, 1), .badVersion), (valid + [0], .formatError),
+            (changed(11, 2) + valid.suffix(11), .formatError), (padded(to: DNSLimits.queryBytesMax), .noError),
+            (padded(to: DNSLimits.queryBytesMax + 1), .formatError),
+        ]
+        cases += (12..<valid.count).map { (Array(valid.prefix($0)), .formatError) }
+        for (query, code) in cases { #expect(try respond(query, ["10.0.0.1"]).code == code, "\(query)") }
+        for ignored in [changed(2, 0x80), Array(valid.prefix(11))] {
+            #expect(DNSQuery(ignored, isStream: false) == nil)
+        }
+    }
+
+    @Test func `a domain is a host name of limited length`() {
+        let longest = String(repeating: "a.", count: DNSLimits.domainBytesMax / 2 - 1) + "aa"
+        let domains = [longest, longest + "a", "", ".", "a..b", "a b", "10.0.0.1", "::1"]
+        #expect(domains.filter { DNSZone(domain: $0) != nil } == [longest])
+    }
+
+    @Test func `queries share only a read that began after them, and draining instances are left out`() throws {
+        var lookups = DNSLookups<Int>(zone: zone)
+        let query = try #require(DNSQuery(message("web.concord", 1), isStream: false))
+        func finish(_ requests: [ReplicaRequest], _ result: ReplicaReply.Result) -> [String] {
+            for request in requests {
+                lookups.deliver(ReplicaReply(id: request.id, result: result, revision: .zero, epoch: .zero), now: 0)
+            }
+            var responses: [String] = []
+            while let (response, _) = lookups.takeResponse() { responses.append(summary(response)) }
+            return responses
+        }
+        _ = lookups.add(query, from: 0)
+        let first = lookups.takeRequests(now: 0)
+        let refused = (1...ServerLimits.dnsQueriesMax).compactMap { lookups.add(query, from: $0)?.code }
+        let instances = (0..<ServerLimits.dnsInstancesPerMillisecond).map {
+            ServiceInstanceView(
+                id: [UInt8($0)], document: Array(#"{"address":"10.0.0.\#($0)","port":80}"#.utf8), isDraining: $0 > 1,
+                lease: LeaseID(1), revision: .zero)
+        }
+        #expect(finish(first, .answer(.coordination(.instances(instances)))) == ["NOERROR 2 0 0"])
+        let (early, second) = (lookups.takeRequests(now: 0), lookups.takeRequests(now: 1))
+        #expect(refused == [.serverFailure] && early.isEmpty && second.count == 1)
+        let failures = Array(repeating: "SERVFAIL 0 0 0", count: ServerLimits.dnsQueriesMax - 1)
+        #expect(finish(second, .failed(.timeout)) == failures)
+    }
+
+    private func wire(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xFF)] }
+
+    private func message(_ name: String, _ type: UInt8, payload: Int? = nil) -> [UInt8] {
+        var bytes: [UInt8] = [0, 7, 1, 0, 0, 1, 0, 0, 0, 0, 0, payload == nil ? 0 : 1]
+        for label in name.split(separator: ".") { bytes += [UInt8(label.count)] + Array(label.utf8) }
+        bytes += [0, 0, type, 0, 1]
+        if let payload { bytes += [0, 0, 41] + wire(payload) + [0, 0, 0, 0, 0, 0] }
+        return bytes
+    }
+
+    /// Answers from a registry in which only `web` has instances.
+    private func respond(_ message: [UInt8], _ hosts: [String], isStream: Bool = false) throws -> DNSResponse {
+        let query = try #require(DNSQuery(message, isStream: isStream))
+        switch zone.decide(query) {
+        case .respond(let response): return response
+        case .lookUp(let service):
+            let hosts = service == Array("web".utf8) ? hosts : []
+            return zone.answer(query, from: DNSService(hosts.map { (ArraySlice($0.utf8), 80, 1) }))
+        }
+    }
+
+    private func summary(_ response: DNSResponse) -> String {
+        func count(_ offset: Int) -> Int { Int(response.bytes[offset]) << 8 | Int(response.bytes[offset + 1]) }
+        return "\(response.code.name) \(count(6)) \(count(8)) \(count(10))\(response.bytes[2] & 2 == 0 ? "" : " TC")"
+    }
+}

@@ -1,0 +1,123 @@
+import ConcordLinux
+import ConcordModel
+import ConcordReplica
+import ConcordServer
+import Testing
+
+@Suite struct OverloadTests {
+    private let driver: ConnectionDriver
+    private var server: ClientConnections { driver.connections }
+    private let read = "GET /v1/kv/a?timeout=9s HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    private let keepAlive = "POST /v1/leases/0000000000000001/keepalive HTTP/1.1\r\nHost: localhost\r\n\r\n"
+
+    init() throws { driver = try ConnectionDriver(connectionsMax: 10) }
+
+    @Test(arguments: [false, true]) func `requests beyond the admitted count or size wait, but keep-alives do not`(
+        bySize: Bool
+    ) throws {
+        if bySize {
+            server.limits.admittedBytesMax = 2 * read.utf8.count
+        } else {
+            server.limits.admittedRequestsMax = 2
+        }
+        let clients = try [read, read, read, read, keepAlive].map { try send($0) }
+        #expect(try driver.request("GET /readyz").hasPrefix("HTTP/1.1 200"))
+        answer(0)
+        server.serveQueue(isInputDrained: true, now: OverloadLimits.queueMilliseconds)
+        #expect(server.submittedRequests.map(\.timeoutMilliseconds) == [9000, 9000, 5000, 8000])
+        server.tick(now: OverloadLimits.queueMilliseconds + 1)
+        #expect(try isRefused(clients[3]))
+    }
+
+    @Test func `a lagging event loop reads before it admits`() throws {
+        for now in [0, OverloadLimits.inputLagMilliseconds] { server.serveQueue(isInputDrained: false, now: now) }
+        let clients = try [read, keepAlive].map { try send($0) }
+        server.serveQueue(isInputDrained: true, now: 30)
+        #expect(server.submittedRequests.map(\.timeoutMilliseconds) == [5000, 8970])
+        withExtendedLifetime(clients) {}
+    }
+
+    @Test func `only a standing queue sheds pipelined requests, and it keeps the newest`() throws {
+        server.limits.admittedRequestsMax = 0
+        var clients = [try send(read)]
+        server.serveQueue(isInputDrained: true, now: OverloadLimits.standingQueueMilliseconds - 1)
+        clients.append(try send(read + read))
+        server.serveQueue(isInputDrained: true, now: OverloadLimits.standingQueueMilliseconds)
+        clients.append(try send(read + read, held: read.utf8.count))
+        #expect(try isRefused(clients[2]))
+    }
+
+    @Test func `unfinished bodies share a budget that small requests do not need`() throws {
+        let part =
+            "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9999\r\n\r\n"
+            + String(repeating: "x", count: 5000)
+        server.limits.requestBytesMax = 2 * part.utf8.count
+        var clients = try [part, part].map { try send($0) }
+        #expect(try driver.request("GET /v1/version").hasPrefix("HTTP/1.1 200"))
+        try clients[1].stream.sendAll([0], deadline: .max)
+        #expect(try isRefused(clients[1]) && server.buffered.requests == part.utf8.count)
+        clients = []
+        try driver.run { server.buffered.requests == 0 }
+    }
+
+    @Test func `unread responses share a budget, and slow readers make way`() throws {
+        let clients = try (0..<4).map { _ in try send("GET /v1/services/a HTTP/1.1\r\nHost: localhost\r\n\r\n") }
+        answer(0, instances(1000))
+        server.flush(now: 0)
+        server.limits.responseBytesMax = server.buffered.responses
+        for (position, count) in [(1, 5), (2, 5), (3, 1)] { answer(position, instances(count)) }
+        #expect(try clients[1...].map(isRefused) == [false, true, false])
+        server.limits.responseBytesMax = server.buffered.responses - 1
+        server.tick(now: OverloadLimits.slowReaderMilliseconds - 50)
+        let before = server.count
+        server.tick(now: OverloadLimits.slowReaderMilliseconds)
+        #expect([before, server.count, server.buffered.responses] == [4, 3, 0])
+        withExtendedLifetime(clients) {}
+    }
+
+    @Test func `at twice the response budget a client that does not read is disconnected at once`() throws {
+        let client = try send("GET /v1/services/a HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        answer(0, instances(1000))
+        server.limits.responseBytesMax = (server.buffered.responses - 1) / 2
+        server.flush(now: 0)
+        #expect(server.count == 0 && server.buffered.responses == 0)
+        withExtendedLifetime(client) {}
+    }
+
+    @Test func `beyond the limit of its address a connection can still renew a lease`() throws {
+        server.limits.connectionsPerAddress = 2
+        var clients = [try driver.connect(), try send(read), try send(keepAlive)]
+        #expect(try driver.request("GET /v1/version").contains("from your address"))
+        #expect(server.submittedRequests.count == 2)
+        clients.removeFirst()
+        try driver.run { server.count == 2 }
+        #expect(try driver.request("GET /v1/version").hasPrefix("HTTP/1.1 200"))
+        withExtendedLifetime(clients) {}
+    }
+
+    /// Sends on a new connection, and waits until the member holds `held` more bytes; by default all of them.
+    private func send(_ text: String, held: Int? = nil) throws -> ConnectionDriver.Client {
+        let (client, expected) = (try driver.connect(), server.buffered.requests + (held ?? text.utf8.count))
+        try client.stream.sendAll(Array(text.utf8), deadline: .max)
+        try driver.run { server.buffered.requests == expected }
+        return client
+    }
+
+    private func answer(_ position: Int, _ result: QueryResult = .notFound) {
+        let id = server.submittedRequests[position].id
+        server.deliver(ReplicaReply(id: id, result: .answer(result), revision: Revision(1), epoch: Epoch(1)), now: 0)
+    }
+
+    /// A list with about 2 KB per instance.
+    private func instances(_ count: Int) -> QueryResult {
+        let document = #"{"address":"a","port":1,"zone":"\#(String(repeating: "z", count: 2000))"}"#
+        let instance = ServiceInstanceView(
+            id: [0x61], document: Array(document.utf8), isDraining: false, lease: LeaseID(1), revision: .zero)
+        return .coordination(.instances(Array(repeating: instance, count: count)))
+    }
+
+    private func isRefused(_ client: ConnectionDriver.Client) throws -> Bool {
+        let response = try driver.response(on: client)
+        return response.hasPrefix("HTTP/1.1 429") && response.contains("Retry-After: 1")
+    }
+}

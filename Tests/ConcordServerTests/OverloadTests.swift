@@ -1,3 +1,4 @@
+import ConcordEndpoints
 import ConcordLinux
 import ConcordModel
 import ConcordReplica
@@ -10,7 +11,7 @@ import Testing
     private let read = "GET /v1/kv/a?timeout=9s HTTP/1.1\r\nHost: localhost\r\n\r\n"
     private let keepAlive = "POST /v1/leases/0000000000000001/keepalive HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
-    init() throws { driver = try ConnectionDriver(connectionsMax: 10) }
+    init() throws { driver = try ConnectionDriver(connectionsMax: 100) }
 
     @Test(arguments: [false, true]) func `requests beyond the admitted count or size wait, but keep-alives do not`(
         bySize: Bool
@@ -27,6 +28,28 @@ import Testing
         #expect(server.submittedRequests.map(\.timeoutMilliseconds) == [9000, 9000, 5000, 8000])
         server.tick(now: OverloadLimits.queueMilliseconds + 1)
         #expect(try isRefused(clients[3]))
+    }
+
+    @Test func `a slow turn lowers the admitted count until turns are fast again`() throws {
+        let least = OverloadLimits.admittedRequestsMin
+        var clients = try (0..<least).map { _ in try send(read) }
+        server.adaptAdmission(turnMilliseconds: OverloadLimits.slowTurnMilliseconds - 1, now: 0)
+        clients.append(try send(read))
+        server.adaptAdmission(turnMilliseconds: OverloadLimits.slowTurnMilliseconds, now: 0)
+        clients += try (0..<9).map { _ in try send(read) }
+        let lowered = server.submittedRequests.count
+        server.adaptAdmission(turnMilliseconds: 1, now: OverloadLimits.recoveryMilliseconds)
+        server.serveQueue(isInputDrained: true, now: OverloadLimits.recoveryMilliseconds)
+        #expect([lowered, server.submittedRequests.count] == [least + 1, least + least / 8])
+        withExtendedLifetime(clients) {}
+    }
+
+    @Test func `without a leader a queued request gets the real cause`() throws {
+        server.limits.admittedRequestsMax = 0
+        let (client, status) = (try send(read), server.localMember.status)
+        server.localMember.refresh(status: status, readiness: .notReady("no leader is known"))
+        server.tick(now: OverloadLimits.queueMilliseconds + 1)
+        #expect(try driver.response(on: client).contains("no_leader"))
     }
 
     @Test func `a lagging event loop reads before it admits`() throws {

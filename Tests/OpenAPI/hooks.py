@@ -72,6 +72,8 @@ def no_internal_error(context, response, case):
 
 @schemathesis.deserializer("application/x-ndjson")
 def first_document(context, response):
+    if not response.content:
+        raise NotImplementedError("an idle stream has nothing to validate")
     return json.loads(response.content)
 
 
@@ -79,7 +81,11 @@ def send_without_stream(adapter, request, send=requests.adapters.HTTPAdapter.sen
     """A stream never ends, so only its first document is checked."""
     response = send(adapter, request, **options)
     if response.headers.get("Content-Type") == "application/x-ndjson" and request.method != "HEAD":
-        first = next(response.iter_lines(None))
+        response.raw.connection.sock.settimeout(0.15)
+        try:
+            first = next(response.iter_lines(None), b"")
+        except requests.ConnectionError:
+            first = b""
         response.close()
         response._content, response._content_consumed = first, True
     return response

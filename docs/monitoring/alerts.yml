@@ -91,3 +91,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No member of {{ $labels.job }} can be scraped."
+      - alert: ConcordCertificateExpires
+        expr: concord_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within two weeks. Rotate it."

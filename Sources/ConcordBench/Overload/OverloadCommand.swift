@@ -57,9 +57,8 @@ extension Bench {
             plan.clients = parsed[BenchDeclaration.overloadConnections]
             let rate = peak * Double(parsed[BenchDeclaration.overloadFactor])
             let seconds = Double(parsed[BenchDeclaration.overloadSeconds])
-            let generator = try OpenLoopGenerator(plan)
             let (load, probe) = try LivenessProbe.run(at: plan.endpoints[0]) {
-                try generator.run(rate: rate, seconds: seconds)
+                try OpenLoopGenerator(plan).run(rate: rate, seconds: seconds)
             }
             let elections = try await cluster.status(of: leader).term - term
             let (offered, refused) = (Double(load.sent) / seconds, Double(load.refused) / seconds)

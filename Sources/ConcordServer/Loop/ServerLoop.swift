@@ -77,7 +77,9 @@ final class ServerLoop {
         clients.tls = tls.clients
         peers.credentials.tls = tls.peers
         signals.loopDidStart()
-        clients.renderMetrics = { [unowned self] in Array(MetricsPage(clients, replica).text.utf8) }
+        clients.renderMetrics = { [unowned self] in
+            Array(MetricsPage(clients, replica, certificates: tls.expiries).text.utf8)
+        }
         awaitClusterToJoin()
     }
 

@@ -63,6 +63,7 @@ extension ServerLoop {
     func noteTurn(from start: UInt64, to end: UInt64) {
         turns.add(turn: end - start)
         clients.metrics.turns.record(nanoseconds: end - start)
+        clients.adaptAdmission(turnMilliseconds: (end - start) / 1_000_000, now: end / 1_000_000)
         guard let (identity, span) = turns.takeWritten() else { return }
         clients.metrics.snapshotsWritten += 1
         log.info(

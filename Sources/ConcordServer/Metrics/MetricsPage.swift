@@ -14,13 +14,16 @@ package struct MetricsPage {
     private let status: StatusView
     private let gauges: ReplicaGauges
 
-    package init(_ clients: ClientConnections, _ replica: Replica) {
+    package init(_ clients: ClientConnections, _ replica: Replica, certificates: [(port: String, seconds: Int64)] = [])
+    {
         (metrics, status, gauges) = (clients.metrics, replica.status, replica.gauges)
         addRequests()
         addLoad(clients)
         addRaft(voters: replica.votersCount)
         addState(replica.state)
         addMember()
+        page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
+        for (port, seconds) in certificates { page.sample(seconds, [("port", port)]) }
     }
 
     package var text: String { page.text }

@@ -16,6 +16,10 @@ struct Admission {
 
     var admittedCount = 0
     var admittedBytes = 0
+    /// The limit of `admittedCount` while it is lowered because of slow turns, and when it last changed.
+    var window: (count: Int, since: UInt64)?
+    /// The number of admitted requests that were answered in this turn.
+    var answeredCount = 0
     var queue: [Queued] = []
     /// When the queue was last empty, last served, and when the event loop had last read all its sockets.
     var emptyAt: UInt64 = 0
@@ -85,15 +89,27 @@ extension ClientConnections {
     private func needsAdmission(_ body: ReplicaRequest.Body) -> Bool {
         switch body {
         case .keepAlive, .cluster, .transferLeadership, .backup: false
+        // Without a leader, the admitted requests are stuck, but this one can be answered.
+        case .read(_, .local, _) where localMember.readiness != .ready: false
         case .read(_, _, let minimum): minimum <= localMember.status.revision
         default: !body.waitsForChange
         }
     }
 
-    /// A member that is not ready admits everything, so that clients learn the real cause and try another member.
     var hasCapacity: Bool {
-        admission.admittedCount < limits.admittedRequestsMax && admission.admittedBytes < limits.admittedBytesMax
-            || localMember.readiness != .ready
+        admission.admittedCount < admission.window?.count ?? limits.admittedRequestsMax
+            && admission.admittedBytes < limits.admittedBytesMax
+    }
+
+    /// Adapts the number of admitted requests to the duration of the turn that has just ended.
+    package func adaptAdmission(turnMilliseconds: UInt64, now: UInt64) {
+        let load = min(admission.admittedCount + admission.answeredCount, admission.window?.count ?? .max)
+        admission.answeredCount = 0
+        if turnMilliseconds >= OverloadLimits.slowTurnMilliseconds, load >= OverloadLimits.admittedRequestsMin {
+            admission.window = (max(OverloadLimits.admittedRequestsMin, load / 2), now)
+        } else if let (count, since) = admission.window, now >= since + OverloadLimits.recoveryMilliseconds {
+            admission.window = count + count / 8 < limits.admittedRequestsMax ? (count + count / 8, now) : nil
+        }
     }
 
     private func admit(_ request: ReplicaRequest, on connection: ClientConnection) {
@@ -107,6 +123,7 @@ extension ClientConnections {
         guard connection.isAdmitted else { return }
         connection.isAdmitted = false
         admission.admittedCount -= 1
+        admission.answeredCount += 1
         admission.admittedBytes -= connection.request.bytes
     }
 
@@ -150,6 +167,15 @@ extension ClientConnections {
     private func expire(_ queued: Admission.Queued, now: UInt64) -> Bool {
         guard let connection = connections[queued.key] else { return true }
         guard now > queued.deadline else { return false }
+        if localMember.readiness != .ready, let id = connection.queuedRequest.take()?.wrappedValue.id {
+            // Unlike 429, this sends the client to another member.
+            let failure = RequestFailure.noLeader(retryAfterMilliseconds: ReplicaLimits.noLeaderRetryMilliseconds)
+            let status = localMember.status
+            deliver(
+                ReplicaReply(id: id, result: .failed(failure), revision: status.revision, epoch: status.epoch), now: now
+            )
+            return true
+        }
         let (offset, keepAlive) = (connection.output.count, connection.pending?.reply.keepAlive ?? false)
         connection.pending = nil
         connection.queuedRequest = nil

@@ -12,6 +12,12 @@ package struct OverloadLimits {
     /// There is no limit by default, because all clients behind a proxy share one address.
     package var connectionsPerAddress: Int?
 
+    /// A turn of this length halves the number of admitted requests, down to the minimum. Their replies come in one
+    /// turn, which on a slow machine could outlast an election timeout.
+    package static let slowTurnMilliseconds: UInt64 = 50
+    package static let admittedRequestsMin = 32
+    /// After each such interval without a slow turn, that number grows by an eighth.
+    package static let recoveryMilliseconds: UInt64 = 250
     /// What each connection may buffer whatever the others hold, so that large requests cannot lock out small ones.
     package static let smallBytes = 4096
     /// How long a request may wait for admission. Bursts that the member can serve in this time are not refused.

@@ -45,7 +45,7 @@ final class ServerTLS: Sendable {
     private var ports: [Port] { [clients, peers].compactMap(\.self) }
 
     /// When the certificates of each port expire, in Unix seconds.
-    private var expiries: [(port: String, seconds: Int64)] { ports.map { ($0.name, $0.source.current.expiry) } }
+    var expiries: [(port: String, seconds: Int64)] { ports.map { ($0.name, $0.source.current.expiry) } }
 
     func requestReload() { reloadRequests.signal() }
 

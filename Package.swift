@@ -183,7 +183,7 @@ let package = Package(
             ]),
         optimizedTests("ConcordCheckerTests", ["ConcordChecker"]),
         tests("ConcordHarnessTests", ["ConcordHarness", "ConcordChecker", "ConcordCommandLine"]),
-        tests("ConcordClientTests", ["ConcordClient", "ConcordAPI", "ConcordModel"]),
+        tests("ConcordClientTests", ["ConcordClient", "ConcordTestKit", "ConcordAPI", "ConcordModel"]),
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(

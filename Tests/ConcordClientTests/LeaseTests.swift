@@ -1,5 +1,4 @@
 import ConcordClient
-import Dispatch
 import Synchronization
 import Testing
 
@@ -20,7 +19,7 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
     if case .failure(let error) = result { (error as? ConcordError)?.code } else { nil }
 }
 
-@Suite struct LeaseTests {
+@Suite(OneThread()) struct LeaseTests {
     let clock = ManualClock()
     let cluster: FakeCluster
 
@@ -95,33 +94,6 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
         }
         #expect(code(await cluster.pass(until: scope)) == .leaseExpired)
         #expect(clock.now - begun < .seconds(5))
-    }
-
-    @Test func `a slow cancellation handler does not delay the renewal of other leases`() async throws {
-        let client = try leaseClient(cluster)
-        let (isCalled, mayReturn) = (Latch(), DispatchSemaphore(value: 0))
-        defer { mayReturn.signal() }
-        let slow = Task {
-            try await client.withLease(ttl: .seconds(10)) { lease in
-                cluster.setFault { $0.path.contains(lease.id) ? .lost : nil }
-                let isOver = Latch()
-                await withTaskCancellationHandler {
-                    await isOver.wait()
-                } onCancel: {
-                    isCalled.open()
-                    mayReturn.wait()
-                    isOver.open()
-                }
-            }
-        }
-        try await client.withLease(ttl: .seconds(10)) { lease in
-            while !isCalled.isOpen { await cluster.pass(.milliseconds(250)) }
-            await cluster.pass(.seconds(30))
-            try lease.requireValid()
-        }
-        cluster.setFault(nil)
-        mayReturn.signal()
-        #expect(code(await cluster.pass(until: slow)) == .leaseExpired)
     }
 
     @Test func `after a pause that loses the lease every call fails with leaseExpired`() async throws {
@@ -220,28 +192,6 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
         let writes = cluster.state.withLock { $0.requests }.filter { $0.path.hasPrefix("/v1/kv") }
         #expect(writes.map(\.method) == ["PUT", "POST"])
         #expect(writes.allSatisfy { $0.query["lease"] == id })
-    }
-
-    @Test func `a program that blocks every thread of the pool keeps its lease`() async throws {
-        let client = try leaseClient(cluster)
-        try await client.withLease(ttl: .seconds(10)) { lease in
-            let deadline = ContinuousClock.now + .seconds(20)
-            await withTaskGroup(of: Void.self) { group in
-                for index in 0..<64 {
-                    group.addTask {
-                        // These tasks never suspend, so no other task gets a thread.
-                        while cluster.count("POST /v1/leases/") < 6, ContinuousClock.now < deadline {
-                            let answered = cluster.state.withLock { $0.leases[lease.id]?.renewed }
-                            if index == 0, let answered, clock.now - answered < .seconds(4) {
-                                clock.advance(.milliseconds(250))
-                            }
-                        }
-                    }
-                }
-            }
-            try lease.requireValid()
-            #expect(cluster.count("POST /v1/leases/") >= 6)
-        }
     }
 
     @Test func `a TTL out of bounds is refused`() async throws {

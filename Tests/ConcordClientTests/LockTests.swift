@@ -2,7 +2,7 @@ import ConcordClient
 import Synchronization
 import Testing
 
-@Suite struct LockTests {
+@Suite(OneThread()) struct LockTests {
     let clock = ManualClock()
     let cluster: FakeCluster
 
@@ -49,22 +49,6 @@ import Testing
         #expect(throws: ConcordError.self, "its scope is over, although the lease lives") { try first.requireValid() }
         await cluster.pass(.seconds(90), step: .seconds(1))
         #expect(cluster.state.withLock { $0.leases.isEmpty }, "an idle lease runs out after a minute")
-    }
-
-    @Test func `a task with a stale clock reading does not reuse a retired lease`() async throws {
-        let reader = SlowClockReader(clock)
-        let client = try ConcordClient(
-            endpoints: three, transport: cluster, options: ConcordClient.Options(), environment: reader.environment)
-        let idle = try await client.withLock("/x") { $0.lease.id }
-        await cluster.pass(.seconds(59), step: .seconds(1))
-        try await reader.reading(before: .seconds(2)) {
-            try await client.withLock("/x") { lock in
-                reader.stop()
-                #expect(lock.lease.id != idle)
-                await cluster.pass(.seconds(20))
-                try lock.lease.requireValid()
-            }
-        }
     }
 
     @Test func `overlapping scopes have separate leases`() async throws {

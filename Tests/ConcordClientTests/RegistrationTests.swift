@@ -3,7 +3,7 @@ import ConcordClient
 import Synchronization
 import Testing
 
-@Suite struct RegistrationTests {
+@Suite(OneThread()) struct RegistrationTests {
     let clock = ManualClock()
     let cluster: FakeCluster
     let instance = ServiceInstance(address: "10.0.0.7", port: 8080)

@@ -160,7 +160,7 @@ import Testing
         #expect(whole.code == .invalidArgument, "this transport cannot stream")
     }
 
-    @Test func `the holders sequence reports each new lock holder`() async throws {
+    @Test(OneThread()) func `the holders sequence reports each new lock holder`() async throws {
         let cluster = FakeCluster(ManualClock())
         let client = try leaseClient(cluster)
         let watcher = Task { () async throws -> [FencingToken?] in

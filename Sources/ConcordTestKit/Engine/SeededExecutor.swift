@@ -4,7 +4,7 @@ import Foundation
 import Synchronization
 
 /// Runs tasks one job at a time on the thread that calls `runNext`. The seed decides which runnable job is next.
-final class SeededExecutor: TaskExecutor {
+package final class SeededExecutor: TaskExecutor {
     private struct State {
         var jobs: [UnownedJob] = []
         var random: SeededRandom
@@ -12,17 +12,20 @@ final class SeededExecutor: TaskExecutor {
 
     private let state: Mutex<State>
 
-    init(seed: UInt64) {
+    package init(seed: UInt64) {
         state = Mutex(State(random: SeededRandom(seed: seed)))
     }
 
-    func enqueue(_ job: consuming ExecutorJob) {
+    /// Whether no job is waiting to run.
+    package var isIdle: Bool { state.withLock { $0.jobs.isEmpty } }
+
+    package func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
         state.withLock { $0.jobs.append(job) }
     }
 
     /// - Returns: false if no job was runnable.
-    func runNext() -> Bool {
+    package func runNext() -> Bool {
         let job = state.withLock { state -> UnownedJob? in
             guard !state.jobs.isEmpty else { return nil }
             state.jobs.swapAt(Int(state.random.below(UInt64(state.jobs.count))), state.jobs.count - 1)
@@ -34,7 +37,7 @@ final class SeededExecutor: TaskExecutor {
     }
 
     /// Runs `body` on a new thread, on which it may call `runNext`.
-    func onOwnThread<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
+    package func onOwnThread<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
         await withCheckedContinuation { continuation in
             let thread = Thread { continuation.resume(returning: self.capturingJobs(body)) }
             thread.name = "concord-virtual"

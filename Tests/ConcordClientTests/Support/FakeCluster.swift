@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordClient
+import ConcordTestKit
 import Synchronization
 
 /// An in-memory cluster that implements leases, locks, guards and services, driven by a manual clock.
@@ -97,10 +98,14 @@ final class FakeCluster: ConcordTransport {
         }
     }
 
-    /// Yields until the lease renewal thread, if there is one, has read the clock several times.
+    /// Waits until all other tasks are suspended or, without `OneThread`, until the renewal thread has had its turn.
     func settle() async {
-        let reads = clock.readsCount
-        for _ in 0..<20_000 where clock.readsCount < reads + 30 { await Task.yield() }
+        guard let executor = OneThread.executor else { return await clock.waitForReads(30) }
+        // The loop is bounded because another task may be yielding too.
+        for _ in 0..<1000 {
+            if executor.isIdle { return }
+            await Task.yield()
+        }
     }
 
     /// Advances the clock until the task finishes.

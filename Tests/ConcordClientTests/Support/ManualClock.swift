@@ -7,6 +7,7 @@ final class ManualClock: Sendable {
     private struct State {
         var now = Duration.seconds(1000)
         var readsCount = 0
+        var readWaiters: [(readsCount: Int, latch: Latch)] = []
         var sleepers: [UInt64: (end: Duration, continuation: CheckedContinuation<Void, Never>)] = [:]
         var nextSleeper: UInt64 = 0
         var onAdvance: [@Sendable () -> Void] = []
@@ -53,17 +54,30 @@ final class ManualClock: Sendable {
         }
     }
 
+    /// Waits until the client has read the clock `count` times, or for 100 ms if it has no thread that does.
+    func waitForReads(_ count: Int) async {
+        let latch = Latch()
+        state.withLock { $0.readWaiters.append(($0.readsCount + count, latch)) }
+        DispatchQueue.global().asyncAfter(deadline: .now() + .milliseconds(100)) { latch.open() }
+        await latch.wait()
+    }
+
     func environment(
         accepts: @escaping @Sendable (String, UInt16) async -> Bool = { _, _ in true }
     ) -> ClientEnvironment {
-        ClientEnvironment(
+        var environment = ClientEnvironment(
             now: {
                 self.state.withLock { state in
                     state.readsCount += 1
+                    while let waiter = state.readWaiters.first, waiter.readsCount <= state.readsCount {
+                        state.readWaiters.removeFirst().latch.open()
+                    }
                     return state.now
                 }
             },
             sleep: { await self.wait($0) }, random: { 7 }, accepts: accepts, keeperPauseMax: .milliseconds(1))
+        environment.usesThreads = OneThread.executor == nil
+        return environment
     }
 }
 

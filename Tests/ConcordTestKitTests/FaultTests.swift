@@ -103,6 +103,26 @@ import Testing
         #expect(paths == ["/d/1", "/d/2", "/d/3", "/d/4"])
     }
 
+    @Test func `transactions and messages take effect once and in order, despite lost answers and restarts`()
+        async throws
+    {
+        let received = try await VirtualCluster.run(seed: 1) { cluster in
+            let subscriber = try cluster.process("subscriber").start { client in
+                try await client.messages(of: "news").prefix(6).reduce(into: [ConcordValue]()) { $0.append($1.value) }
+            }
+            try await cluster.wait(.milliseconds(10))
+            let publisher = try cluster.process("publisher")
+            publisher.loseAnswers(percent: 50)
+            for round in 0..<6 {
+                cluster.members[round % 3].restart()
+                let result = try await publisher.client.transaction(if: [.absent("/stop")], then: [.increment("/n")])
+                _ = try await publisher.client.publish(ConcordValue("\(result.results[0].number ?? 0)"), to: "news")
+            }
+            return try await subscriber.value
+        }
+        #expect(received == ["1", "2", "3", "4", "5", "6"])
+    }
+
     @Test func `an instance leaves its service while it is cut off, and comes back`() async throws {
         let counts = try await VirtualCluster.run(seed: 1) { cluster in
             var lists = cluster.client.instances(of: "web").makeAsyncIterator()

@@ -104,7 +104,9 @@ final class WatchGroup {
         if let latestMessages, latestMessages.from == offset, latestMessages.revision == replica.revision {
             return latestMessages
         }
-        let batch = MessageBatch(of: watched.subject.key, from: offset, replica)
+        let batch = MessageBatch(
+            of: watched.subject.key, from: offset, limit: ServerLimits.watchedEventsPerTurn,
+            bytesMax: ServerLimits.streamOutputBytes, replica)
         latestMessages = batch
         return batch
     }
@@ -182,7 +184,7 @@ final class WatchStream {
         if let offset {
             let batch = group.messages(from: offset, replica)
             (self.offset, revision, isBehind) = (batch.next, batch.revision, batch.hasMore)
-            return batch.step
+            return batch.end.map(Step.end) ?? .lines(batch.chunk)
         }
         switch sending {
         case .listing(let listing): return .lines(next(of: listing))

@@ -27,6 +27,8 @@ final class ServedWatch {
     func serve(_ replica: Replica, _ changes: ChangedSubjects?, now: UInt64) -> Bool {
         if cursor.isDiverged { return end(.diverged) }
         switch watched.content {
+        case _ where cursor.offset != nil:
+            if let reason = sendMessages(replica) { return end(reason) }
         case .events(let withValues):
             sendListing(withValues: withValues)
             guard sendEvents(replica, withValues: withValues) else { return end(.compacted) }
@@ -63,12 +65,26 @@ final class ServedWatch {
         return true
     }
 
+    /// - Returns: the reason if the topic's stream cannot continue.
+    private func sendMessages(_ replica: Replica) -> WatchLines.End? {
+        if isNew { send { WatchLines.progress(cursor.revision, next: cursor.offset, into: &$0) } }
+        while let offset = cursor.offset {
+            let batch = MessageBatch(
+                of: watched.subject.key, from: offset, limit: TestKitLimits.watchPartEvents,
+                bytesMax: TestKitLimits.watchPartBytes, replica)
+            (cursor.offset, cursor.revision) = (batch.next, batch.revision)
+            if !batch.chunk.isEmpty { exchange.respond { $0.append(batch.chunk) } }
+            if !batch.hasMore { return batch.end }
+        }
+        return nil
+    }
+
     private func sendProgress(_ replica: Replica, now: UInt64) {
         if replica.hasLeader {
             leaderLastKnown = now
             guard now >= lastProgress + watched.progressMilliseconds else { return }
             lastProgress = now
-            send { WatchLines.progress(replica.revision, into: &$0) }
+            send { WatchLines.progress(replica.revision, next: cursor.offset, into: &$0) }
         } else if now >= leaderLastKnown + replica.outageMilliseconds {
             leaderLastKnown = now
             send { WatchLines.noLeader(into: &$0) }
@@ -76,7 +92,7 @@ final class ServedWatch {
     }
 
     private func end(_ reason: WatchLines.End) -> Bool {
-        send { WatchLines.end(reason, cursor.revision, id: watched.id, into: &$0) }
+        send { WatchLines.end(reason, cursor.revision, next: cursor.offset, id: watched.id, into: &$0) }
         exchange.respond { $0.write { $0.endChunkedBody() } }
         return false
     }

@@ -55,6 +55,17 @@ package struct TrialCommand {
             try FrozenHolderTrial(
                 rounds: arguments[TrialDeclaration.rounds], isGuarded: !arguments[TrialDeclaration.withoutGuard]
             ).run(on: cluster, random, &report)
+        case "freezes":
+            try await FreezesTrial(
+                rounds: arguments[TrialDeclaration.freezes], ttl: arguments[TrialDeclaration.scopeTTL]
+            ).run(on: cluster, random, &report)
+        case "frozen-client":
+            try await FrozenClientTrial(
+                rounds: arguments[TrialDeclaration.freezes], ttl: arguments[TrialDeclaration.scopeTTL]
+            ).run(on: cluster, random, &report)
+        case "lost-answers":
+            try await LostAnswersTrial(increments: arguments[TrialDeclaration.increments])
+                .run(on: cluster, random, &report)
         case "crowd":
             try await CrowdTrial(
                 clientsCount: arguments[TrialDeclaration.clients], time: arguments[TrialDeclaration.time]

@@ -72,7 +72,9 @@ extension RequestExecutor {
             }
             let backoff: Duration
             switch step {
-            case .done(let facts): return facts
+            case .done(let facts):
+                try LeaseScope.requireValid()
+                return facts
             case .retry(let error, let after): (lastError, backoff) = (error, after)
             }
             member = ring.next(after: member)

@@ -4,8 +4,9 @@ import ConcordTrials
 import Foundation
 
 let arguments = Array(CommandLine.arguments.dropFirst())
-// The frozen-holder trial launches this program again for each lock holder.
+// The frozen-holder and frozen-client trials launch this program again for each lock holder.
 if let holder = LockHolder(arguments) { exit(holder.run()) }
+if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
 let code = await Jepsen.run(arguments, environment: ProcessInfo.processInfo.environment) {
     await TrialCommand($0).run()
 }

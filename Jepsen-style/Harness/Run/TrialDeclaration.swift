@@ -54,7 +54,7 @@ package enum TrialDeclaration {
             .init("trial frozen-holder", "A hundred late writes by frozen lock holders"),
             .init("trial crowd --clients 20 --time 10s", "A small crowd at one lock"),
         ],
-        subcommands: [frozenHolder, crowd, leasesTrial, watchersTrial, broadcast])
+        subcommands: [frozenHolder, crowd, leasesTrial, watchersTrial, broadcast] + libraryTrials)
 
     private static let frozenHolder = CommandDeclaration(
         "frozen-holder", summary: "A lock holder that was frozen past its lease writes to the guarded node.",

@@ -29,6 +29,15 @@ import Testing
         expect(try await run("frozen-holder --rounds 2 --without-guard"), shows: "refused: none")
     }
 
+    @Test(arguments: [
+        ("lost-answers --increments 500", "counter       500"),
+        ("freezes --rounds 1 --ttl 3s", "ms before the lease could end"),
+        ("frozen-client --rounds 1 --ttl 2s", "no call succeeded"),
+    ])
+    func `the library keeps its promises under lost answers and freezes`(line: String, text: String) async throws {
+        expect(try await run(line), shows: text)
+    }
+
     @Test func `a contended lock stays exclusive while clients and leaders crash`() async throws {
         expect(try await run("crowd --clients 10 --time 4s"), shows: "0 by somebody who did not hold the lock")
     }

@@ -34,6 +34,7 @@ package struct Bench {
         case "compare": try await compare()
         case "compare-builds": try await compareBuilds()
         case "compare-tls": try await compareTLS()
+        case "call": try await call()
         case "locks": try await locks()
         case "watches": try await watches()
         case "leases": try await leases()

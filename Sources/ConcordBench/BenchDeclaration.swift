@@ -92,7 +92,7 @@ package enum BenchDeclaration {
             .init("durability", "Check that acknowledged writes survive a crash of all members"),
         ],
         subcommands: [
-            put, get, locks, watches, leases, overload, compare, compareBuilds, compareTLS, failover, durability,
+            put, get, call, locks, watches, leases, overload, compare, compareBuilds, compareTLS, failover, durability,
             frozenLeader,
             rollingUpgrade, disk, snapshot, followerCatchUp,
         ])

@@ -93,7 +93,7 @@ extension WriteResult {
     /// Decodes the reply to a write. The node is absent if its revision has been compacted.
     fileprivate init(_ reply: TransportReply) throws(ConcordError) {
         let facts = try reply.decode(Facts.self)
-        node = facts.valuesOmitted == true ? nil : ConcordNode(try reply.decode(NodeDocument.self))
+        node = facts.node.map(ConcordNode.init)
         created = reply.status == 201
         number = facts.value.flatMap { Int64($0) }
         deletedCount = facts.deletedCount
@@ -104,7 +104,15 @@ extension WriteResult {
     private struct Facts: Decodable {
         var value: String?
         var deletedCount: UInt64?
-        var valuesOmitted: Bool?
+        var node: NodeDocument?
+
+        init(from decoder: any Decoder) throws {
+            let members = try decoder.container(keyedBy: CodingKeys.self)
+            value = try members.decodeIfPresent(String.self, forKey: .value)
+            deletedCount = try members.decodeIfPresent(UInt64.self, forKey: .deletedCount)
+            let isOmitted = try members.decodeIfPresent(Bool.self, forKey: .valuesOmitted) == true
+            node = isOmitted ? nil : try NodeDocument(from: decoder)
+        }
 
         private enum CodingKeys: String, CodingKey {
             case value

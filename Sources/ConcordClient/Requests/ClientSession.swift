@@ -9,7 +9,8 @@ final class ClientSession: Sendable {
     /// Identifies one write across all its attempts.
     struct WriteID: Hashable, Sendable {
         let generation: Int
-        let clientID: UInt128
+        /// 32 hex digits, formatted once because every write sends them.
+        let clientID: String
         let sequence: UInt64
     }
 
@@ -110,7 +111,8 @@ final class ClientSession: Sendable {
         continuation?.resume(returning: .failure(error))
     }
 
-    private static func makeClientID(_ environment: ClientEnvironment) -> UInt128 {
-        UInt128(environment.random()) << 64 | UInt128(environment.random())
+    private static func makeClientID(_ environment: ClientEnvironment) -> String {
+        let digits = String(UInt128(environment.random()) << 64 | UInt128(environment.random()), radix: 16)
+        return String(repeating: "0", count: 32 - digits.count) + digits
     }
 }

@@ -5,7 +5,7 @@ struct ClientSessionState {
     typealias AdmittedWrite = (continuation: WriteIDContinuation, writeID: ClientSession.WriteID)
 
     private struct Generation {
-        let clientID: UInt128
+        let clientID: String
         var next: UInt64 = 1
         var answeredThrough: UInt64 = 0
         var answeredOutOfOrder: Set<UInt64> = []
@@ -43,7 +43,7 @@ struct ClientSessionState {
     private var order: [UInt64] = []
     private var nextWaiter: UInt64 = 0
 
-    init(clientID: UInt128) {
+    init(clientID: String) {
         generations = [0: Generation(clientID: clientID)]
     }
 
@@ -85,7 +85,7 @@ struct ClientSessionState {
     }
 
     /// Starts a new generation with `clientID`, unless generation `number` has already been retired.
-    mutating func retire(_ number: Int, _ clientID: UInt128) {
+    mutating func retire(_ number: Int, _ clientID: String) {
         guard number == current else { return }
         current += 1
         generations[current] = Generation(clientID: clientID)

@@ -147,13 +147,11 @@ struct RequestExecutor: Sendable {
         var request = call.request
         if call.takesTimeout {
             let milliseconds = max(1, timeout / .milliseconds(1))
-            request.target += request.target.contains("?") ? "&" : "?"
+            request.target += request.target.utf8.contains(UInt8(ascii: "?")) ? "&" : "?"
             request.target += "timeout=\(Int64(milliseconds))ms"
         }
         if let writeID {
-            let digits = String(writeID.clientID, radix: 16)
-            let clientID = String(repeating: "0", count: 32 - digits.count) + digits
-            let value = "\(clientID); seq=\(writeID.sequence); done=\(session.answeredThrough(for: writeID))"
+            let value = "\(writeID.clientID); seq=\(writeID.sequence); done=\(session.answeredThrough(for: writeID))"
             request.headers.append((name: "Concord-Client", value: value))
         }
         return request

@@ -38,8 +38,11 @@ public struct TransportReply: Sendable {
 
     /// Returns the value of the first header with this name, ignoring case.
     public func header(_ name: String) -> String? {
-        let wanted = name.lowercased()
-        return headers.first { $0.name.lowercased() == wanted }?.value
+        // Case conversion is slow, and every call looks up several headers.
+        headers.first { header in
+            header.name.utf8.count == name.utf8.count
+                && (header.name == name || header.name.lowercased() == name.lowercased())
+        }?.value
     }
 }
 

@@ -69,6 +69,8 @@ struct FreezesTrial {
                 // A body that is not cancelled wakes up too late, which gives a negative margin.
                 try? await Task.sleep(for: ttl * 2)
                 end = (ObservedTransport.now, transport.times.renewalSent + ttl)
+                // Otherwise the scope would revoke its lease, and the lock would pass on before the expiry.
+                holder.shutdown()
             }
             throw GuaranteeViolation("the scope of \(path) succeeded without a reachable leader")
         } catch let error as ConcordError where error.code == .leaseExpired {

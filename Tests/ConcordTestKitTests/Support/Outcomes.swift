@@ -29,6 +29,8 @@ extension VirtualCluster {
                 self.note("holds")
                 try? await self.wait(.seconds(3600))
                 self.note("cancelled")
+                // The body lingers, so that the lock never passes on just because the scope has ended.
+                try await Task { try await self.wait(.seconds(30)) }.value
             }
         }
         return process

@@ -1,6 +1,5 @@
 import ConcordAPI
 import ConcordClient
-import ConcordTestKit
 import Synchronization
 
 /// An in-memory cluster that implements leases, locks, guards and services, driven by a manual clock.
@@ -100,12 +99,7 @@ final class FakeCluster: ConcordTransport {
 
     /// Waits until all other tasks are suspended or, without `OneThread`, until the renewal thread has had its turn.
     func settle() async {
-        guard let executor = OneThread.executor else { return await clock.waitForReads(30) }
-        // The loop is bounded because another task may be yielding too.
-        for _ in 0..<1000 {
-            if executor.isIdle { return }
-            await Task.yield()
-        }
+        if OneThread.executor == nil { await clock.waitForReads(30) } else { await OneThread.runOthers() }
     }
 
     /// Advances the clock until the task finishes.

@@ -7,6 +7,16 @@ struct OneThread: SuiteTrait, TestTrait, TestScoping {
 
     var isRecursive: Bool { true }
 
+    /// Yields until all other tasks are suspended. Does nothing in a test without this trait.
+    static func runOthers() async {
+        guard let executor else { return }
+        // The loop is bounded because another task may be yielding too.
+        for _ in 0..<1000 {
+            if executor.isIdle { return }
+            await Task.yield()
+        }
+    }
+
     func provideScope(
         for test: Test, testCase: Test.Case?, performing function: @Sendable () async throws -> Void
     ) async throws {

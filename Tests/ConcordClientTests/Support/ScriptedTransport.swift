@@ -123,6 +123,7 @@ private func untilCancelled() async {
 /// Yields to other tasks until `condition` holds.
 func eventually(_ condition: @Sendable () -> Bool) async {
     while !condition() { await Task.yield() }
+    await OneThread.runOthers()
 }
 
 extension TransportReply {

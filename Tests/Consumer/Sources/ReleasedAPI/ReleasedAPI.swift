@@ -4,7 +4,7 @@ import Foundation
 /// Makes every call of release 0.1.0 and checks its result. The argument is the URL of a single member named `only`.
 ///
 /// This program stands for users' code. If it breaks, change the library.
-@main struct ReleasedAPI {
+@main @MainActor struct ReleasedAPI {
     static func main() async throws {
         let address = CommandLine.arguments[1]
         var options = ConcordClient.Options()

@@ -1,5 +1,4 @@
 import ConcordRaft
-import ConcordSimulator
 import ConcordStorage
 
 /// Fuzzes a data directory with damaged, swapped or outdated files. The directory must either be refused and left

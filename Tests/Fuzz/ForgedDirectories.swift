@@ -1,5 +1,4 @@
 import ConcordRaft
-import ConcordSimulator
 import ConcordStorage
 
 /// Fuzzes a modified data directory with recomputed checksums, to reach the parsers that checksums normally protect.

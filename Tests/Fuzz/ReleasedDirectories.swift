@@ -1,5 +1,4 @@
 import ConcordRaft
-import ConcordSimulator
 import ConcordStorage
 
 /// Fuzzes a data directory with two snapshots and a released log prefix, optionally with recomputed checksums. The

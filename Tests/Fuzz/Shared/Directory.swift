@@ -1,6 +1,5 @@
 import ConcordBytes
 import ConcordRaft
-import ConcordSimulator
 import ConcordStorage
 
 /// The files of a data directory, and the mutations that a fuzz input applies to them.

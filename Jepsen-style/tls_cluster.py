@@ -169,7 +169,8 @@ class Load:
             self.pool.shutdown()
         for writer in self.writers:
             writer.result()
-        print(f"{2 * sum(self.writes)} requests, none failed")
+        if not failure:
+            print(f"{2 * sum(self.writes)} requests, none failed")
 
     def advance(self):
         """Waits until every writer has made progress with the current settings."""

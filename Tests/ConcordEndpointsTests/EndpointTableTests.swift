@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordEndpoints
 import ConcordHTTP
+import ConcordModel
 import Testing
 
 @Suite struct EndpointTableTests {

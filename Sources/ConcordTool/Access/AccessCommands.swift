@@ -84,7 +84,7 @@ extension Tool {
         do throws(AtomicFile.Failure) {
             if let name = parsed[AccessDeclaration.out] { file = try AtomicFile(for: name) }
         } catch {
-            return fail(error.description, code: error.exitCode)
+            return fail("cannot write \(parsed[AccessDeclaration.out] ?? ""): \(error)", code: error.exitCode)
         }
         var reply: AccessChangeDocument
         do throws(ConcordError) {

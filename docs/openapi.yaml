@@ -57,7 +57,7 @@ info:
     `Host` must be an IP address, `localhost` or a name configured on the member. A request with an `Origin` other than
     the member's own is rejected. HEAD works wherever GET does. Invalid or ambiguous request framing returns 400 and
     closes the connection. `/livez` and `/readyz` need no `Host` in HTTP/1.0, and are answered even at the connection
-    limit.
+    limit, as are `/metrics` and keep-alives.
   license:
     name: See LICENSE
     identifier: LicenseRef-LICENSE
@@ -234,10 +234,16 @@ paths:
       parameters: *reading
       responses:
         "200": {description: The node exists.}
+        "204": {description: As for GET.}
         "304": {description: The node has one of the tags in `If-None-Match`.}
+        "400": {description: As for GET.}
         "401": {description: A valid token is required.}
         "403": {description: The caller lacks the right.}
         "404": {description: There is no such node.}
+        "408": {description: As for GET.}
+        "410": {description: As for GET.}
+        "429": {description: As for GET.}
+        "501": {description: As for GET.}
         "503": {description: The member cannot serve the read right now.}
     put:
       tags: [tree]
@@ -435,6 +441,7 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/ClientExpired"}
         "412": {$ref: "#/components/responses/FailedCondition"}
+        "413": {$ref: "#/components/responses/TooLarge"}
         "422": {$ref: "#/components/responses/IdempotencyConflict"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "501": {$ref: "#/components/responses/Unsupported"}
@@ -638,7 +645,17 @@ paths:
           description: A page or a stream.
           content:
             application/x-ndjson:
-              schema: {type: string}
+              schema:
+                description: One line of the response.
+                type: object
+                required: [type]
+                properties:
+                  type: {type: string}
+                  offset: {type: integer}
+                  next: {type: integer}
+                  revision: {type: integer}
+                  value: {type: string}
+                  value_base64: {type: string}
               example: |
                 {"type":"message","offset":1,"revision":72,"value":"hello"}
                 {"type":"progress","next":2,"revision":75}
@@ -824,7 +841,7 @@ paths:
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
           content:
             application/x-ndjson:
-              schema: {type: string, description: A `WatchDocument` on each line.}
+              schema: {$ref: "#/components/schemas/WatchDocument"}
               examples:
                 initial:
                   summary: GET /v1/watch?path=/workers&scope=children&initial
@@ -1158,7 +1175,9 @@ paths:
                 queue: ["00000000000003ea"]
                 waiting: 1
             application/x-ndjson:
-              schema: {type: string, description: "With `watch`, each line is a `Lock` or a `WatchDocument` control message."}
+              schema:
+                description: "With `watch`, each line is a `Lock` or a `WatchDocument` control message."
+                anyOf: [{$ref: "#/components/schemas/Lock"}, {$ref: "#/components/schemas/WatchDocument"}]
               example: |
                 {"path":"/billing/run","revision":1003,"holder":{"lease":"00000000000003e8","token":1001,"value":"worker-1"},"queue":["00000000000003ea"],"waiting":1}
                 {"type":"progress","revision":1010}
@@ -1377,7 +1396,11 @@ paths:
           description: The services sorted by name, each with its number of non-draining instances.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/ServiceList"}
+              schema:
+                anyOf:
+                  - {$ref: "#/components/schemas/ServiceList"}
+                  - {$ref: "#/components/schemas/PrometheusTargets"}
+                  - {$ref: "#/components/schemas/TraefikServices"}
               example: {revision: 1010, services: [{name: web, instances: 2}]}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -1450,7 +1473,9 @@ paths:
                     lease: "00000000000003e8"
                     revision: 1005
             application/x-ndjson:
-              schema: {type: string, description: "With `watch`, each line is a `Service` or a `WatchDocument` control message."}
+              schema:
+                description: "With `watch`, each line is a `Service` or a `WatchDocument` control message."
+                anyOf: [{$ref: "#/components/schemas/Service"}, {$ref: "#/components/schemas/WatchDocument"}]
               example: |
                 {"service":"web","revision":1010,"instances":[{"id":"web-1","address":"10.0.0.7","port":8080,"tags":["v2"],"zone":"a","weight":1,"metadata":{},"draining":false,"lease":"00000000000003e8","revision":1005}]}
                 {"type":"progress","revision":1013}
@@ -1854,9 +1879,11 @@ paths:
                     match_index: 91
                     lag: 0
                     silent_ms: 0
+        "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/cluster/leader:
     post:
@@ -1906,6 +1933,7 @@ paths:
           content:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
+        "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504":
@@ -1948,6 +1976,7 @@ paths:
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
         "422": {$ref: "#/components/responses/IdempotencyConflict"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1993,9 +2022,11 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Settings"}
               example: {feature_level: 3, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
       tags: [cluster]
@@ -2025,6 +2056,7 @@ paths:
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
         "422": {$ref: "#/components/responses/IdempotencyConflict"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -2117,8 +2149,10 @@ paths:
                 term: 4
                 version: 0.1.0
                 waiting_requests: 0
+        "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
   /v1/version:
     get:
       tags: [member]
@@ -2133,6 +2167,9 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
               example: {version: 0.1.0, build: 0.1.0, api: [v1], feature_level: 3, cluster_feature_level: 3}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
   /metrics:
     get:
       tags: [member]
@@ -2144,8 +2181,10 @@ paths:
           content:
             text/plain:
               schema: {type: string}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
   /livez:
     get:
       tags: [member]
@@ -2158,6 +2197,8 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Health"}
               example: {status: alive}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
   /readyz:
     get:
       tags: [member]
@@ -2170,6 +2211,8 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Health"}
               example: {status: ready}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "503": {$ref: "#/components/responses/Unavailable"}
 
 components:
@@ -2846,6 +2889,23 @@ components:
         service: {type: string}
         revision: {type: integer}
         instances: {type: array, items: {$ref: "#/components/schemas/Instance"}}
+    PrometheusTargets:
+      type: array
+      items:
+        type: object
+        required: [targets, labels]
+        properties:
+          targets: {type: array, items: {type: string}}
+          labels: {type: object, additionalProperties: {type: string}}
+    TraefikServices:
+      type: object
+      additionalProperties: false
+      properties:
+        http:
+          type: object
+          required: [services]
+          properties:
+            services: {type: object, additionalProperties: {type: object, required: [loadBalancer]}}
     ServiceList:
       type: object
       required: [revision, services]

@@ -9,7 +9,7 @@ import schemathesis
 
 MEMBER = "http://127.0.0.1:7400"
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
-DEFAULT_SETTINGS = requests.get(f"{MEMBER}/v1/cluster/settings").json()["settings"]
+DEFAULT_SETTINGS = requests.get(f"{MEMBER}/v1/cluster/settings").json().get("settings")
 CALLS = itertools.count()
 
 
@@ -25,7 +25,8 @@ def shorten(fields, name, limit):
 
 def use_existing_objects(case):
     """Random leases, fencing tokens and paths would get nearly every request refused before it reaches the state."""
-    case.headers.clear()
+    for name in [name for name in case.headers if name.lower() != "authorization"]:
+        del case.headers[name]
     path = case.path_parameters or {}
     if "path" in path:
         path["path"] = "fixture"

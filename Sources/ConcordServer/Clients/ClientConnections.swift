@@ -130,7 +130,7 @@ package final class ClientConnections {
         let waiting = runnable
         runnable.removeAll(keepingCapacity: true)
         for (position, connection) in waiting.enumerated() {
-            if position % 16 == 15, SystemClock.monotonicNanoseconds() > end {
+            if position > 0, SystemClock.monotonicNanoseconds() > end {
                 runnable.insert(contentsOf: waiting[position...], at: 0)
                 return
             }

@@ -50,7 +50,10 @@ public final class Cache: Sendable {
     /// The current contents.
     /// - Throws: the error that has stopped the mirror for good, such as `closed` or `tooLarge`.
     public var snapshot: CacheSnapshot {
-        get throws(ConcordError) { try contents.current().snapshot }
+        get throws(ConcordError) {
+            try LeaseScope.requireValid()
+            return try contents.current().snapshot
+        }
     }
 
     /// Yields the contents now and after each change. May skip intermediate states.

@@ -45,6 +45,7 @@ extension ConcordClient {
             var source = LatestSource(executor, target, missing: true) { _ in true }
             try await source.pollOnce(after: revision)
         }
+        try LeaseScope.requireValid()
         return woke != nil
     }
 

@@ -44,6 +44,11 @@ public struct TransactionStep: Hashable, Sendable {
         Self(.create, path, lease: lease) { $0.with("parents", flag: parents).with(value: value?.bytes) }
     }
 
+    /// Creates an ephemeral node but leaves the lease reusable. The caller must delete the node or revoke the lease.
+    static func claim(_ path: String, under lease: ConcordLease) -> Self {
+        Self(.create, path) { $0.with("parents", flag: true).with(value: []).with("lease", text: lease.id) }
+    }
+
     /// Creates a child of `parent` whose name is `prefix` followed by the parent's next 20-digit sequence number.
     public static func createSequential(
         in parent: String, prefix: String, _ value: ConcordValue?, parents: Bool = false, lease: ConcordLease? = nil

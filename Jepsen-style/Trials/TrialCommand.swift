@@ -76,6 +76,10 @@ package struct TrialCommand {
                 subscribersCount: arguments[TrialDeclaration.subscribers],
                 messagesCount: arguments[TrialDeclaration.messages], killsCount: arguments[TrialDeclaration.leaderKills]
             ).run(on: cluster, random, &report)
+        case "queue":
+            try await QueueTrial(
+                itemsCount: arguments[TrialDeclaration.items], killsCount: arguments[TrialDeclaration.workerKills]
+            ).run(on: cluster, random, &report)
         case "leases":
             try LeasesTrial(
                 leasesCount: arguments[TrialDeclaration.leases], ttl: arguments[TrialDeclaration.ttl],

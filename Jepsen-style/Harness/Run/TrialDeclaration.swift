@@ -13,6 +13,11 @@ package enum TrialDeclaration {
     package static let withoutGuard = Switch(
         "without-guard", help: "Use no guard or fencing token: late writes are then expected to get through.")
 
+    package static let items = Flag(
+        "items", .integer(in: 10...100_000), default: "10000", help: "How many items the queue starts with.")
+    package static let workerKills = Flag(
+        "kills", .integer(in: 0...10_000), default: "100", help: "How often a worker is killed.")
+
     package static let clients = Flag(
         "clients", .integer(in: 2...1000), default: "100", help: "How many clients want the lock.")
     package static let time = Flag(
@@ -54,7 +59,7 @@ package enum TrialDeclaration {
             .init("trial frozen-holder", "A hundred late writes by frozen lock holders"),
             .init("trial crowd --clients 20 --time 10s", "A small crowd at one lock"),
         ],
-        subcommands: [frozenHolder, crowd, leasesTrial, watchersTrial, broadcast] + libraryTrials)
+        subcommands: [frozenHolder, crowd, queue, leasesTrial, watchersTrial, broadcast] + libraryTrials)
 
     private static let frozenHolder = CommandDeclaration(
         "frozen-holder", summary: "A lock holder that was frozen past its lease writes to the guarded node.",
@@ -71,6 +76,11 @@ package enum TrialDeclaration {
             Passes if no revision has two holders, tokens increase, no client waits forever and the queue ends up empty.
             """,
         flags: [clients, time] + common)
+
+    private static let queue = CommandDeclaration(
+        "queue", summary: "Three worker processes empty a work queue, while they and leaders are killed.",
+        discussion: "Passes if every item is completed exactly once, and none goes to two living workers.",
+        flags: [items, workerKills] + common)
 
     private static let leasesTrial = CommandDeclaration(
         "leases", summary: "Many leases survive leader failures, and expire once renewals stop.",

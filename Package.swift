@@ -25,6 +25,13 @@ func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict)
 }
 
+/// A program in `docs/examples`. Like any user's program, it sees only the library's public API.
+func example(_ name: String) -> Target {
+    .executableTarget(
+        name: "example-\(name)", dependencies: ["ConcordClient"], path: "docs/examples/\(name)", packageAccess: false,
+        swiftSettings: strict)
+}
+
 /// Tests need no debug information, because a failed `#expect` names its own line. Emitting their module separately
 /// would expand every macro twice.
 let testFlags = ["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"]
@@ -133,6 +140,11 @@ let package = Package(
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
         program("concord-sim", ["ConcordSimulator", "ConcordLinux", "ConcordCommandLine"]),
+
+        example("scheduler"),
+        example("work-queue"),
+        example("rate-limiter"),
+        example("service"),
 
         tests("RepositoryTests", ["ConcordEndpoints", "ConcordHTTP"]),
         tests("ConcordBytesTests", ["ConcordBytes"]),

@@ -4,11 +4,9 @@ import ConcordTrials
 import Foundation
 
 let arguments = Array(CommandLine.arguments.dropFirst())
-// The frozen-holder and frozen-client trials launch this program again for each lock holder.
-if let holder = LockHolder(arguments) { exit(holder.run()) }
-if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
 // Trials launch this program again for the clients that they freeze or kill.
 if let holder = LockHolder(arguments) { exit(holder.run()) }
+if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
 if let worker = QueueWorker(arguments) { exit(await worker.run()) }
 let code = await Jepsen.run(arguments, environment: ProcessInfo.processInfo.environment) {
     await TrialCommand($0).run()

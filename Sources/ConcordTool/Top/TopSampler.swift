@@ -32,7 +32,7 @@ struct TopSampler: Sendable {
         if let source = ready.first(where: { $0.status.role == "leader" }) ?? ready.first {
             report.revision = source.status.revision
             if let cluster = try? await get(ClusterDocument.self, "/v1/cluster", at: source.endpoint).get() {
-                members = cluster.members
+                members = cluster.members.sorted { $0.name < $1.name }
                 report.leader = members.first(where: \.isLeader)?.name
                 readings += await read(advertised.filter { new in !readings.contains { $0.endpoint == new } })
             }

@@ -1,21 +1,23 @@
 // The names that Swift examples in the documentation use for the reader's own code. `.ci/check-swift` compiles each
-// example as a method of this protocol.
+// example as a method of this type.
 import ConcordClient
+import ConcordTestKit
 import Foundation
 
-protocol Application: Sendable {
-    var concord: ConcordClient { get }
-    var bank: any CommitParticipant { get }
-    var stock: any CommitParticipant { get }
-    var bucket: any Component { get }
-    var database: any Component { get }
-    var files: any Component { get }
-    var images: any Component { get }
-    var payments: any Component { get }
-    var scheduler: any Component { get }
-    var server: any Component { get }
+struct Application: Sendable {
+    let concord: ConcordClient
+    let cluster: VirtualCluster
+    let bank: any CommitParticipant
+    let stock: any CommitParticipant
+    let bucket: any Component
+    let database: any Component
+    let files: any Component
+    let images: any Component
+    let payments: any Component
+    let scheduler: any Component
+    let server: any Component
 
-    func call(_ url: String) async throws -> String
+    func call(_ url: String) async throws -> String { url }
 }
 
 protocol Component: Sendable {

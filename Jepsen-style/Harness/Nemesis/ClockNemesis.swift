@@ -37,6 +37,7 @@ struct ClockNemesis: Nemesis {
             members: [target], description: "\(cluster.names([target])): \(description)",
             duration: random.duration(1.5...4),
             heal: {
+                eventually(within: .seconds(3)) { cluster.isServing(target) }
                 let effect = Self.effect(on: target, of: cluster)
                 // Resetting the wall clock causes another jump.
                 _ = try cluster.setWallClock(target, offsetSeconds: 0, rate: 1)

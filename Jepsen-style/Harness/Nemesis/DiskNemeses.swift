@@ -32,12 +32,13 @@ struct FullDiskNemesis: Nemesis {
         }
         try cluster.begin(.full, on: targets)
         // A little filler makes a snapshot due. 18 MiB also use up a preallocated log segment.
-        var fillers = random.oneIn(3) ? 36 : 3
+        let isExhausting = random.oneIn(3)
+        var fillers = 36
         return InjectedFault(
             members: targets, description: "full disk on \(cluster.names(targets))", duration: random.duration(3...6),
             sustain: {
                 Thread.sleep(forTimeInterval: 0.03)
-                guard fillers > 0 else { return }
+                guard fillers > 0, isExhausting || cluster.disks[targets[0]].hits(.full) == 0 else { return }
                 fillers -= 1
                 _ = cluster.target.probe(port: cluster.addresses[targets[0]].clientPort, bytes: Self.fillerBytes)
             },

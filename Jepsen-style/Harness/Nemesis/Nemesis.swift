@@ -65,6 +65,7 @@ final class FaultContext: Sendable {
             if end.isSet {
                 guard extraStrikes > 0 else { return }
                 extraStrikes -= 1
+                eventually(within: .seconds(5)) { cluster.addresses.indices.allSatisfy(cluster.isServing) }
             }
             // Each strike has its own generator, so that what one finds in the cluster does not shift later choices.
             if try strike(kind, RunRandom(seed: random.next())) { extraStrikes = 0 }

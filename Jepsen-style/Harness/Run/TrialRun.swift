@@ -92,7 +92,7 @@ struct TrialRun {
         // A nemesis that gave up has not healed its fault.
         if report.problems.isEmpty, report.failures.isEmpty {
             let silent = waitUntilServing()
-            if silent.isEmpty {
+            if silent.isEmpty, !isBroken {
                 recovered.set()
                 if !options.nemeses.isEmpty { Thread.sleep(forTimeInterval: Self.calmSeconds) }
             } else if !isBroken {

@@ -60,6 +60,13 @@ private final class RegisterActor: WorkloadActor {
 
     func step(_ client: WorkloadClient) {
         let key = workload.nextKey(&client.random)
+        // Stale reads come from members that have just returned, which the other clients still avoid. These clients
+        // keep a recent read waiting there.
+        if client.index % 4 == 3 {
+            let port = client.port(client.random.below(client.membersCount))
+            read(key, client, port: port, within: .milliseconds(400))
+            return
+        }
         switch client.random.below(10) {
         case 0..<4: read(key, client)
         case 4..<7: write(key, client)
@@ -81,10 +88,12 @@ private final class RegisterActor: WorkloadActor {
 
     /// - Returns: whether the read was answered.
     @discardableResult
-    private func read(_ key: String, _ client: WorkloadClient, port: UInt16? = nil) -> Bool {
+    private func read(
+        _ key: String, _ client: WorkloadClient, port: UInt16? = nil, within time: Duration = WorkloadClient.answerTime
+    ) -> Bool {
         known = nil
-        let completion = client.perform("read", key: key, isPaced: port == nil) {
-            switch client.send("GET", target(key), port: port) {
+        let completion = client.perform("read", key: key) {
+            switch client.send("GET", target(key), port: port, within: time) {
             case .done(let answer):
                 let text = answer.document["value"]?.text ?? ""
                 // No client writes non-numeric values, so record one verbatim for the checker to flag.

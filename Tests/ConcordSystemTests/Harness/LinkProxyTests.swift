@@ -32,6 +32,9 @@ import Testing
             }
         }
 
+        /// Sends two messages in turn from member 1, after which the proxy has seen all earlier changes and data.
+        func passesBackwards() -> Bool { ["1", "2"].allSatisfy { acceptor.sendAll($0) && text(at: dialer) == $0 } }
+
         /// Waits for the proxy's next loop iteration, which applies link changes.
         func settle() { RunSignal().wait(for: .milliseconds(60)) }
     }
@@ -61,6 +64,24 @@ import Testing
         pair.settle()
         pair.proxy.heal(closingHeld: true)
         #expect(pair.text(at: pair.acceptor) == "closed" && pair.text(at: pair.dialer) == "closed")
+    }
+
+    @Test func `healing one fault leaves another on the same link in force`() throws {
+        let pair = try Pair()
+        let faults = [1, 2].map { _ in pair.proxy.inject(.cut, on: [.init(from: 0, to: 1)]) }
+        pair.proxy.heal(faults[0])
+        #expect(pair.passesBackwards())
+        #expect(pair.dialer.sendAll("there") && pair.text(at: pair.acceptor, within: 100) == nil)
+        #expect(pair.proxy.heal(faults[1]) == 1 && pair.text(at: pair.acceptor) == "there")
+    }
+
+    @Test(arguments: [LinkProxy.Link.delayed(.seconds(60)), .lossy(percent: 100), .slow(bytesPerSecond: 1)])
+    func `a degraded link holds data back until it is healed`(link: LinkProxy.Link) throws {
+        let pair = try Pair()
+        let fault = pair.proxy.inject(link, on: [.init(from: 0, to: 1)])
+        #expect(pair.passesBackwards() && pair.dialer.sendAll("a long message") && pair.passesBackwards())
+        #expect(pair.text(at: pair.acceptor, within: 100) == nil)
+        #expect(pair.proxy.heal(fault) == 1 && pair.text(at: pair.acceptor) == "a long message")
     }
 
     @Test func `a closed link drops existing and new connections`() throws {

@@ -25,6 +25,8 @@ import Testing
         ])
         #expect(outcome.code == .success, "\(outcome.output)\(outcome.error)")
         #expect(outcome.output.contains("× kill") && outcome.output.contains("× partition"), "\(outcome.output)")
+        let logs = try (1...3).map { try String(contentsOfFile: "\(directory)/m\($0).log", encoding: .utf8) }
+        #expect(!logs.joined().contains("peer_address_moved"), "restarted members stay behind the proxy")
         let again = try run(["--store", directory])
         #expect(again.code == .usage && again.error.contains("not empty"), "an earlier history is kept")
     }
@@ -45,6 +47,43 @@ import Testing
         let mixed = try run(["--nemesis", "none,kill", "--store", directory])
         #expect(mixed.code == .usage && mixed.error.contains("--nemesis"), "\(mixed.error)")
         #expect(!FileManager.default.fileExists(atPath: directory))
+    }
+
+    /// Each case gives the shell commands for a member and for the answer to an operation.
+    @Test(arguments: [
+        ("exec sleep 600", #"echo '{"type":"ok","value":0}'"#, ExitCode.failure, "A read returned 0"),
+        ("exec sleep 600", "echo nonsense", .usage, "not one line of JSON"),
+        ("exec sleep 600", "exit", .usage, "exited without an answer"),
+        ("exec sleep 600", #"printf '%1048573s{}\n'"#, .usage, "must be ok, fail or info"),
+        ("exec sleep 600", #"printf '%1048574s{}\n'"#, .usage, "longer than 1 MiB"),
+        (
+            #"until [ -e "$0.used" ]; do sleep 0.1; done; echo broken; exit 3"#,
+            #": >"$0.used"; echo '{"type":"fail"}'"#, .failure, "m1 exited unexpectedly with status 3: broken"
+        ),
+    ])
+    func `a wrong system violates a run, and a wrong adapter makes it inconclusive`(
+        member: String, answer: String, code: ExitCode, message: String
+    ) throws {
+        let directory = try RunCommand.newDirectory(newDirectory())
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let script = """
+            #!/bin/sh
+            case $1 in
+                describe) echo '{"name":"mock","workloads":["counter"]}' ;;
+                member) \(member) ;;
+                client) while read -r line; do
+                    case $line in *ready*) echo '{"type":"ok","value":true}' ;; *) \(answer) ;; esac
+                done ;;
+            esac
+            """
+        let adapter = directory + "/adapter"
+        _ = FileManager.default.createFile(
+            atPath: adapter, contents: Data(script.utf8), attributes: [.posixPermissions: 0o755])
+        let outcome = try run([
+            "--target", adapter, "-w", "counter", "--members", "1", "--clients", "1", "--time", "2s", "--seed", "1",
+            "--operations-min", "20", "--store", directory + "/run",
+        ])
+        #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)\(outcome.error)")
     }
 
     /// Returns the processes whose command line contains `path`.

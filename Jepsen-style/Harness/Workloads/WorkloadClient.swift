@@ -36,8 +36,8 @@ package final class WorkloadClient {
     /// forever.
     private(set) var process: Int
     private var idempotencyKeysCount = 0
-    /// How long a write with an idempotency key is retried. Most faults are shorter.
-    private static let retryTime = Duration.seconds(10)
+    /// How long a write with an idempotency key is retried. Many unknown outcomes make the tree checker give up.
+    private static let retryTime = Duration.seconds(60)
     /// Members are chosen by a generator of their own, so that retries do not shift the choice of operations.
     private var routing: RunRandom
 

@@ -49,6 +49,9 @@ package enum ProcessEnvironment {
         Int(max(0, concord_raise_descriptor_limit()))
     }
 
+    /// The soft limit on open file descriptors, which another process can change at any time.
+    package static var descriptorLimit: Int { Int(getdtablesize()) }
+
     /// The resident set size in bytes, or 0 if it is unavailable.
     package static var residentBytes: Int { Int(max(0, concord_resident_bytes())) }
 

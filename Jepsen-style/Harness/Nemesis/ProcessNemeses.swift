@@ -55,8 +55,6 @@ struct StarvationNemesis: Nemesis {
 
 /// Lowers a member's limit of open files, and uses up the rest with idle connections.
 struct DescriptorNemesis: Nemesis {
-    private static let name = "descriptors"
-
     func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
         let cluster = context.cluster
         let target = cluster.targets(.one, &random)[0]
@@ -69,12 +67,17 @@ struct DescriptorNemesis: Nemesis {
             return try? Machine.run("prlimit", ["--pid", "\(process)"] + arguments)
         }
         guard let original = prlimit("--nofile", "--output=SOFT", "--noheadings") else { return nil }
-        let limit = Machine.names(in: table).count + random.below(4)
-        // A member that cannot open its next file may stop, as after any storage error.
-        cluster.allowExit(target, with: cluster.target.storageExits, for: Self.name)
+        // This suffices for the member's own files, so it must survive unless it gives them to connections.
+        let limit = Machine.names(in: table).count + 16 + random.below(16)
         let isLimited = prlimit("--nofile=\(limit):") != nil
-        var idle = (0..<16).compactMap { _ in try? LoopbackSocket.connecting(to: cluster.addresses[target].clientPort) }
-        let isFull = isLimited && eventually(within: .seconds(1)) { Machine.names(in: table).count >= limit }
+        var idle = (0..<48).compactMap { _ in try? LoopbackSocket.connecting(to: cluster.addresses[target].clientPort) }
+        let isFull =
+            isLimited
+            && eventually(within: .seconds(1)) {
+                // An idle connection becomes readable when the member closes it.
+                Machine.names(in: table).count >= limit
+                    || idle.last?.wait(reading: true, until: .now + .milliseconds(20)) == true
+            }
         return InjectedFault(
             members: [target], description: "limited \(cluster.names([target])) to \(limit) descriptors",
             duration: random.duration(1...5),
@@ -84,9 +87,7 @@ struct DescriptorNemesis: Nemesis {
                 try context.require("\(cluster.names([target])) served again") {
                     cluster.processID(target) != process || cluster.isServing(target)
                 }
-                let hasExited = cluster.forbidExit(target, for: Self.name)
-                try cluster.start(target)
-                return hasExited ? "it stopped with a storage error" : isFull ? "all descriptors were in use" : nil
+                return isFull ? "it took no more connections" : nil
             })
     }
 }

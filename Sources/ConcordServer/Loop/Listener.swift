@@ -16,6 +16,7 @@ final class Listener {
 
     /// Limits accepts per turn, so that a connection storm cannot starve existing connections.
     private static let acceptsPerTurn = 64
+    private static let reservedDescriptorsMax = 64
     private static let shortagePauseMilliseconds: UInt64 = 100
 
     convenience init(_ address: SocketAddress, name: String, kind: Token.Kind, poller: Poller) throws(SystemError) {
@@ -62,9 +63,14 @@ final class Listener {
     /// Accepts pending connections and passes each to `take`.
     /// - Returns: the error if accepting failed, typically for lack of descriptors or memory.
     func acceptAll(now: UInt64, _ take: (consuming StreamSocket) -> Void) -> SystemError? {
+        let ceiling = descriptorCeiling
         for _ in 0..<Listener.acceptsPerTurn {
             do throws(SystemError) {
                 guard let connection = try socket?.accept() else { return nil }
+                // The kernel assigns the lowest free number, so all numbers below this one are in use.
+                guard connection.number < ceiling else {
+                    return SystemError(operation: "accept", text: "the limit of open files is nearly reached")
+                }
                 take(connection)
             } catch {
                 if error.isDescriptorShortage { rejectOneConnection() }
@@ -74,6 +80,14 @@ final class Listener {
             }
         }
         return nil
+    }
+
+    /// Connections leave the highest descriptors to storage, because a member that cannot open a file must stop. Peers
+    /// and administrators may use half of that reserve.
+    private var descriptorCeiling: Int {
+        let limit = ProcessEnvironment.descriptorLimit
+        let reserve = min(Listener.reservedDescriptorsMax, limit / 4)
+        return limit - (token.kind == .peerListener || token.kind == .adminListener ? reserve / 2 : reserve)
     }
 
     /// Resumes accepting once the pause is over.

@@ -189,6 +189,9 @@ private final class SingleMember {
             #expect(crowd.count > 20)
             // Existing connections are still served.
             #expect(try first.request("PUT", "/v1/kv/a", body: "1").status == 201)
+            // These writes need new log segments.
+            let large = String(repeating: "x", count: 1 << 20)
+            for _ in 0..<40 { try #require(try first.request("PUT", "/v1/kv/b", body: large).status < 300) }
         }
         try eventually("a new connection is served") {
             try single.client().request("GET", "/v1/kv/a?raw").body == "1"

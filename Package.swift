@@ -179,7 +179,7 @@ let package = Package(
             "ConcordServerTests",
             [
                 "ConcordServer", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux", "ConcordBytes",
-                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS",
+                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP",
             ]),
         tests(
             "ConcordSimulatorTests",

@@ -16,14 +16,17 @@ RUN apt-get update -q \
 
 WORKDIR /source
 COPY Package.swift ./
-# Package.swift also declares test and checker targets, which the programs do not need. Stubbing them with empty files
-# means that editing them does not invalidate the build cache.
+# Package.swift also declares tests, checkers and examples, which the programs do not need. Stubbing them with empty
+# files means that editing them does not invalidate the build cache.
 RUN set -eu; \
     for name in $(grep -oE '"[A-Za-z]+Tests"' Package.swift | tr -d '"' | sort -u); do \
         mkdir -p "Tests/$name"; : >"Tests/$name/none.swift"; \
     done; \
     for name in $(tr -d ' \n' <Package.swift | grep -oP 'checker\("Concord\K\w+'); do \
         mkdir -p "Jepsen-style/$name"; : >"Jepsen-style/$name/none.swift"; \
+    done; \
+    for name in $(grep -oP 'example\("\K[\w-]+' Package.swift); do \
+        mkdir -p "docs/examples/$name"; : >"docs/examples/$name/main.swift"; \
     done
 
 COPY Sources Sources

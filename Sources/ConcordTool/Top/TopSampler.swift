@@ -54,8 +54,11 @@ struct TopSampler: Sendable {
         return report
     }
 
+    /// Requests carry the access token, so they stay encrypted if all configured endpoints are.
     private var advertised: [ConcordEndpoint] {
-        members.compactMap { $0.clientURL.flatMap { ConcordEndpoint($0) } }
+        let needsTLS = configured.allSatisfy { $0.scheme == "https" }
+        let endpoints = members.compactMap { $0.clientURL.flatMap { ConcordEndpoint($0) } }
+        return endpoints.filter { !needsTLS || $0.scheme == "https" }
     }
 
     private func row(_ reading: Reading, name: String) -> TopReport.Member {

@@ -18,10 +18,10 @@ extension ConcordClient {
         let deadline = wait.map { executor.environment.now() + $0 }
         try await withLease(ttl: ttl) { lease in
             let place = try await lease.join(path, prefix: "party-", ConcordValue("\(parties)"))
-            while let waiting = try await getIfPresent(place.path) {
+            while let waiting = try await retrying(until: deadline, { try await getIfPresent(place.path) }) {
                 // A barrier that was deleted and created again reuses its names.
                 guard waiting.node.lease == lease.id else { break }
-                if try await releaseGroup(at: path, of: parties) { continue }
+                if try await retrying(until: deadline, { try await releaseGroup(at: path, of: parties) }) { continue }
                 let revision = waiting.position.revision
                 if try await waitForChange(of: place.path, .node, after: revision, until: deadline) { continue }
                 // Leaving and releasing both delete the node, so only one of them happens.
@@ -29,7 +29,7 @@ extension ConcordClient {
                 throw ConcordError(.lockTimeout, detail: "fewer than \(parties) parties arrived in time", path: path)
             }
             // The node also disappears when the lease is revoked, which is not a release.
-            _ = try await read(RequestTarget("/v1/leases/\(lease.id)"))
+            _ = try await retrying(until: deadline) { try await read(RequestTarget("/v1/leases/\(lease.id)")) }
         }
     }
 

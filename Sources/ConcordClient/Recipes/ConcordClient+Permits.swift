@@ -30,7 +30,7 @@ extension ConcordClient {
     ) async throws {
         let place = try await lease.join(semaphore, prefix: "permit-")
         while true {
-            let holders = try await oldestChildren(of: semaphore, count: limit)
+            let holders = try await retrying(until: deadline) { try await oldestChildren(of: semaphore, count: limit) }
             // The deadline only limits waiting: a free permit is taken even if joining the queue used up the time.
             if holders.nodes.contains(where: { $0.createRevision == place.createRevision }) { return }
             guard holders.nodes.count == limit else { throw ConcordError.placeDeleted(place) }

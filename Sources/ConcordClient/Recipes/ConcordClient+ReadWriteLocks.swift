@@ -47,7 +47,9 @@ extension ConcordClient {
         let place = try await lease.join(path, prefix: "access-", isExclusive ? "write" : "read")
         let ownLeases = LeaseScope.current.filter { $0.endpoints.contains(where: endpoints.contains) }.map(\.lease.id)
         while true {
-            let (queue, revision) = try await oldestChildren(of: path, values: true)
+            let (queue, revision) = try await retrying(until: deadline) {
+                try await oldestChildren(of: path, values: true)
+            }
             guard let position = queue.firstIndex(where: { $0.createRevision == place.createRevision }) else {
                 throw ConcordError.placeDeleted(place)
             }

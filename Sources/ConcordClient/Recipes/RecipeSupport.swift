@@ -49,6 +49,20 @@ extension ConcordClient {
         return woke != nil
     }
 
+    /// Repeats `step` until the deadline, so that a waiter keeps its place through any outage that its lease survives.
+    /// It also restarts a listing whose revision was compacted between two pages.
+    func retrying<Value: Sendable>(until deadline: Duration?, _ step: () async throws -> Value) async throws -> Value {
+        while true {
+            do {
+                return try await step()
+            } catch let error as ConcordError where error.isTransient || error.code == .compacted {
+                let hasTime = deadline.map { executor.environment.now() < $0 } ?? true
+                guard hasTime, error.code != .leaseExpired else { throw error }
+                try await backOff()
+            }
+        }
+    }
+
     /// Sleeps for a random time up to `limit`, so that competing clients do not retry in step.
     func backOff(upTo limit: Duration = .milliseconds(ClientLimits.backoffMillisecondsMax)) async throws(ConcordError) {
         let environment = executor.environment

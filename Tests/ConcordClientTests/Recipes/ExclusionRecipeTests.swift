@@ -54,6 +54,30 @@ import Testing
         #expect(events == ["+a", "-a", "+b"])
     }
 
+    @Test(arguments: ["permit", "lock", "barrier"])
+    func `a waiter that wakes into an outage keeps its place while its lease lives`(recipe: String) async throws {
+        let events = try await RecipeScenario.events { run, client in
+            let enter: @Sendable (ConcordClient) async throws -> Void = { client in
+                let ttl = Duration.seconds(120)
+                switch recipe {
+                case "permit": try await client.withPermit("/r", limit: 1, ttl: ttl) { _ in try await run.wait(1) }
+                case "lock": try await client.withWriteLock("/r", ttl: ttl) { _ in try await run.wait(1) }
+                default: try await client.waitAtBarrier("/r", parties: 2, ttl: ttl)
+                }
+                run.note("passed")
+            }
+            if recipe != "barrier" { try await run.start("holder", enter) }
+            let waiter = try await run.start("waiter", enter)
+            // The long poll that is already open still gets its answer.
+            waiter.loseAnswers(percent: 100)
+            if recipe == "barrier" { try await enter(client) }
+            try await run.wait(35)
+            waiter.loseAnswers(percent: 0)
+            try await run.wait(5)
+        }
+        #expect(events == ["passed", "passed"])
+    }
+
     @Test func `readers share, a waiting writer holds later readers back, and a dead reader only delays it`()
         async throws
     {

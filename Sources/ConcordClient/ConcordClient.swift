@@ -61,7 +61,7 @@ public final class ConcordClient: Sendable {
         self.executor = RequestExecutor(
             ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),
             options: try options.checked(), environment: environment)
-        self.leases = LeasePool(executor: executor)
+        self.leases = LeasePool(executor: executor, tokens: tokens)
     }
 
     /// Closes all connections. In-flight and later calls fail with `closed`. Leases are no longer renewed, so each

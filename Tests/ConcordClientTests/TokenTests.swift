@@ -38,6 +38,23 @@ import Testing
         #expect(tokens(transport) == [old, new, new])
     }
 
+    @Test func `an idle lease is reused after a rotation, but not under another id`() async throws {
+        let lease = Array(#"{"lease":"0000000000000001","ttl_ms":10000,"revision":1}"#.utf8)
+        let transport = ScriptedTransport { sent, _ in
+            let isLock = sent.request.target.hasPrefix("/v1/locks")
+            return .success(isLock ? .problem(409, "lock_held") : TransportReply(status: 200, body: lease))
+        }
+        let client = try client(transport, waitsPass: false)
+        defer { client.shutdown() }
+        var grants: [Int] = []
+        for token in [nil, old, new, new.replacing("_a_", with: "_b_")] {
+            try client.setToken(token)
+            _ = try await client.tryLock("/a") { _ in }
+            grants.append(transport.sent.count { $0.request.target.hasPrefix("/v1/leases?") })
+        }
+        #expect(grants == [1, 2, 2, 3])
+    }
+
     @Test func `a refusal after a lost reply leaves the outcome unknown`() async throws {
         let client = try client(ScriptedTransport([.failure(.timedOut), .success(refusal)]))
         let error = try await failure { () throws(ConcordError) in _ = try await client.put("/a", "v") }

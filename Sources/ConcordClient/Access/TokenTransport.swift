@@ -33,6 +33,9 @@ package final class TokenTransport: ConcordTransport {
         state.withLock { $0 = State(header: header) }
     }
 
+    /// The current token without its secret, which stays the same across a rotation.
+    var identity: String? { header(rereads: false).map { String($0.dropLast(2 * TokenText.secretBytes)) } }
+
     package var streamsReplies: Bool { base.streamsReplies }
 
     package func close() { base.close() }

@@ -10,6 +10,8 @@ final class KeptLease: Sendable {
     /// 16 hex digits.
     let id: String
     let ttl: Duration
+    /// The `TokenTransport.identity` that asked for the lease. No other may use it.
+    let owner: String?
     private let now: @Sendable () -> Duration
     private let usesThreads: Bool
     private let state: Mutex<State>
@@ -35,9 +37,10 @@ final class KeptLease: Sendable {
     }
 
     /// - Parameter sent: the time at which the grant request was first sent.
-    init(id: String, ttl: Duration, sent: Duration, revision: UInt64, environment: ClientEnvironment) {
+    init(id: String, ttl: Duration, owner: String?, sent: Duration, revision: UInt64, environment: ClientEnvironment) {
         self.id = id
         self.ttl = ttl
+        self.owner = owner
         self.now = environment.now
         self.usesThreads = environment.usesThreads
         self.state = Mutex(State(end: sent + ttl, revision: revision))

@@ -5,10 +5,12 @@ import Synchronization
 final class LeasePool: Sendable {
     let executor: RequestExecutor
     let keeper: LeaseKeeper
+    private let tokens: TokenTransport
     private let idle = Mutex<[KeptLease]>([])
 
-    init(executor: RequestExecutor) {
+    init(executor: RequestExecutor, tokens: TokenTransport) {
         self.executor = executor
+        self.tokens = tokens
         self.keeper = LeaseKeeper(executor: executor)
     }
 
@@ -35,7 +37,7 @@ final class LeasePool: Sendable {
         while let lease = idle.withLock({ idle in
             idle.lastIndex { $0.ttl == ttl }.map { idle.remove(at: $0) }
         }) {
-            if lease.wake() { return lease }
+            if lease.owner == tokens.identity, lease.wake() { return lease }
             keeper.drop(lease)
         }
         return try await grant(ttl, timeout.map { executor.limited(to: $0) } ?? executor)
@@ -45,13 +47,14 @@ final class LeasePool: Sendable {
         let body = JSONDocument.encode(LeaseRequest(ttlMilliseconds: UInt64(ttl / .milliseconds(1))))
         let request = TransportRequest.json("POST", "/v1/leases", body)
         for _ in 0..<ClientLimits.leaseRenewalsMax {
+            let owner = tokens.identity
             // Count the TTL from before the first attempt, because a retry may return that attempt's grant.
             let sent = executor.environment.now()
             let reply = try await executor.run(
                 RequestExecutor.Call(request: request, isWrite: true, needsNewerBuild: true))
             let document = try reply.decode(LeaseDocument.self)
             let lease = KeptLease(
-                id: document.lease, ttl: ttl, sent: sent, revision: document.revision,
+                id: document.lease, ttl: ttl, owner: owner, sent: sent, revision: document.revision,
                 environment: executor.environment)
             guard !lease.isLost else {
                 end(lease)

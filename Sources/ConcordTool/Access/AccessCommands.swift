@@ -68,10 +68,35 @@ extension Tool {
             return try await changeAccess("PATCH", "tokens/\(id)", JSONDocument.encode(request))
         case "rotate":
             let rotation = RotationRequest(overlap: parsed[AccessDeclaration.overlap], secret: secret)
-            return try await changeAccess("POST", "tokens/\(id)/rotate", JSONDocument.encode(rotation))
+            do throws(ConcordError) {
+                return try await changeAccess("POST", "tokens/\(id)/rotate", JSONDocument.encode(rotation))
+            } catch {
+                throw error.outcomeUnknown ? keep(TokenText.token(id: id, secret: secret), after: error) : error
+            }
         case "revoke": return try await changeAccess("DELETE", "tokens/\(id)", nil)
         default: preconditionFailure("a declared command has no implementation")
         }
+    }
+
+    /// Hands over the token of a rotation that may have taken effect. A caller who has rotated their own token may have
+    /// no other that works, not even to retry.
+    private func keep(_ token: String, after error: ConcordError) -> ConcordError {
+        var place = "on standard output"
+        if let name = parsed[AccessDeclaration.out] {
+            guard let file = try? AtomicFile(for: name) else { return error }
+            guard (try? file.append([UInt8]("\(token)\n".utf8))) != nil else {
+                file.discard()
+                return error
+            }
+            // The file keeps its unique name, because the previous token may still be the valid one.
+            place = "in \(file.part)"
+        } else {
+            console.print(isJSON ? ToolJSON.text(of: ["token": token]) : token)
+        }
+        return ConcordError(
+            error.code, status: error.status,
+            detail: "\(error.detail); the new token is \(place), so try it with 'concord token whoami'",
+            outcomeUnknown: true)
     }
 
     private func changeAccess(_ method: String, _ path: String, _ body: [UInt8]?) async throws(ConcordError) -> ExitCode

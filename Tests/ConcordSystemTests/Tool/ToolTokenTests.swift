@@ -1,0 +1,18 @@
+import ConcordClient
+import ConcordCommandLine
+import Testing
+
+@Suite struct ToolTokenTests {
+    @Test(arguments: [false, true]) func `a rotation whose reply is lost keeps both tokens`(toFile: Bool) async throws {
+        let directory = try TemporaryDirectory()
+        try directory.write("token", "old")
+        let refusal = TransportReply(status: 401, body: Array(#"{"code":"unauthenticated"}"#.utf8))
+        let transport = MemoryTransport { _, index in index == 0 ? .failure(.timedOut) : .success(refusal) }
+        let out = toFile ? ["--out", "\(directory.path)/token"] : []
+        let run = await ToolRun.run(["token", "rotate", "admin", "--overlap", "0s"] + out, on: transport)
+        let files = try directory.contents().mapValues { String(decoding: $0, as: UTF8.self) }
+        let kept = toFile ? files.first { run.errorOutput.contains($0.key) && $0.key != "token" }?.value : run.output
+        #expect(kept?.hasPrefix("concord_admin_") == true)
+        #expect(run.code != .success && files["token"] == "old" && run.output.isEmpty == toFile)
+    }
+}

@@ -103,6 +103,23 @@ import Testing
         #expect(paths == ["/d/1", "/d/2", "/d/3", "/d/4"])
     }
 
+    @Test func `a reader outside a topic's retained messages learns where to go on`() async throws {
+        let offsets = try await VirtualCluster.run(seed: 1) { cluster in
+            let client = cluster.client
+            try await client.setRetention(TopicRetention(messages: 1), of: "news")
+            for _ in 1...3 { try await client.publish("", to: "news") }
+            var offsets: [UInt64?] = []
+            do throws(ConcordError) {
+                for try await _ in client.messages(of: "news", from: .offset(2)) { break }
+            } catch { offsets.append(error.offset) }
+            do throws(ConcordError) {
+                _ = try await client.readMessages(of: "news", from: .offset(5))
+            } catch { offsets.append(error.offset) }
+            return offsets
+        }
+        #expect(offsets == [3, 4])
+    }
+
     @Test func `transactions and messages take effect once and in order, despite lost answers and restarts`()
         async throws
     {

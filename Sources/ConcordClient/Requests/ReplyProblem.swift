@@ -26,8 +26,8 @@ package struct ReplyProblem {
         error = ConcordError(
             ConcordError.Code(rawValue: code), status: reply.status,
             detail: document?.detail ?? document?.title ?? "HTTP status \(reply.status)",
-            node: document?.node.map(ConcordNode.init), path: document?.path, outcomeUnknown: isUnknown,
-            position: reply.position)
+            node: document?.node.map(ConcordNode.init), path: document?.path, offset: document?.offset,
+            outcomeUnknown: isUnknown, position: reply.position)
         mayBeRetried = ReplyProblem.mayBeRetried(reply.status, document)
         retryAfter = .milliseconds(min(document?.retryAfterMilliseconds ?? 0, 60_000))
     }
@@ -40,10 +40,11 @@ package struct ReplyProblem {
         var retryAfterMilliseconds: UInt64?
         var outcome: String?
         var path: String?
+        var offset: UInt64?
         var node: NodeDocument?
 
         private enum CodingKeys: String, CodingKey {
-            case code, title, detail, retryable, outcome, path, node
+            case code, title, detail, retryable, outcome, path, offset, node
             case retryAfterMilliseconds = "retry_after_ms"
         }
     }

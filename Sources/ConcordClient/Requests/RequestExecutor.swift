@@ -253,7 +253,7 @@ struct RequestExecutor: Sendable {
 extension ConcordError {
     package func withUnknownOutcome(_ unknown: Bool) -> ConcordError {
         ConcordError(
-            code, status: status, detail: detail, node: node, path: path, outcomeUnknown: unknown, position: position,
-            bodyOutcome: bodyOutcome)
+            code, status: status, detail: detail, node: node, path: path, offset: offset, outcomeUnknown: unknown,
+            position: position, bodyOutcome: bodyOutcome)
     }
 }

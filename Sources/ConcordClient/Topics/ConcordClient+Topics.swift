@@ -16,7 +16,8 @@ extension ConcordClient {
     /// exist yet.
     ///
     /// The sequence never skips a message. It throws `compacted` if the next one is no longer retained or the topic was
-    /// deleted, and `invalidRequest` for an offset that the topic has not reached.
+    /// deleted, and `invalidRequest` for an offset that the topic has not reached. To accept the loss, subscribe again
+    /// from the error's `offset`.
     public func messages(of topic: String, from start: TopicStart = .next) -> ConcordSequence<TopicMessage> {
         let executor = executor
         return ConcordSequence { MessageSource(executor, topic: topic, from: start) }

@@ -17,13 +17,13 @@ extension ConcordClient {
         let body = TransactionElement().with("if", list: tests.compactMap(\.element)).with(
             "then", list: then.map(\.element)
         ).with("else", list: otherwise.map(\.element))
-        let leases = (then + otherwise).compactMap(\.lease)
-        for lease in leases {
+        for lease in (then + otherwise).compactMap(\.lease) {
             try lease.requireValid()
             // The node would outlive its scope if the lease were reused.
             lease.kept.preventReuse()
         }
         let (result, _) = try await transaction(json: body.json)
+        let leases = (result.succeeded ? then : otherwise).compactMap(\.lease)
         if let ended = leases.first(where: \.hasEnded) { throw ended.expired().withUnknownOutcome(true) }
         return result
     }

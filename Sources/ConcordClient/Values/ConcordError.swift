@@ -21,6 +21,8 @@ public struct ConcordError: Error, Sendable {
     public let node: ConcordNode?
     /// The path that the error refers to.
     public let path: String?
+    /// If a topic cannot be read from the requested offset, the nearest offset from which it can.
+    public let offset: UInt64?
     /// Whether the write may have taken effect despite the error. If `false`, the call changed nothing.
     public let outcomeUnknown: Bool
     /// The revision and epoch of the responding member; `nil` if no member responded.
@@ -38,13 +40,15 @@ public struct ConcordError: Error, Sendable {
 
     package init(
         _ code: Code, status: Int? = nil, detail: String, node: ConcordNode? = nil, path: String? = nil,
-        outcomeUnknown: Bool = false, position: ConcordPosition? = nil, bodyOutcome: BodyOutcome? = nil
+        offset: UInt64? = nil, outcomeUnknown: Bool = false, position: ConcordPosition? = nil,
+        bodyOutcome: BodyOutcome? = nil
     ) {
         self.code = code
         self.status = status
         self.detail = detail
         self.node = node
         self.path = path
+        self.offset = offset
         self.outcomeUnknown = outcomeUnknown
         self.position = position
         self.bodyOutcome = bodyOutcome

@@ -45,6 +45,7 @@ import Testing
             (1000, { ("POST /v1/txn", #"{"then":[{"op":"list","path":"/","limit":\#($0)}]}"#) }),
             (64, { ("POST /v1/txn", delete + #""if_revision":\#(list("1", $0))}]}"#) }),
             (64, { ("POST /v1/txn", delete + #""tokens":\#(list(#"{"lock":"/l","token":1}"#, $0))}]}"#) }),
+            (64 << 10, { ("PUT /v1/auth/roles/r", #"{"rights":[]}"# + String(repeating: " ", count: $0 - 13)) }),
             (253, { ("POST /v1/topics/a/" + String(repeating: "n", count: $0), "") }),
             (100_000, { ("PUT /v1/topics/t", #"{"retain":{"messages":\#($0)}}"#) }),
             (256 << 20, { ("PUT /v1/topics/t", #"{"retain":{"bytes":\#($0)}}"#) }),
@@ -72,6 +73,23 @@ import Testing
                 #expect((parser.phase == .readingBody) == isAccepted, "\(path) \(framing)")
             }
         }
+    }
+
+    @Test func `the largest transaction fits in a command`() throws {
+        let (head, tail) = (Array(#"{"then":[{"op":"put","path":"/a","value":""#.utf8), Array(#""}]}"#.utf8))
+        let value = [UInt8](repeating: 0x61, count: ParsedTransaction.bytesMax - head.count - tail.count)
+        let body = head + value + tail
+        let command = Command(operation: .transaction(try ParsedTransaction(body).transaction))
+        let (fits, isRefused) = (
+            EncodedCommand(command).decoded == command, (try? ParsedTransaction(body + [32])) == nil
+        )
+        #expect(fits && isRefused)
+    }
+
+    @Test(arguments: ["topics?", "topics/t?", "kv/a?history&"])
+    func `a page has at most 1,000 elements`(target: String) {
+        let line = "GET /v1/\(target)limit="
+        #expect(api.ask(line + "1000") != nil && api.answer(line + "1001")?.status == 400)
     }
 
     @Test func `parameters that contradict each other are refused`() {

@@ -58,6 +58,22 @@ import Testing
         #expect(revisions.sorted() == [0, 10, 20, 30, 40, 50, 60])
     }
 
+    @Test func `an entry is closed when its transactions reach the limit of work`() {
+        var cluster = LeaseHarness(members: 1)
+        let comparison = Transaction.Comparison(.root, .equal, .exists(true))
+        var entries: [UInt64] = []
+        for work in [ModelLimits.extraWorkPerEntry - 1, ModelLimits.extraWorkPerEntry] {
+            let before = cluster.members.replicas[0].appliedIndex.rawValue
+            for count in [1, work - 1, 1] {
+                let transaction = Transaction(comparisons: Array(repeating: comparison, count: count))
+                _ = cluster.request(.write(.transaction(transaction), .none), at: 0)
+            }
+            cluster.pass(5)
+            entries.append(cluster.members.replicas[0].appliedIndex.rawValue - before)
+        }
+        #expect(entries == [1, 2])
+    }
+
     @Test func `polls that wake together are answered over several turns`() {
         var harness = MemberHarness(members: 1)
         _ = harness.elect()

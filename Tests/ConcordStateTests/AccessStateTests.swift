@@ -128,6 +128,22 @@ import Testing
         #expect((try? StateMachine.read(machine.image(pieceBytes: 1).dropLast())) == nil)
     }
 
+    @Test(arguments: [0, 1]) mutating func `one command expires a bounded number of tokens`(excess: Int) {
+        for number in 0..<AccessLimits.tokensPerExpiryMax + excess { create("t\(number)", ttl: 100) }
+        machine.beginEntry(epoch: Epoch(1), clock: 100)
+        send(.access(.expire), as: .anonymous)
+        #expect((machine.access.nextExpiry == nil) == (excess == 0))
+    }
+
+    @Test(arguments: [0, 1]) mutating func `a full page announces another only if there is one`(excess: Int) {
+        for number in 3..<AccessLimits.pageMax + excess { create("t\(number)") }
+        guard case .access(.tokens(let page, let hasMore)) = machine.answer(.access(.tokens(after: nil))) else {
+            Issue.record("the tokens were not listed")
+            return
+        }
+        #expect(page.count == AccessLimits.pageMax && hasMore == (excess == 1))
+    }
+
     @Test mutating func `the tables fill up to their limits and are listed in pages`() {
         let tokens = (3...AccessLimits.tokensMax).map { create("t\($0)").code }
         let roles = (2...AccessLimits.rolesMax).map {

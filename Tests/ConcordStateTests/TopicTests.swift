@@ -64,8 +64,18 @@ import Testing
         for key in keys { _ = machine.perform(.topic(.delete(key))) }
         let first = machine.publish().result?.number
         _ = machine.perform(.topic(.delete(Key(text: "/t"))))
-        let again = machine.publish()
-        #expect(first == 1 && again.result?.number == Int64(again.revision.rawValue + 1))
+        let later = [machine.publish(), machine.publish(to: "/unused")]
+        #expect(first == 1 && later.allSatisfy { $0.result?.number == Int64($0.revision.rawValue + 1) })
+    }
+
+    @Test func `by default a topic keeps 10,000 messages or 16 MiB`() {
+        for (count, bytes) in [(10_000, 0), (16, 1 << 20)] {
+            var machine = StateMachine.withLeases
+            for _ in 0..<count { machine.publish(bytes) }
+            let atEdge = machine.views
+            machine.publish(1)
+            #expect((atEdge + machine.views).map(\.firstOffset) == [1, 2], "\(count)")
+        }
     }
 
     @Test func `beyond the size of all topics, the largest loses its oldest message`() {

@@ -105,7 +105,7 @@ import Testing
         for path in [
             "/v1", "/v1/", "/v2/kv/a", "/v1/kvs", "/v1/KV/a", "//v1/kv/a", "/v1/%6bv/a", "/v1/status/",
             "/v1/cluster/x",
-            "/metrics", "/livez/", "/v1/%73tatus",
+            "/metrics/", "/livez/", "/v1/%73tatus",
         ] {
             let answer = api.answer("GET \(path)")
             #expect(answer?.status == 404, "\(path)")

@@ -7,7 +7,9 @@ extension Endpoints {
     /// Serves a file of the console, or returns `nil` if the path names none. The files hold no data of the cluster, so
     /// they need no token.
     func console(_ request: HTTPRequest) -> ImmediateReply? {
-        guard let file = ConsoleFile.all.first(where: { request.path.equals($0.path) }) else { return nil }
+        // An absolute-form target may omit the root's slash (RFC 9110 §4.2.3).
+        let path = request.path.isEmpty ? [UInt8(ascii: "/")] : request.path
+        guard let file = ConsoleFile.all.first(where: { path.equals($0.path) }) else { return nil }
         guard request.method == .get || request.method == .head else {
             let problem = Problem(.methodNotAllowed, "this is the web console; the tree is under /v1/kv")
             var reply = ImmediateReply(problem, to: request)
@@ -15,7 +17,7 @@ extension Endpoints {
             return reply
         }
         let acceptsHTML = request.headers.all("accept").contains { $0.firstRange(of: "text/html".utf8) != nil }
-        let isIntroduction = request.path.equals("/") && !acceptsHTML
+        let isIntroduction = path.equals("/") && !acceptsHTML
         var body = ByteWriter()
         if isIntroduction { body.writeRaw(Array(introduction(request).utf8)) } else { body.writeRaw(file.content) }
         return ImmediateReply(

@@ -43,7 +43,7 @@ import ConcordBytes
     @usableFromInline let queryRange: Range<Int>?
     @usableFromInline package var body: [UInt8]
     /// Whether another request may follow on this connection.
-    @usableFromInline package let keepAlive: Bool
+    @usableFromInline package var keepAlive: Bool
 
     init(
         method: HTTPMethod, headers: HTTPHeaders, pathRange: Range<Int>, queryRange: Range<Int>?, body: [UInt8],

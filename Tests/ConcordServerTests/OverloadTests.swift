@@ -70,6 +70,31 @@ import Testing
         #expect(try isRefused(clients[2]))
     }
 
+    @Test func `a pipelining client that was idle for long gets its response under overload`() throws {
+        server.limits.admittedRequestsMax = 1
+        let clients = try [read, read].map { try send($0) }
+        server.serveQueue(isInputDrained: true, now: OverloadLimits.standingQueueMilliseconds)
+        try clients[0].send("GET /v1/kv/a")
+        var turns = 0..<3
+        try driver.run { turns.popFirst() == nil }
+        answer(0)
+        server.flush(now: ServerLimits.sendMilliseconds)
+        server.tick(now: ServerLimits.sendMilliseconds)
+        #expect(try driver.response(on: clients[0]).hasPrefix("HTTP/1.1 404"))
+    }
+
+    @Test func `small requests and keep-alives exceed the request budget only up to their own limits`() throws {
+        let small = OverloadLimits.smallBytes
+        for (line, budget, size) in [("PUT /v1/kv/a", 0, small), ("POST /v1/leases/keepalive", small, small * 3 / 2)] {
+            try driver.run { server.buffered.requests == 0 }
+            server.limits.requestBytesMax = budget
+            let head = "\(line) HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9999\r\n\r\n"
+            let client = try send(head + String(repeating: " ", count: size - head.utf8.count))
+            try client.stream.sendAll([0x20], deadline: .max)
+            #expect(try isRefused(client), "\(line)")
+        }
+    }
+
     @Test func `unfinished bodies share a budget that small requests do not need`() throws {
         let part =
             "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9999\r\n\r\n"

@@ -140,6 +140,8 @@ package final class ClientConnections {
                 receive(on: connection, scratch: scratch, now: now)
             } else {
                 advance(connection, now: now)
+                // Input that arrived with a TLS handshake has not been checked yet.
+                limitInput(of: connection, now: now)
             }
             connection.isReadPaused = connection.isReadPaused && pausesReading(connection)
             markDirty(connection)
@@ -153,7 +155,8 @@ package final class ClientConnections {
         else { return }
         connection.pending = nil
         releaseAdmission(of: connection)
-        if let request = pending.postponedRequest, case .answer = reply.result {
+        if var request = pending.postponedRequest, case .answer = reply.result {
+            request.keepAlive = pending.keepAlive
             return resume(request, on: connection, now: now)
         }
         audit(AuditResult(reply, for: pending), on: connection)
@@ -189,7 +192,9 @@ package final class ClientConnections {
         for connection in waiting {
             connection.isDirty = false
             guard connections[connection.token.key] === connection else { continue }
-            if connection.isReadPaused && connection.isRunnable { continue }
+            // Output that is held back for the next turn must not run into the send timeout.
+            let mayWait = now < connection.lastSent + ServerLimits.sendMilliseconds / 2
+            if connection.isReadPaused && connection.isRunnable && mayWait { continue }
             if dropIfOutOfMemory(connection, now: now) { continue }
             guard connection.flush(now: now) else {
                 drop(connection, now: now)

@@ -26,6 +26,8 @@ package enum StateLimits {
     package static let leasesMax: UInt64 = 100_000
     /// The maximum number of nodes, instances and claims per lease. Expiry removes them all in one revision.
     package static let ownedPerLeaseMax: UInt64 = 10_000
+    /// The maximum number of spellings of one name prefix that the search for a DNS label follows.
+    package static let labelSpellingsMax = 8
     /// The maximum number of instances of all services, so that one query can list them (`stepsPerAnswerMax`).
     package static let instancesMax: UInt64 = 20_000
     package static let waitersPerLockMax: UInt64 = 10_000

@@ -90,14 +90,15 @@ import Testing
         let query = try #require(DNSQuery(message("web.concord", 1), isStream: false))
         func finish(_ requests: [ReplicaRequest], _ result: ReplicaReply.Result) -> [String] {
             for request in requests {
-                lookups.deliver(ReplicaReply(id: request.id, result: result, revision: .zero, epoch: .zero), now: 0)
+                let reply = ReplicaReply(id: request.id, result: result, revision: .zero, epoch: .zero)
+                lookups.deliver(reply, now: 0) { $0 }
             }
             var responses: [String] = []
             while let (response, _) = lookups.takeResponse() { responses.append(summary(response)) }
             return responses
         }
         _ = lookups.add(query, from: 0)
-        let first = lookups.takeRequests(now: 0)
+        let first = lookups.takeRequests(now: 0) { $0 }
         let refused = (1...ServerLimits.dnsQueriesMax).compactMap { lookups.add(query, from: $0)?.code }
         let instances = (0..<ServerLimits.dnsInstancesPerMillisecond).map {
             ServiceInstanceView(
@@ -105,10 +106,13 @@ import Testing
                 lease: LeaseID(1), revision: .zero)
         }
         #expect(finish(first, .answer(.coordination(.instances(instances)))) == ["NOERROR 2 0 0"])
-        let (early, second) = (lookups.takeRequests(now: 0), lookups.takeRequests(now: 1))
+        let (early, second) = (lookups.takeRequests(now: 0) { $0 }, lookups.takeRequests(now: 1) { $0 })
         #expect(refused == [.serverFailure] && early.isEmpty && second.count == 1)
         let failures = Array(repeating: "SERVFAIL 0 0 0", count: ServerLimits.dnsQueriesMax - 1)
         #expect(finish(second, .failed(.timeout)) == failures)
+        _ = lookups.add(query, from: 0)
+        let outdated = lookups.takeRequests(now: 1) { _ in Array("Web".utf8) }
+        #expect(finish(outdated, .answer(.coordination(.instances([])))) == ["SERVFAIL 0 0 0"])
     }
 
     private func wire(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xFF)] }

@@ -10,7 +10,12 @@ package import ConcordReplica
 package struct DNSLookups<Client> {
     private typealias Waiter = (query: DNSQuery, client: Client)
 
+    /// Returns the name of the service that a label stands for in this member's current state.
+    package typealias Naming = (_ label: [UInt8]) -> [UInt8]
+
     private struct Lookup {
+        /// The registered name of the service being read, which may differ from its label.
+        var name: [UInt8] = []
         var reading: [Waiter] = []
         var next: [Waiter] = []
         var notBefore: UInt64 = 0
@@ -43,27 +48,29 @@ package struct DNSLookups<Client> {
     }
 
     /// Returns the reads that are due. They carry no credentials, so they have the rights of the anonymous caller.
-    package mutating func takeRequests(now: UInt64) -> [ReplicaRequest] {
+    package mutating func takeRequests(now: UInt64, naming: Naming) -> [ReplicaRequest] {
         var requests: [ReplicaRequest] = []
         for (service, lookup) in lookups where lookup.reading.isEmpty && lookup.notBefore <= now {
-            lookups[service] = lookup.next.isEmpty ? nil : Lookup(reading: lookup.next)
-            guard !lookup.next.isEmpty else { continue }
+            lookups[service] = lookup.next.isEmpty ? nil : Lookup(name: naming(service), reading: lookup.next)
+            guard let name = lookups[service]?.name else { continue }
             lastRequest += 1
             let id = RequestID(lastRequest << SlotMap<ClientConnection>.indexBits | RequestID.dnsSlot)
             services[id] = service
             requests.append(
                 ReplicaRequest(
                     id: id, timeoutMilliseconds: ServerLimits.dnsReadMilliseconds,
-                    body: .read(.coordination(.instances(service: service)), .linearizable, minimum: .zero)))
+                    body: .read(.coordination(.instances(service: name)), .linearizable, minimum: .zero)))
         }
         return requests
     }
 
-    package mutating func deliver(_ reply: ReplicaReply, now: UInt64) {
+    package mutating func deliver(_ reply: ReplicaReply, now: UInt64, naming: Naming) {
         guard let service = services.removeValue(forKey: reply.id), let lookup = lookups[service] else { return }
         var next = Lookup(next: lookup.next)
         let result: Result<DNSService, DNSCode>
         switch reply.result {
+        // The name was chosen before the member had caught up, so the list may be that of the wrong service.
+        case .answer where naming(service) != lookup.name: result = .failure(.serverFailure)
         case .answer(.coordination(.instances(let instances))):
             result = .success(DNSService(instances.compactMap(\.listedAddress)))
             next.notBefore = now + UInt64(instances.count / ServerLimits.dnsInstancesPerMillisecond)

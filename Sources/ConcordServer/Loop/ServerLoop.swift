@@ -3,6 +3,7 @@ internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordReplica
+internal import ConcordState
 internal import ConcordStorage
 
 /// A member's event loop, which performs the I/O for the pure replica. One thread owns the sockets, the HTTP state and
@@ -220,8 +221,10 @@ final class ServerLoop {
         clients.abandonedRequests.removeAll(keepingCapacity: true)
         for request in clients.submittedRequests { replica.step(.request(request)) }
         clients.submittedRequests.removeAll(keepingCapacity: true)
-        for request in dns?.lookups.takeRequests(now: now) ?? [] { replica.step(.request(request)) }
+        for request in dns?.lookups.takeRequests(now: now, naming: service) ?? [] { replica.step(.request(request)) }
     }
+
+    private func service(labelled label: [UInt8]) -> [UInt8] { withReplica { $0.state.service(labelled: label) } }
 
     // MARK: Effects
 
@@ -235,7 +238,7 @@ final class ServerLoop {
         if let changes = effects.changes { clients.note(changes) }
         for reply in effects.replies {
             if reply.id.isFromDNS {
-                dns?.lookups.deliver(clients.unlessLocked(reply), now: now)
+                dns?.lookups.deliver(clients.unlessLocked(reply), now: now, naming: service)
             } else {
                 clients.deliver(reply, now: now)
             }

@@ -22,6 +22,25 @@ import Testing
         #expect(instances.count == limit)
     }
 
+    @Test func `a DNS label finds its own name, or else the only other spelling of it`() {
+        let others = ["abcd1", "abcD1", "abCd1", "abCD1", "aBcd1", "aBcD1", "aBCd1", "aBCD1"]
+        let limit = StateLimits.labelSpellingsMax
+        let cases: [(names: [String], label: String, expected: String)] = [
+            (["Api.V2", "api", "api-v22"], "api-v2", "Api.V2"), (["Web", "web"], "web", "web"),
+            (["Web", "WEB"], "web", "web"), (["Webs"], "web", "web"),
+            (others.prefix(limit - 1) + ["ABCD"], "abcd", "ABCD"), (others.prefix(limit) + ["ABCD"], "abcd", "abcd"),
+        ]
+        for (names, label, expected) in cases {
+            var machine = StateMachine.withLeases
+            let lease = machine.grant()
+            for name in names {
+                let instance = ServiceInstanceKey(service: Array(name.utf8), id: [0x31])
+                _ = machine.perform(.service(.register(instance, lease, document: [])))
+            }
+            #expect(machine.service(labelled: Array(label.utf8)) == Array(expected.utf8), "\(names)")
+        }
+    }
+
     @Test func `a registered instance does not make counting children more expensive`() {
         var machine = StateMachine.withLeases
         for number in 0..<100 { machine.put("/n\(number)", nil) }

@@ -1,0 +1,25 @@
+import ConcordModel
+
+extension StateMachine {
+    /// Returns the name of the service that a lower-case DNS label stands for.
+    ///
+    /// That is the label itself, unless no service has this name and exactly one matches it when case is ignored and
+    /// dots are read as hyphens. The cost depends on the label's length, not on the number of services.
+    package func service(labelled label: [UInt8]) -> [UInt8] {
+        if hasKey(startingWith: ServiceInstanceKey.prefix(of: label)) { return label }
+        var prefixes = [ServiceInstanceKey.root]
+        for byte in label + [Key.separator] {
+            var spellings = [byte]
+            if (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) { spellings.append(byte - 0x20) }
+            if byte == UInt8(ascii: "-") { spellings.append(UInt8(ascii: ".")) }
+            prefixes = prefixes.flatMap { prefix in spellings.map { prefix + [$0] } }.filter(hasKey)
+            guard (1...StateLimits.labelSpellingsMax).contains(prefixes.count) else { return label }
+        }
+        return prefixes.count == 1 ? Array(prefixes[0].dropFirst(ServiceInstanceKey.root.count).dropLast()) : label
+    }
+
+    private func hasKey(startingWith prefix: [UInt8]) -> Bool {
+        guard let record = tree.nodes.record(at: tree.nodes.seek(prefix)) else { return false }
+        return record.keyBytes.starts(with: prefix)
+    }
+}

@@ -3,10 +3,12 @@ import Foundation
 import Testing
 
 @Suite final class ReportPageTests {
-    /// A write is lost in a crash, from which the cluster takes 250 ms to recover.
+    /// A write is lost in a crash, from which the cluster takes 250 ms to recover. An outside resource answers sooner.
     static let history = """
         {"type":"invoke","process":0,"f":"write","key":"r","value":9007199254740993,"time":100000000}
         {"type":"ok","process":0,"f":"write","key":"r","value":9007199254740993,"time":102000000}
+        {"type":"invoke","process":2,"f":"fenced-write","value":{"token":1},"time":2100000000}
+        {"type":"ok","process":2,"f":"fenced-write","value":null,"time":2100000001}
         {"type":"invoke","process":4,"f":"read","key":"r","value":null,"time":2200000000}
         {"type":"ok","process":4,"f":"read","key":"r","value":null,"time":2250000000}
         """
@@ -38,9 +40,9 @@ import Testing
         let html = try RunPage(directory: addRun("a", Self.violated)).html
         let expected = [
             "<h2>Violated</h2>", #"lost &#60;script&#62;\u{202E}"#, "concord-jepsen run --seed 7",
-            "write r 9007199254740993", "read r → <b>ok null</b>", "client 1, process 4", "violation at 2.25 s",
+            "write r 9007199254740993", "read r → <b>ok null</b>", "client 1, process 4, event 4",
             "<title>killed m1</title></rect>", #"Longest gap"><time>1.25 s"#, #"Recovery"><time>250 ms"#,
-            "last &#60;script&#62; words",
+            "last &#60;script&#62; words", "violation at 2.25 s",
         ]
         #expect(expected.filter { !html.contains($0) } == [])
         #expect(!html.contains("<script"))

@@ -29,6 +29,7 @@ extension Markup {
         .valid, .delivery { --tone: var(--good); }
         .unknown { --tone: var(--warn); }
         .violated { --tone: var(--bad); }
+        path.unknown, .legend .unknown { --tone: #eda100; }
         .fault { --tone: var(--fault); }
         b { color: var(--tone); }
         .verdict { border-left: 5px solid var(--tone); }
@@ -68,10 +69,10 @@ extension Markup {
         section:has(#zoom-4:checked, #zoom-16:checked) .fine { display: block; }
         svg { display: block; width: 100%; }
         path { fill: none; stroke: var(--tone, var(--line)); vector-effect: non-scaling-stroke; }
-        .bars { fill: var(--tone); stroke-width: .4; }
+        .bars { fill: var(--tone); stroke-width: .4; opacity: .55; }
         .dots { stroke-width: 2.5; stroke-linecap: round; opacity: .7; }
         .curve { stroke-width: 1.6; stroke-linejoin: round; }
-        .bars.violated { stroke-width: 4; }
+        .bars.violated { stroke-width: 5; opacity: 1; }
         .curve.violated { stroke-dasharray: 4 3; }
         rect { fill: var(--fault); opacity: .13; }
 

@@ -5,7 +5,7 @@ extension RunPage {
     func counterexample(endingAt time: Double) -> Markup {
         var shown = run.counterexample
         var note = """
-            The checker's counterexample. The bars show order, not duration: operations overlap only if their bars do.
+            The checker's counterexample, with its last answer in red. The bars show order and overlap, not duration.
             """
         if shown.contains(where: { $0.kind == .unknown }) {
             note += " An operation with an unknown outcome may take effect at any later time."
@@ -26,21 +26,26 @@ extension RunPage {
         return overlapping.isEmpty ? earlier.suffix(1) : overlapping.suffix(4)
     }
 
-    private func steps(_ operations: [TimedOperation], _ faults: [StoredRun.Fault]) -> Markup {
+    private func steps(_ shown: [TimedOperation], _ faults: [StoredRun.Fault]) -> Markup {
         var steps: [(start: Double, end: Double, style: String, label: Markup)] = []
-        for operation in operations {
+        let violationTime = run.violationTime
+        for operation in shown {
             let end = operation.kind == .unknown ? Double.infinity : operation.end ?? operation.start
             var details = "\(operation.client), process \(operation.recorded.process.json)"
+            // The checker's explanations refer to operations by their position in the history.
+            if let match = operations.first(where: { $0.start == operation.start && $0.client == operation.client }) {
+                details += ", event \(match.recorded.invoked)"
+            }
             details += " · at \(operation.start.fixed(6)) s"
             if let latency = operation.latency { details += " for \(latency.durationText)" }
             if let revision = operation.recorded.revision { details += " · revision \(revision)" }
             let label: Markup =
                 "<code>\(operation.request) → <b>\(operation.answer)</b></code><br><small>\(details)</small>"
-            steps.append((operation.start, end, operation.kind.rawValue, label))
+            steps.append((operation.start, end, end == violationTime ? "violated" : operation.kind.rawValue, label))
         }
         for fault in faults {
             let label: Markup = """
-                <b>\(fault.name)</b> \(fault.description)<br>\
+                <b>\(fault.name)</b> · \(fault.description)<br>\
                 <small>fault · at \(fault.start.fixed(6)) s for \((fault.end - fault.start).durationText)</small>
                 """
             steps.append((fault.start, fault.end, "fault", label))

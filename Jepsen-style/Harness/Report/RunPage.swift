@@ -56,8 +56,8 @@ package struct RunPage {
     }
 
     private var recovery: Markup {
-        let successes = operations.filter { $0.kind == .ok }.map { (start: $0.start, end: $0.end ?? $0.start) }
-            .sorted { $0.end < $1.end }
+        let successes = operations.filter { $0.kind == .ok && !$0.isExternal }
+            .map { (start: $0.start, end: $0.end ?? $0.start) }.sorted { $0.end < $1.end }
         let rows: [[Markup]] = run.faults.map { fault in
             var (previous, longestGap, during) = (fault.start, 0.0, 0)
             var recovered: Double?
@@ -74,7 +74,7 @@ package struct RunPage {
             // The last fault is healed when the clients stop, so their next success does not time a recovery.
             let outcome = fault.end >= run.ended ? "run ended" : recovered?.durationText ?? "not seen"
             return [
-                "<b class=\"fault\">\(fault.name)</b> \(fault.description)<br><small>\(fault.effect)</small>",
+                "<b class=\"fault\">\(fault.name)</b> · \(fault.description)<br><small>\(fault.effect)</small>",
                 "<time>\(fault.start.fixed(2)) s</time>", "<time>\((fault.end - fault.start).durationText)</time>",
                 "\(during)", "<time>\(longestGap.durationText)</time>", "<time>\(outcome)</time>",
             ]

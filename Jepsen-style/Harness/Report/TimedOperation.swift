@@ -50,6 +50,9 @@ struct TimedOperation {
 
     var latency: Double? { kind == .delivery ? nil : end.map { $0 - start } }
 
+    /// Whether the operation went to a resource outside the cluster, so that its success says nothing about recovery.
+    var isExternal: Bool { recorded.function == "fenced-write" && recorded.argument["lock"] == nil }
+
     var request: String {
         var words = [recorded.function]
         if let key = recorded.key { words.append(key.text ?? key.json) }

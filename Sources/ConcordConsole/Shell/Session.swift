@@ -33,9 +33,12 @@ let sessionJS: StaticString = #"""
         button('Sign in with a token', signIn, { class: 'primary' })));
     }
 
+    // Signing in must work without a quorum, when the console is needed most.
+    const query = { consistency: 'local', timeout: '2s' };
+
     export async function identify() {
       try {
-        session.identity = await request('GET', 'v1/auth/whoami');
+        session.identity = await request('GET', 'v1/auth/whoami', { query });
       } catch (problem) {
         if (problem.status !== 401) throw problem;
         session.identity = { enabled: true, kind: 'anonymous', rights: [], problem };
@@ -61,7 +64,7 @@ let sessionJS: StaticString = #"""
         async submit() {
           const token = input.value.trim();
           if (!/^[!-~]+$/.test(token)) throw invalid('A token consists of ASCII characters without spaces.');
-          await request('GET', 'v1/auth/whoami', { token });
+          await request('GET', 'v1/auth/whoami', { query, token });
           setToken(token);
         },
       });

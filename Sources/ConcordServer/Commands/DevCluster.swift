@@ -134,6 +134,8 @@ private struct MemberProcesses {
         DevCluster.say(
             """
 
+            Console: \(first.url)/
+
             Try:
               \(curl) -X PUT -d world \(first.url)/v1/kv/hello
               \(curl) \(last.url)/v1/kv/hello

@@ -56,7 +56,8 @@ class ConsoleTests(BrowserTest):
     def test_a_change_by_another_client_appears_within_a_second(self):
         self.put('/live', 'start')
         self.open('tree/live', 'start')
-        until(lambda: b'\nconcord_watches 1\n' in self.call('GET', '/metrics'))
+        # Polling would hide a broken watch.
+        until(lambda: re.search(rb'\nconcord_watches [1-9]', self.call('GET', '/metrics')))
         delays = []
         for index in range(6):
             self.call('PUT', f'/v1/kv/live/v{index}' if index % 2 else '/v1/kv/live', f'v{index}', member='b')
@@ -292,6 +293,17 @@ class ConsoleTests(BrowserTest):
             self.browser.close()
         self.browser.switch_to.window(first)
         self.see('meanwhile')
+
+    def test_the_chosen_theme_survives_a_reload(self):
+        def background():
+            return self.find('body').value_of_css_property('background-color')
+        self.open('locks', 'Live')
+        system = background()
+        self.find('#theme').click()
+        self.browser.refresh()
+        self.assertNotEqual(background(), system)
+        self.find('#theme').click()
+        self.assertEqual(background(), system)
 
     def test_curl_gets_commands_that_work(self):
         def run(command):

@@ -21,7 +21,7 @@ let treeJS: StaticString = #"""
       const names = path.split('/').filter(Boolean);
       const crumbs = ['Tree', ...names].map((name, depth) =>
         (depth < names.length || term ? link('tree', names.slice(0, depth).join('/'), name) : text(name)));
-      const search = searchBox('Search here, or go to a /path', term, (input) => {
+      const search = searchBox('Search, or go to a /path', term, (input) => {
         location.hash = input.startsWith('/') ? address('tree', input)
           : address('tree', path, input && { search: input });
       });
@@ -90,8 +90,8 @@ let treeJS: StaticString = #"""
         return listing.nodes.length ? h('div.split', childrenCard(node, listing), details) : details;
       }
 
-      const watches = ['node', 'children'].map((scope) => ({ id: scope, path, scope }));
-      view.watch('POST', 'v1/watch', { json: { watches, values: false } });
+      const watches = ['node', 'children'].map((scope) => ({ id: scope, path, scope, values: false }));
+      view.watch('POST', 'v1/watch', { json: { watches } });
       return view.live(load);
     }
 

@@ -129,6 +129,7 @@ public struct ClusterStatus: Hashable, Sendable {
 extension ConcordClient {
     /// Returns the local status of one member, which does not consult its peers.
     /// - Parameter endpoint: the member to query, without retries; `nil` uses the first member that responds.
+    ///   The request carries the client's token, so check the scheme of a URL that a member advertised.
     /// - Throws: a common error (see `ConcordClient`).
     public func status(of endpoint: ConcordEndpoint? = nil) async throws(ConcordError) -> MemberStatus {
         let request = TransportRequest(method: "GET", target: "/v1/status")

@@ -25,8 +25,8 @@ public final class ConcordClient: Sendable {
         waiting.connectionsPerEndpoint = max(
             options.connectionsPerEndpoint, ClientLimits.waitingConnectionsPerEndpoint)
         let transport = SplitTransport(
-            prompt: try ConcordClient.defaultTransport(options: options),
-            waiting: try ConcordClient.defaultTransport(options: waiting))
+            prompt: try ConcordClient.defaultTransport(for: parsed, options: options),
+            waiting: try ConcordClient.defaultTransport(for: parsed, options: waiting))
         try self.init(parsed, transport: transport, options: options, environment: .system)
     }
 
@@ -87,7 +87,15 @@ public final class ConcordClient: Sendable {
         return endpoints
     }
 
-    package static func defaultTransport(options: Options) throws(ConcordError) -> any ConcordTransport {
+    package static func defaultTransport(for endpoints: [ConcordEndpoint], options: Options) throws(ConcordError)
+        -> any ConcordTransport
+    {
+        #if SocketTransport && URLSessionTransport
+            // Programs without TLS options rely on the system's proxy settings and its rules for certificates.
+            if options.tls == TLSOptions(), endpoints.contains(where: { $0.scheme == "https" }) {
+                return URLSessionTransport(connectionsPerEndpoint: options.connectionsPerEndpoint)
+            }
+        #endif
         #if SocketTransport
             return try SocketTransport(connectionsPerEndpoint: options.connectionsPerEndpoint, tls: options.tls)
         #else

@@ -49,7 +49,7 @@ package enum SocketIOResult: Equatable, Sendable {
 /// A non-blocking TCP connection with Nagle's algorithm disabled.
 package struct StreamSocket: ~Copyable, Sendable {
     package let descriptor: Descriptor
-    /// If set, `receive` and `send` go through this session.
+    /// If set, `receive` and `send` are encrypted.
     package var tls: TLSSession?
 
     init(_ descriptor: consuming Descriptor) {

@@ -30,6 +30,10 @@ package enum ModelLimits {
     package static let listedPerStepMax = 1000
     /// An entry is closed once its commands reach this `Operation.extraWork`, because it is applied in a single turn.
     package static let extraWorkPerEntry = 1000
+    /// This closes an entry at 16 reads, which copy 16 MiB if all values have the default maximum size.
+    static let reservePerValueRead = 60
+    /// The reads of one transaction return at most four such values.
+    static let readReserveMax = 4 * reservePerValueRead
     /// The maximum length of a topic's name, which is its key without the leading slash.
     package static let topicNameBytesMax = 255
     /// The most messages that a topic can retain, bounded because a single command deletes them all.

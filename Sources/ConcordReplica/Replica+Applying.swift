@@ -52,6 +52,7 @@ extension Replica {
             for command in commands {
                 let outcome = state.apply(command)
                 work += command.operation.extraWork
+                if case .transaction = command.operation { work += outcome.readWork }
                 if command.operation.isLeaderOnly { leaderOperationApplied() }
                 if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
                 if let origin = command.origin, origin.member == record.id.rawValue, origin.boot == record.boot {
@@ -75,5 +76,24 @@ extension Replica {
             return nil
         }
         return commands
+    }
+}
+
+extension Outcome {
+    /// The cost of the values that a transaction has copied, at the same rate as the bytes of entries.
+    fileprivate var readWork: Int {
+        var bytes = 0
+        switch verdict {
+        case .refused(let refusal):
+            if refusal.code == .readsTooLarge || refusal.code == .tooMuchWork {
+                bytes = StateLimits.transactionReadBytesMax
+            }
+        case .applied(let results):
+            for result in results {
+                bytes += result.node?.value?.count ?? 0
+                for node in result.nodes ?? [] { bytes += node.value?.count ?? 0 }
+            }
+        }
+        return bytes * ReplicaLimits.appliedCommandsPerTurn / ReplicaLimits.appliedBytesPerTurn
     }
 }

@@ -110,6 +110,8 @@ package struct ReplicaReply: Sendable {
     /// The state's revision when the request was answered.
     package var revision: Revision
     package var epoch: Epoch
+    /// Whether a denied lock request was granted all the same, because its caller lost the right while it waited.
+    package var withholdsGrant = false
 
     package init(id: RequestID, result: Result, revision: Revision, epoch: Epoch) {
         self.id = id

@@ -44,7 +44,8 @@ extension Tool {
             row.error = "its address is not known"
             return row
         }
-        await fill(&row, from: endpoint)
+        // Without credentials, members behind a proxy that terminates TLS are still asked directly.
+        await fill(&row, from: hasCredentials ? endpoint.secured(like: client.endpoints) : endpoint)
         return row
     }
 

@@ -4,6 +4,8 @@ package import ConcordCommandLine
 /// The commands of `concord`.
 package struct Tool: Sendable {
     let client: ConcordClient
+    /// Whether requests carry a token or a client certificate.
+    let hasCredentials: Bool
     let transport: ToolTransport
     let parsed: ParsedArguments
     let console: Console
@@ -87,10 +89,13 @@ package struct Tool: Sendable {
         if let transport {
             base = transport
         } else {
-            base = try ConcordClient.defaultTransport(options: options)
+            base = try ConcordClient.defaultTransport(
+                for: endpoints.compactMap { ConcordEndpoint($0) }, options: options)
         }
+        let authenticated = try Tool.authenticated(base, parsed, environment)
+        hasCredentials = (authenticated as? TokenTransport)?.identity != nil || options.tls.certificateFile != nil
         self.transport = ToolTransport(
-            try Tool.authenticated(base, parsed, environment),
+            authenticated,
             tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []))
         client = try ConcordClient(endpoints: endpoints, transport: self.transport, options: options)
         self.parsed = parsed

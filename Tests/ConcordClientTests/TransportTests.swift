@@ -23,4 +23,21 @@ import Testing
             try await expectClosed(try SocketTransport())
         }
     #endif
+
+    #if SocketTransport && URLSessionTransport
+        @Test(arguments: ["http", "https"])
+        func `https without TLS options goes through URLSession`(scheme: String) throws {
+            let endpoints = [ConcordEndpoint("\(scheme)://127.0.0.1")].compactMap { $0 }
+            let transport = try ConcordClient.defaultTransport(for: endpoints, options: .init())
+            defer { transport.close() }
+            #expect((transport is URLSessionTransport) == (scheme == "https"))
+        }
+    #endif
+
+    @Test func `an advertised endpoint is encrypted if all configured ones are`() {
+        let followed = [["https://a"], ["https://a", "http://b"]].map { configured in
+            ConcordEndpoint("http://[::1]:9")?.secured(like: configured.compactMap { ConcordEndpoint($0) }).description
+        }
+        #expect(followed == ["https://[::1]:9", "http://[::1]:9"])
+    }
 }

@@ -97,4 +97,14 @@ import Testing
         #expect(replies.reduce(0, +) == 41)
         #expect(replies.allSatisfy { $0 <= 5 }, "\(replies)")
     }
+
+    @Test(arguments: [0, 1]) func `an entry holds at most 16 transactions that read a value`(excess: Int) {
+        var cluster = LeaseHarness(members: 1)
+        let before = cluster.members.replicas[0].appliedIndex.rawValue
+        for _ in 0..<16 + excess {
+            _ = cluster.request(.write(.transaction(Transaction(success: [.get(.root)])), .none), at: 0)
+        }
+        cluster.pass(5)
+        #expect(cluster.members.replicas[0].appliedIndex.rawValue - before == UInt64(1 + excess))
+    }
 }

@@ -3,6 +3,8 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordServer
+import ConcordEndpoints
+import Foundation
 import Testing
 
 @Suite struct AccessTests {
@@ -144,5 +146,43 @@ import Testing
             "PUT /v1/auth/tokens/u " + $0
         }
         #expect(try invalid.filter { try cluster.ask($0, as: cluster.admin).status != 400 } == [])
+    }
+
+    @Test func `without a leader a stranger is refused before it competes for a backup slot`() throws {
+        let cluster = try SecuredCluster()
+        _ = try cluster.ask("GET /v1/kv", as: cluster.admin)
+        cluster.lagging = cluster.follower
+        cluster.pass(milliseconds: 5000)
+        cluster.followerConnections.localMember.refresh(
+            status: cluster.replicas[cluster.follower].status, readiness: .ready)
+        cluster.followerConnections.localMember.isAtBackupLimit = true
+        let forged = String(cluster.admin.dropLast(64)) + String(repeating: "0", count: 64)
+        let statuses = try [nil, forged, cluster.admin].map {
+            try cluster.ask("GET /v1/snapshot?consistency=local", as: $0).status
+        }
+        #expect(statuses == [401, 401, 429])
+    }
+
+    @Test func `the audit log shows a watch that a revocation ends, and a grant that it withholds`() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/concord-audit-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let (cluster, audit) = (try SecuredCluster(), try AuditLog(path, log: try Logger(minimum: .error)))
+        cluster.followerConnections.startAuditing(to: audit)
+        let token = try cluster.token("gone")
+        let (holder, waiter) = (try cluster.lease(as: cluster.admin), try cluster.lease(as: token))
+        try cluster.arrange(#"POST /v1/locks/l {"lease":"\#(holder)"}"#)
+        let claim = try cluster.start(#"POST /v1/locks/l {"lease":"\#(waiter)","wait":"30s"}"#, as: token)
+        let watch = try cluster.ask("GET /v1/watch?path=/a", as: token)
+        try cluster.arrange("DELETE /v1/auth/tokens/gone")
+        try cluster.arrange("PUT /v1/kv/a v")
+        _ = try cluster.read(watch, until: "forbidden")
+        try cluster.arrange("DELETE /v1/leases/\(holder)")
+        _ = try cluster.read(claim)
+        audit.flush(milliseconds: 10_000)
+        let results = try String(contentsOfFile: path, encoding: .utf8).components(separatedBy: #""result":""#)
+        #expect(
+            results.dropFirst().map { String($0.prefix { $0 != "\"" }) } == [
+                "unauthenticated", "ok", "unauthenticated",
+            ])
     }
 }

@@ -157,6 +157,19 @@ import Testing
         }
         #expect(ids.count == AccessLimits.tokensMax)
     }
+
+    @Test mutating func `the contents of a lease are matched against nested and neighboring prefixes`() {
+        var rights = ["/a", "/a/b", "/a-b", "/c/d"].map { Right(.kv, .write, Key(text: $0)) }
+        rights += [Right(.kv, .read), Right(.locks, .write), Right(.leases, .write)]
+        change(.setRole(AccessRole(name: bytes("app"), rights: rights)))
+        let revoked = ["/0", "/a", "/a/c", "/a-b/x", "/ab", "/c", "/c/d"].filter { path in
+            var copy = self
+            copy.send(.delete(DeleteOperation(key: Key(text: "/early"), recursive: false)), as: .local)
+            copy.send(put(path, .lease(LeaseID(1))), as: .local)
+            return copy.send(.lease(.revoke(LeaseID(1))), as: token("one")).code == nil
+        }
+        #expect(revoked == ["/a", "/a/c", "/a-b/x", "/c/d"])
+    }
 }
 
 private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }

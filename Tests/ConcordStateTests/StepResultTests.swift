@@ -102,4 +102,14 @@ import Testing
         let outcome = machine.apply(command())
         #expect(try outcome.code == .featureLevelTooLow && machine.reloaded().stateHash == machine.stateHash)
     }
+
+    @Test func `an image below feature level 3 cannot hold step results`() {
+        var (old, new) = (StateMachine(), StateMachine.withLeases)
+        _ = (old.apply(command()), new.apply(command()))
+        // The last record of each image is the command's outcome.
+        let pieces = Array(old.image(pieceBytes: 1).dropLast() + new.image(pieceBytes: 1).suffix(1))
+        #expect(throws: StateImageError.inconsistent("an outcome that needs a higher feature level")) {
+            try StateMachine.read(pieces)
+        }
+    }
 }

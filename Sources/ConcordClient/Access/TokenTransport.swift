@@ -34,7 +34,7 @@ package final class TokenTransport: ConcordTransport {
     }
 
     /// The current token without its secret, which stays the same across a rotation.
-    var identity: String? { header(rereads: false).map { String($0.dropLast(2 * TokenText.secretBytes)) } }
+    package var identity: String? { header(rereads: false).map { String($0.dropLast(2 * TokenText.secretBytes)) } }
 
     package var streamsReplies: Bool { base.streamsReplies }
 

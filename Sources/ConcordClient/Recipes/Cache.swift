@@ -31,10 +31,15 @@ public final class Cache: Sendable {
     fileprivate init(_ path: String, bytesMax: Int, client: ConcordClient) {
         self.path = path
         executor = client.executor
+        let updates = ConcordSequence<WatchUpdate> {
+            var source = WatchSource(client.executor, path: path, scope: .subtree, after: nil)
+            source.stateBytesMax = bytesMax
+            return source
+        }
         // The task is detached so that it does not inherit the creator's lease scope, which may end first.
         follower = Task.detached { [contents] in
             do throws(ConcordError) {
-                for try await update in client.watch(path, .subtree) {
+                for try await update in updates {
                     guard contents.apply(update, bytesMax: bytesMax) else { return }
                 }
             } catch {
@@ -114,8 +119,7 @@ private final class CacheContents: Sendable {
             state.updatesCount += 1
             guard state.snapshot.bytesCount > bytesMax else { return true }
             state.snapshot = CacheSnapshot()
-            state.failure = ConcordError(
-                .tooLarge, detail: "the subtree exceeds the cache's limit of \(bytesMax) bytes")
+            state.failure = .cacheExceeds(bytesMax)
             return false
         }
     }
@@ -142,5 +146,11 @@ private final class CacheContents: Sendable {
 
     private func wakeWaiters() {
         for waiter in state.withLock({ $0.waiters }) { waiter.fire() }
+    }
+}
+
+extension ConcordError {
+    static func cacheExceeds(_ bytesMax: Int) -> ConcordError {
+        ConcordError(.tooLarge, detail: "the subtree exceeds the cache's limit of \(bytesMax) bytes")
     }
 }

@@ -13,8 +13,7 @@ public struct CacheSnapshot: Sendable {
         /// The id of the lease that owns an ephemeral node.
         public let lease: String?
 
-        /// The fixed part stands for the entry itself and its slot in a table.
-        fileprivate var bytesCount: Int { 2 * path.utf8.count + (value?.bytes.count ?? 0) + 128 }
+        fileprivate var bytesCount: Int { CacheSnapshot.bytesCount(path: path, value: value) }
     }
 
     /// The revision that the snapshot shows.
@@ -38,6 +37,11 @@ public struct CacheSnapshot: Sendable {
 
     /// All nodes, sorted bytewise by path.
     public var entries: [Entry] { Self.sorted(directories.values.flatMap(\.values)) }
+
+    /// The fixed part stands for the entry itself and its slot in a table.
+    static func bytesCount(path: String, value: ConcordValue?) -> Int {
+        2 * path.utf8.count + (value?.bytes.count ?? 0) + 128
+    }
 
     mutating func apply(_ update: WatchUpdate) {
         switch update {

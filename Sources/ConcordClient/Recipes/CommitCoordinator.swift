@@ -62,25 +62,38 @@ public struct CommitCoordinator: Sendable {
 
     /// Finishes the pending transactions that have no living coordinator. Undecided ones are aborted.
     /// - Returns: their outcomes.
-    /// - Throws: the same errors as `ConcordClient.tryLock`.
+    /// - Throws: `invalidValue` if a record cannot be decoded, after finishing the others; or the same errors as
+    ///   `ConcordClient.tryLock`.
     @discardableResult
     public func recover() async throws -> [CommitOutcome] {
         var outcomes: [CommitOutcome] = []
-        for pending in try await client.oldestChildren(of: path + "/pending").nodes {
-            let outcome = try await client.tryLock(pending.path, ttl: ttl) { _ in try await resume(pending.name) }
-            if let outcome = outcome ?? nil { outcomes.append(outcome) }
-        }
+        if let undecodable = try await recoverEach({ outcomes.append($0) }) { throw undecodable }
         return outcomes
     }
 
-    /// Calls ``recover()`` at every `interval` until the task is cancelled, and waits out outages.
+    /// - Returns: the error of the first record that cannot be decoded. Such records stay, as they may hold a decision.
+    private func recoverEach(_ report: (CommitOutcome) -> Void) async throws -> ConcordError? {
+        var undecodable: ConcordError?
+        for pending in try await client.oldestChildren(of: path + "/pending").nodes {
+            do {
+                let outcome = try await client.tryLock(pending.path, ttl: ttl) { _ in try await resume(pending.name) }
+                if let outcome = outcome ?? nil { report(outcome) }
+            } catch let error as ConcordError where error.code == .invalidValue {
+                undecodable = undecodable ?? error
+            }
+        }
+        return undecodable
+    }
+
+    /// Calls ``recover()`` at every `interval` until the task is cancelled, and waits out outages. It skips
+    /// records that cannot be decoded.
     /// - Parameter report: receives the outcome of each recovered transaction, for logging.
     public func runRecovery(
         every interval: Duration = .seconds(5), _ report: @Sendable (CommitOutcome) -> Void = { _ in }
     ) async throws {
         while !Task.isCancelled {
             do {
-                for outcome in try await recover() { report(outcome) }
+                _ = try await recoverEach(report)
             } catch let error as ConcordError where error.isTransient || [.staleToken, .guarded].contains(error.code) {
                 try LeaseScope.requireValid()
             }

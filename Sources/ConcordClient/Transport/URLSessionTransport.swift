@@ -20,7 +20,7 @@
         public init(connectionsPerEndpoint: Int = 64) {
             let configuration = URLSessionTransport.configuration
             configuration.httpMaximumConnectionsPerHost = connectionsPerEndpoint
-            self.session = URLSession(configuration: configuration)
+            self.session = URLSession(configuration: configuration, delegate: RedirectPolicy(), delegateQueue: nil)
         }
 
         static var configuration: URLSessionConfiguration {
@@ -157,6 +157,20 @@
                 return .notSent(error.localizedDescription)
             default: return .interrupted(error.localizedDescription)
             }
+        }
+    }
+
+    /// Keeps a redirect from taking a token to another host or to plain HTTP. Members never redirect.
+    final class RedirectPolicy: NSObject, URLSessionTaskDelegate, Sendable {
+        static func follows(_ task: URLSessionTask) -> Bool {
+            task.originalRequest?.value(forHTTPHeaderField: "Authorization")?.hasPrefix("Bearer ") != true
+        }
+
+        func urlSession(
+            _ session: URLSession, task: URLSessionTask, willPerformHTTPRedirection response: HTTPURLResponse,
+            newRequest request: URLRequest, completionHandler: @escaping @Sendable (URLRequest?) -> Void
+        ) {
+            completionHandler(RedirectPolicy.follows(task) ? request : nil)
         }
     }
 

@@ -70,3 +70,15 @@ extension ConcordEndpoint: CustomStringConvertible {
     /// `http://HOST:PORT`.
     public var description: String { "\(scheme)://\(authority)" }
 }
+
+extension ConcordEndpoint {
+    /// Returns this advertised endpoint with `https` if all configured ones use that, so that credentials stay
+    /// encrypted. A member that serves both schemes on its port advertises `http`.
+    package func secured(like configured: [ConcordEndpoint]) -> ConcordEndpoint {
+        configured.allSatisfy { $0.scheme == "https" } ? ConcordEndpoint(securing: self) : self
+    }
+
+    private init(securing other: ConcordEndpoint) {
+        (scheme, host, port) = ("https", other.host, other.port)
+    }
+}

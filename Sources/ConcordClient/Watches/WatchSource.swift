@@ -15,6 +15,9 @@ struct WatchSource: ElementSource {
     private var nodes: [ConcordNode] = []
     private var changes: [NodeChange] = []
     private var hasBegun = false
+    /// The limit on `nodes`, measured like `CacheSnapshot.bytesCount`.
+    var stateBytesMax = Int.max
+    private var stateBytes = 0
 
     init(_ executor: RequestExecutor, path: String, scope: WatchScope, after revision: UInt64?) {
         self.executor = executor
@@ -76,6 +79,7 @@ struct WatchSource: ElementSource {
         target.add("scope", scope.rawValue)
         if let known { target.add("after", "\(known)") } else { target.add("initial") }
         nodes = []
+        stateBytes = 0
         changes = []
         let opened = WatchStream(
             executor, TransportRequest(method: "GET", target: target.text), to: executor.ring.endpoints[pace.member])
@@ -86,8 +90,11 @@ struct WatchSource: ElementSource {
     /// - Returns: the update that this message completes, if any.
     private mutating func handle(_ message: WatchDocument.Message) async throws(ConcordError) -> WatchUpdate? {
         switch message {
-        case .initial(let node):
-            nodes.append(ConcordNode(node))
+        case .initial(let document):
+            let node = ConcordNode(document)
+            stateBytes += CacheSnapshot.bytesCount(path: node.path, value: node.value)
+            guard stateBytes <= stateBytesMax else { throw .cacheExceeds(stateBytesMax) }
+            nodes.append(node)
         case .synced(let revision):
             guard known == nil else { break }
             pace.reset()

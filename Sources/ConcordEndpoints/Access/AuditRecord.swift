@@ -95,6 +95,15 @@ package struct AuditResult: Sendable {
         isDenial = problem.code == .unauthenticated || problem.code == .forbidden
     }
 
+    package init(appliedBy revision: Revision) {
+        self.revision = revision
+    }
+
+    package init(_ denial: AccessDenial) {
+        self.init(Problem(denial))
+        if case .forbidden(let right) = denial { missing = right }
+    }
+
     package init(_ reply: ImmediateReply) {
         self.init()
         guard case .problem(let problem) = reply.content else { return }

@@ -72,8 +72,14 @@ extension Endpoints {
         case .inState(.cluster, .write) where localMember.access.isCatchingUp && !caller.isAfterBarrier:
             return barrier(before: request, parameters)
         // A stranger must not hold one of the few backup slots while the replica decides.
-        case .inState(.backups, let level) where localMember.status.leaderText != nil:
+        case .inState(.backups, let level):
+            let isFromLog = parameters.consistency == .local && localMember.status.leaderText == nil
+            // After a restart without a leader, only replaying the log reveals the tokens since the last snapshot.
+            if isFromLog, localMember.access.isCatchingUp, [.token, .certificate].contains(caller.principal.kind) {
+                break
+            }
             denial = localMember.access.denial(of: Right(.backups, level), to: caller.principal)
+            if denial != nil, !isFromLog, !caller.isAfterBarrier { return barrier(before: request, parameters) }
         case .inState: break
         case .onMember(let scope, let level):
             denial = localMember.access.denial(of: Right(scope, level), to: caller.principal)

@@ -140,7 +140,7 @@ extension ClientRequestID {
 /// The payload of a `commands` log entry: the commands batched in one turn of the leader's event loop.
 package struct CommandBatch: Sendable {
     package private(set) var count: UInt32 = 0
-    /// The sum of `Operation.extraWork` over the client commands.
+    /// The sum of `Operation.extraWork` and `Operation.readReserve` over the client commands.
     package private(set) var extraWork = 0
     private var writer = ByteWriter()
 

@@ -38,7 +38,7 @@ package struct EncodedCommand: Equatable, Sendable {
         needsDiskSpace = command.operation.needsDiskSpace
         formatFeatureLevel = command.formatFeatureLevel
         requiredFeatureLevel = command.requiredFeatureLevel
-        extraWork = command.operation.extraWork
+        extraWork = command.operation.extraWork + command.operation.readReserve
     }
 
     /// Overwrites the fixed-size origin in place. The command must already have an origin.

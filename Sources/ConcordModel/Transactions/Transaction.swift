@@ -105,13 +105,28 @@ extension Operation {
         default: 0
         }
     }
+
+    /// The share of an entry that is set aside for the values that reads may copy, whose sizes only `apply` knows.
+    package var readReserve: Int {
+        guard case .transaction(let transaction) = self else { return 0 }
+        let values = max(
+            transaction.success.reduce(0) { $0 + $1.valuesRead }, transaction.failure.reduce(0) { $0 + $1.valuesRead })
+        return min(values * ModelLimits.reservePerValueRead, ModelLimits.readReserveMax)
+    }
 }
 
 extension Transaction.Step {
+    fileprivate var valuesRead: Int {
+        switch self {
+        case .write: 0
+        case .get: 1
+        case .list(let listing): listing.withValues ? listing.limit : 0
+        }
+    }
+
     fileprivate var work: Int {
         switch self {
         case .write(let operation, _): operation.isBulk ? ModelLimits.extraWorkPerEntry : 1
-        // A read copies a value of unknown size.
         case .get: 4
         case .list(let listing): 4 * listing.limit
         }

@@ -61,6 +61,9 @@ extension Replica {
             awaitedClaims[waiting.request] = nil
             let denial = accessGate.denial(of: Right(.locks, .write, claim.lock), to: waiting.principal)
             reply(waiting.request, denial.map { .failed(.denied($0)) } ?? result)
+            if denial != nil, case .holds = state.status(of: claim) {
+                effects.replies[effects.replies.count - 1].withholdsGrant = true
+            }
         }
     }
 

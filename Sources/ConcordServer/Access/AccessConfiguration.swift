@@ -51,7 +51,9 @@ extension Server {
         _ access: AccessConfiguration, for components: inout ServerLoop.Components
     ) throws(StartFailure) {
         do throws(SystemError) {
-            if let path = access.auditLog { components.clients.access.audit = try AuditLog(path, log: components.log) }
+            if let path = access.auditLog {
+                components.clients.startAuditing(to: try AuditLog(path, log: components.log))
+            }
             if let path = access.adminSocket {
                 components.adminListener = try Listener(LocalSocketPath(path), poller: components.poller)
             }

@@ -22,6 +22,8 @@ struct ConnectionAccess {
     var principal = Principal.anonymous
     /// The request in flight, if there is an audit log.
     var auditRecord: AuditRecord?
+    /// The request that began the connection's watches, if there is an audit log.
+    var watchRecord: AuditRecord?
 }
 
 extension ClientConnections {
@@ -76,6 +78,8 @@ extension ClientConnections {
         return refusal
     }
 
+    package func startAuditing(to log: AuditLog) { access.audit = log }
+
     /// Records the requests that are still in flight when the member exits.
     func closeAuditLog() {
         for connection in connections.elements { audit(AuditResult(), on: connection) }
@@ -85,7 +89,22 @@ extension ClientConnections {
     /// Completes the audit record of the connection's request, if it has one.
     func audit(_ result: @autoclosure () -> AuditResult, on connection: ClientConnection) {
         guard let record = connection.access.auditRecord.take() else { return }
-        let (result, principal) = (result(), connection.access.principal)
+        write(record, result(), on: connection)
+    }
+
+    func audit(_ reply: ReplicaReply, for pending: PendingReply, on connection: ClientConnection) {
+        guard let record = connection.access.auditRecord.take() else { return }
+        if case .watch = reply.result { connection.access.watchRecord = record }
+        if reply.withholdsGrant { write(record, AuditResult(appliedBy: reply.revision), on: connection) }
+        write(record, AuditResult(reply, for: pending), on: connection)
+    }
+
+    func audit(endOfWatch denial: AccessDenial, on connection: ClientConnection) {
+        if let record = connection.access.watchRecord { write(record, AuditResult(denial), on: connection) }
+    }
+
+    private func write(_ record: AuditRecord, _ result: AuditResult, on connection: ClientConnection) {
+        let principal = connection.access.principal
         guard record.isChange || result.isDenial else { return }
         // This member may have learned of the token only while the request waited.
         let id = record.tokenID ?? localMember.access.token(of: principal)?.id

@@ -126,7 +126,8 @@ extension ClientConnections {
             guard connections[connection.token.key] === connection, let stream = connection.watches.behind else {
                 continue
             }
-            guard replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) == nil else {
+            if let denial = replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) {
+                audit(endOfWatch: denial, on: connection)
                 self.end(stream, of: connection, .forbidden, now: now)
                 markReady(connection)
                 continue
@@ -187,8 +188,10 @@ extension ClientConnections {
     /// - Returns: whether any watch remains.
     func endForbiddenWatches(on connection: ClientConnection, _ replica: Replica, now: UInt64) -> Bool {
         guard localMember.access.isEnabled else { return !connection.watches.isEmpty }
-        for stream in connection.watches.all
-        where replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) != nil {
+        for stream in connection.watches.all {
+            guard let denial = replica.denial(watching: stream.group.watched.subject, to: connection.access.principal)
+            else { continue }
+            audit(endOfWatch: denial, on: connection)
             stream.skip(to: replica.revision)
             end(stream, of: connection, .forbidden, now: now)
         }

@@ -159,7 +159,7 @@ package final class ClientConnections {
             request.keepAlive = pending.keepAlive
             return resume(request, on: connection, now: now)
         }
-        audit(AuditResult(reply, for: pending), on: connection)
+        audit(reply, for: pending, on: connection)
         if isStopping || connection.isInReserve { pending.keepAlive = false }
         let offset = connection.output.count
         endpoints.write(reply, for: pending, localMember: localMember, into: &connection.output)

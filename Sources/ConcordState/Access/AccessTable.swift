@@ -52,6 +52,11 @@ package struct AccessTable: Sendable {
         }
     }
 
+    func rights(of identity: Identity) -> [Right] {
+        if case .unrestricted = identity { return Right.all }
+        return (identity.token?.roles ?? [AccessRole.anonymous]).flatMap { roles.record($0)?.role.rights ?? [] }
+    }
+
     private func role(_ name: [UInt8], grants right: Right) -> Bool {
         roles.record(name)?.role.rights.contains { $0.includes(right) } ?? false
     }

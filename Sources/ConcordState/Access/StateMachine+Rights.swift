@@ -143,11 +143,13 @@ extension StateMachine {
     private func missing(_ level: Right.Level, onContentsOf lease: LeaseID, _ caller: Identity) -> Right? {
         guard let record = tree.leases.record(lease), record.owner != caller.token?.id else { return nil }
         guard let right = missing(Right(.leases, .admin), caller) else { return nil }
+        let index = RightIndex(accessTable.rights(of: caller), level: level)
+        func allows(_ needed: Right) -> Bool {
+            needed.level == level ? index.covers(needed) : accessTable.allows(caller, needed)
+        }
         let isAllowed =
-            tree.leases.paths(of: lease, .node).allSatisfy { accessTable.allows(caller, Right(level, node: $0.path)) }
-            && tree.leases.paths(of: lease, .claim).allSatisfy {
-                accessTable.allows(caller, Right(.locks, level, $0.path))
-            }
+            tree.leases.paths(of: lease, .node).allSatisfy { allows(Right(level, node: $0.path)) }
+            && tree.leases.paths(of: lease, .claim).allSatisfy { allows(Right(.locks, level, $0.path)) }
         return isAllowed ? nil : right
     }
 

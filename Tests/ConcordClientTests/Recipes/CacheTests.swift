@@ -34,11 +34,12 @@ import Testing
             run.note(snapshot.children(of: "/").compactMap(\.value))
             run.note(snapshot["/\u{E9}"]?.value)
             let full = try await client.cache(of: "/", bytesMax: snapshot.bytesCount)
+            await run.attempt { _ = try await client.cache(of: "/", bytesMax: snapshot.bytesCount - 1) }
             let larger = try await client.put("/\u{E9}", "12")
             await run.attempt { _ = try await full.snapshot(including: larger.position.revision) }
             await run.attempt { _ = try await cache.snapshot(including: .max) }
             await run.attempt { _ = try await client.cache(of: "/a//b") }
         }
-        #expect(events == ["[2, 1]", "1", "too_large", "timeout", "invalid_path"])
+        #expect(events == ["[2, 1]", "1", "too_large", "too_large", "timeout", "invalid_path"])
     }
 }

@@ -96,4 +96,15 @@ import Testing
         }
         #expect(events == Array(repeating: "invalid_argument", count: 3))
     }
+
+    @Test func `an undecodable record does not stop the recovery of others`() async throws {
+        let events = try await RecipeScenario.events { run, client in
+            try await client.put("/commits/pending/a", "junk", createsParents: true)
+            await run.attempt { try await coordinator(client, run).recover() }
+            try await client.put("/commits/pending/b", #"{"participants":["a"]}"#)
+            try await run.start("recovery") { try await coordinator($0, run).runRecovery { run.note($0.id) } }
+            try await run.wait(12)
+        }
+        #expect(events == ["invalid_value", "abort a", "b"])
+    }
 }

@@ -38,6 +38,7 @@ final class SecuredCluster {
     private var now: UInt64 = 0
 
     var follower: Int { (leader + 1) % 3 }
+    var followerConnections: ClientConnections { drivers[follower].connections }
 
     init(initializes: Bool = true) throws {
         drivers = try (0..<3).map { _ in try ConnectionDriver(connectionsMax: 100, requiresTokens: true) }

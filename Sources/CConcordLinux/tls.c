@@ -4,6 +4,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +13,8 @@ enum {
     OUTPUT_BYTES_MAX = 256 << 10,
     // A larger output buffer is freed once it is empty, because a connection may then be idle for hours.
     OUTPUT_BYTES_KEPT = 2 << 10,
+    // This many sessions keep their 34 KiB of record buffers. The others allocate them for each record.
+    CACHING_SESSIONS_MAX = 256,
     // The names of more authorities are not sent to clients, to keep the handshake small.
     AUTHORITY_NAMES_MAX = 16,
 };
@@ -173,6 +176,8 @@ const char *concord_tls_context_rejection(concord_tls_context *context, concord_
 
 // Sessions.
 
+static atomic_int sessions_count;
+
 static int expect_host(SSL *ssl, const char *host) {
     // An IP address must not be sent as the server name (RFC 6066 §3).
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host)) return 1;
@@ -187,6 +192,7 @@ concord_tls_session *concord_tls_session_new(concord_tls_context *context, int i
     concord_tls_session *session = calloc(1, sizeof *session);
     if (!session) return NULL;
     session->ssl = SSL_new(context);
+    if (sessions_count++ < CACHING_SESSIONS_MAX && session->ssl) SSL_clear_mode(session->ssl, SSL_MODE_RELEASE_BUFFERS);
     BIO *bio = memory_method ? BIO_new(memory_method) : NULL;
     if (!session->ssl || !bio || (*host && !expect_host(session->ssl, host))) {
         BIO_free(bio);
@@ -207,6 +213,7 @@ concord_tls_session *concord_tls_session_new(concord_tls_context *context, int i
 
 void concord_tls_session_free(concord_tls_session *session) {
     if (!session) return;
+    sessions_count--;
     SSL_free(session->ssl);
     free(session->output);
     free(session);

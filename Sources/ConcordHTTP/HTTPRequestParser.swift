@@ -50,29 +50,35 @@ package struct HTTPRequestParser: Sendable {
         self.largeBody = largeBody
     }
 
-    package var phase: HTTPParsePhase {
-        switch stage {
-        case .head: head.isUntouched ? .idle : .readingHead
-        case .sized, .chunked: .readingBody
-        case .finished: .finished
-        }
+    // These two are stored, because a getter would make a caller in another module copy the whole parser.
+    package private(set) var phase = HTTPParsePhase.idle
+    /// The bytes of the unfinished request that have been consumed from the input.
+    package private(set) var bufferedBytes = 0
+
+    private mutating func noteProgress() {
+        bufferedBytes = (request?.bytesCount ?? 0) + body.count
+        phase =
+            switch stage {
+            case .head: head.isUntouched ? .idle : .readingHead
+            case .sized, .chunked: .readingBody
+            case .finished: .finished
+            }
     }
 
     /// The request whose body is being read, without that body.
     package var unfinishedRequest: HTTPRequest? { request }
-
-    /// The bytes of the unfinished request that have been consumed from the input.
-    package var bufferedBytes: Int { (request?.bytesCount ?? 0) + body.count }
 
     /// Frees the unfinished request and ignores all further input.
     package mutating func abandon() {
         stage = .finished
         request = nil
         body = []
+        noteProgress()
     }
 
     /// Consumes the next request from `input`. Call this again after each request, since more may be buffered.
     package mutating func parse(_ input: inout ByteQueue) -> HTTPRequestProgress {
+        defer { noteProgress() }
         do throws(HTTPParseFailure) {
             switch stage {
             case .head:

@@ -63,7 +63,8 @@ extension ArraySlice<UInt8> {
     @inline(never) package func equalsInConstantTime(_ other: [UInt8]) -> Bool {
         guard count == other.count else { return false }
         var difference: UInt8 = 0
-        for (left, right) in zip(self, other) { difference |= left ^ right }
+        let (left, right) = (span, other.span)
+        for index in left.indices { difference |= left[index] ^ right[index] }
         return difference == 0
     }
 }

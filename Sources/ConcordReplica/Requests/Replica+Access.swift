@@ -19,7 +19,7 @@ package struct AccessGate: Sendable {
     package var isEnabled: Bool { table != nil }
 
     /// Changes whenever a token or role does.
-    package var version: UInt128 { table?.digest ?? 0 }
+    package fileprivate(set) var version: UInt128 = 0
 
     package func denial(of right: Right, to principal: Principal) -> AccessDenial? {
         table?.denial(of: right, to: principal, clock: clock)
@@ -33,7 +33,9 @@ extension Replica {
     package var accessGate: AccessGate {
         var gate = AccessGate()
         gate.isCatchingUp = !hasCaughtUp
-        if state.isAccessEnabled { (gate.table, gate.clock) = (state.access, accessClock) }
+        if state.isAccessEnabled {
+            (gate.table, gate.version, gate.clock) = (state.access, state.access.digest, accessClock)
+        }
         return gate
     }
 

@@ -20,6 +20,8 @@ struct ConnectionAccess {
     var bearer = BearerReader()
     /// The sender of the latest request, and therefore of the connection's watches.
     var principal = Principal.anonymous
+    /// A caller that had no rate limit in this version of the tokens.
+    var unlimited: (principal: Principal, version: UInt128)?
     /// The request in flight, if there is an audit log.
     var auditRecord: AuditRecord?
     /// The request that began the connection's watches, if there is an audit log.
@@ -35,7 +37,7 @@ extension ClientConnections {
         caller.isAfterBarrier = isAfterBarrier
         if Endpoints.needsRandomBytes(request) { caller.randomBytes = SystemRandom.bytes(count: TokenText.secretBytes) }
         connection.access.principal = caller.principal
-        let token = caller.principal.bytes.isEmpty ? nil : localMember.access.token(of: caller.principal)
+        let token = caller.principal.bytes.isEmpty ? nil : trackedToken(of: caller.principal, on: connection)
         let decision: EndpointDecision
         if let token, token.requestsPerSecond > 0, !isAfterBarrier,
             let delay = access.rates.delay(for: token, isRenewal: Endpoints.isRenewal(request), now: now)
@@ -48,6 +50,15 @@ extension ClientConnections {
         connection.access.auditRecord = AuditRecord(request, decision, tokenID: token?.id)
         if case .respond(let reply) = decision { audit(AuditResult(reply), on: connection) }
         return decision
+    }
+
+    /// Returns the caller's token if the audit log or a rate limit needs it. Rights do not depend on this.
+    private func trackedToken(of principal: Principal, on connection: ClientConnection) -> AccessToken? {
+        let version = localMember.access.version
+        if access.audit == nil, let known = connection.access.unlimited, known == (principal, version) { return nil }
+        let token = localMember.access.token(of: principal)
+        if token?.requestsPerSecond == 0 { connection.access.unlimited = (principal, version) }
+        return token
     }
 
     /// Decides a request again that has waited for this member to catch up.

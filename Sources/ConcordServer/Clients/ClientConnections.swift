@@ -63,6 +63,7 @@ package final class ClientConnections {
     }
 
     package var count: Int { connections.count }
+    var hasRunnable: Bool { !runnable.isEmpty }
     /// Whether there is work to do without waiting for I/O.
     var hasWork: Bool {
         !runnable.isEmpty || hasReadyWatch || !handshakes.isEmpty || !admission.queue.isEmpty && hasCapacity

@@ -110,9 +110,10 @@ final class ServerLoop {
         replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
         takeCompletions()
         takeTimers()
-        clients.runWaiting(scratch: scratch, now: now, untilNanoseconds: start + ServerLimits.turnNanoseconds)
+        let budget = clients.inputNanoseconds
+        clients.runWaiting(scratch: scratch, now: now, untilNanoseconds: start + budget)
         // New events have a budget of their own, or pipelining clients could starve all others.
-        let end = SystemClock.monotonicNanoseconds() + ServerLimits.turnNanoseconds
+        let end = SystemClock.monotonicNanoseconds() + budget
         while nextReady < ready.count {
             handle(ready[nextReady])
             nextReady += 1

@@ -21,11 +21,13 @@ struct Admission {
     /// The number of admitted requests that were answered in this turn.
     var answeredCount = 0
     var queue: [Queued] = []
-    /// When the queue was last empty, last served, and when the event loop had last read all its sockets.
+    /// When there was last no backlog, when the queue was last served, and when the event loop had last read all its sockets.
     var emptyAt: UInt64 = 0
     var servedAt: UInt64 = 0
     var inputDrainedAt: UInt64?
     var isInputLagging = false
+    /// Whether the last turn left requests waiting, in the queue or in the sockets.
+    var wasBacklogged = false
     /// Whether the queue has been occupied for too long to be a burst.
     var isShedding = false
     var nextScan: UInt64 = 0
@@ -76,7 +78,7 @@ extension ClientConnections {
         }
         if admission.queue.isEmpty {
             if !admission.isInputLagging, hasCapacity { return admit(request, on: connection) }
-            admission.emptyAt = now
+            if !admission.wasBacklogged { admission.emptyAt = now }
         }
         // At least half of the timeout is left for the work, or a write would end with an unknown outcome.
         let patience = min(OverloadLimits.queueMilliseconds, request.timeoutMilliseconds / 2)
@@ -94,6 +96,12 @@ extension ClientConnections {
         case .read(_, _, let minimum): minimum <= localMember.status.revision
         default: !body.waitsForChange
         }
+    }
+
+    /// The time that a turn may spend on waiting input, and again on new input.
+    var inputNanoseconds: UInt64 {
+        admission.isInputLagging || admission.isShedding
+            ? OverloadLimits.inputNanoseconds : ServerLimits.turnNanoseconds
     }
 
     var hasCapacity: Bool {
@@ -133,8 +141,11 @@ extension ClientConnections {
         let drainedAt = admission.inputDrainedAt ?? now
         admission.inputDrainedAt = isInputDrained ? nil : drainedAt
         admission.isInputLagging = !isInputDrained && now >= drainedAt + OverloadLimits.inputLagMilliseconds
-        admission.isShedding =
-            !admission.queue.isEmpty && now >= admission.emptyAt + OverloadLimits.standingQueueMilliseconds
+        // A queue that has run empty does not end the overload while requests wait to be read.
+        admission.wasBacklogged =
+            admission.isInputLagging || !admission.queue.isEmpty || admission.isShedding && hasRunnable
+        if !admission.wasBacklogged { admission.emptyAt = now }
+        admission.isShedding = now >= admission.emptyAt + OverloadLimits.standingQueueMilliseconds
         guard !admission.queue.isEmpty,
             isInputDrained || now >= admission.servedAt + OverloadLimits.inputLagMilliseconds
         else { return }
@@ -151,6 +162,7 @@ extension ClientConnections {
             admit(request, on: connection)
         }
         admission.queue.removeFirst(served)
+        if admission.queue.isEmpty, isInputDrained, !hasRunnable { admission.wasBacklogged = false }
     }
 
     var nextOverloadScan: UInt64 { admission.queue.isEmpty && !exceedsResponseBytes ? .max : admission.nextScan }

@@ -26,6 +26,9 @@ package struct OverloadLimits {
     package static let standingQueueMilliseconds: UInt64 = 500
     /// How long the event loop may lag behind its sockets before it puts reading them ahead of starting requests.
     package static let inputLagMilliseconds: UInt64 = 20
+    /// A turn's budget for input under overload. With the usual one, the admitted requests would take most of each
+    /// turn, and the backlog would grow in the sockets instead of being refused.
+    static let inputNanoseconds: UInt64 = 10_000_000
     /// How long a response may stay unread once `responseBytesMax` is exceeded.
     package static let slowReaderMilliseconds: UInt64 = 1000
     /// The interval between scans for overdue requests and slow readers.

@@ -65,6 +65,7 @@ package enum BenchDeclaration {
     static let work = Flag(
         "work", .list(of: .choice(of: ["put", "get", "local-get"])), default: "put,get,local-get",
         help: "The workloads to compare.")
+    static let withToken = Switch("with-token", help: "Also require a token in the cluster with TLS.")
     static let comparedBuild = Flag(
         required: "old", .path("CONCORDD"), help: "Server binary to compare against.")
     static let baselines = Flag(
@@ -147,10 +148,10 @@ package enum BenchDeclaration {
     private static let compareTLS = CommandDeclaration(
         "compare-tls", summary: "Measures the cost of TLS and tokens in alternating rounds.",
         discussion: """
-            Runs two local three-member clusters. One uses TLS on both ports and requires a token with a limited role, \
-            and the other uses neither. Needs the concord program next to the server.
+            Runs two local three-member clusters. One uses TLS on both ports, and the other uses none. \
+            Needs the concord program next to the server.
             """,
-        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work],
+        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, withToken],
         examples: [.init("compare-tls --clients 64 --work put,get", "Compare writes and reads")])
 
     private static let failover = CommandDeclaration(

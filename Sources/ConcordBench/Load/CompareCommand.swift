@@ -55,10 +55,11 @@ extension Bench {
     }
 
     func compareTLS() async throws -> ExitCode {
+        let hasToken = parsed[BenchDeclaration.withToken]
         let report = try await withCluster(usesTLS: true) { secured in
-            try secured.requireToken()
+            if hasToken { try secured.requireToken() }
             let report = try await withCluster { plain in
-                (try await compare([secured, plain], names: ["TLS and token", "plain"]), true)
+                (try await compare([secured, plain], names: [hasToken ? "TLS and token" : "TLS", "plain"]), true)
             }
             return (report, true)
         }

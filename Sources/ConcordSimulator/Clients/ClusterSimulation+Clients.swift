@@ -118,6 +118,14 @@ extension ClusterSimulation {
         checkMetadata(of: reply, from: member)
         member.deadlines[reply.id] = nil
         guard let number = member.waiting.removeValue(forKey: reply.id) else { return }
+        var reply = reply
+        // A write sent below feature level 3 carries no principal, so it fails if access control starts before it is
+        // applied. `TenantModel` checks that denial in the log.
+        if plan.hasTenants, case .outcome(let outcome) = reply.result, outcome.isDenied,
+            number != ClusterSimulation.tenant
+        {
+            reply.result = .failed(.timeout)
+        }
         switch number {
         case ClusterSimulation.memberChanger: return handleMembershipReply(reply, at: member)
         case ClusterSimulation.burst: return handleBurstReply(reply)

@@ -92,7 +92,8 @@ extension ClusterSimulation {
         switch (reply.result, pending.body) {
         case (.outcome(let outcome), _):
             guard outcome.refusalCode != .featureLevelTooLow else {
-                return loseTenantRequest(reply.id)
+                // The level never rises if a member was lost before it reported its own.
+                return healing?.stage == .served ? finishRequest(of: number, nil) : loseTenantRequest(reply.id)
             }
             // The model checks this denial where it stands in the log.
             if outcome.isDenied { return finishRequest(of: number, nil) }

@@ -104,6 +104,8 @@ struct TenantRequests {
         let (key, topic) = (random.draw(from: Self.paths), Self.paths[Int(random.below(2))])
         let from = offsets[topic].map(TopicCursor.offset) ?? .oldest
         let messages = Query.topic(.messages(TopicRead(topic: topic, from: from, limit: 1 + Int(random.below(5)))))
+        // A poll fixes `oldest` when it starts to wait, at a revision that its answer does not name.
+        let awaited = Query.topic(.messages(TopicRead(topic: topic, from: .offset(offsets[topic] ?? 1), limit: 5)))
         let wait = 50 + random.below(500)
         return switch random.below(100) {
         case 0..<20: write(.transaction(appends.draw(&random)))
@@ -113,7 +115,7 @@ struct TenantRequests {
         case 57..<60: write(.topic(.retain(topic, drawRetention())))
         case 60: write(.topic(.delete(topic)))
         case 61..<67: read(messages)
-        case 67..<71: .poll(messages, .topic(topic), after: nil, minimum: .zero, waitMilliseconds: wait)
+        case 67..<71: .poll(awaited, .topic(topic), after: nil, minimum: .zero, waitMilliseconds: wait)
         case 71..<73: .poll(.node(NodeQuery(key: key)), .node(key), after: nil, minimum: .zero, waitMilliseconds: wait)
         case 73..<77: read(.node(NodeQuery(key: key)))
         case 77..<80:

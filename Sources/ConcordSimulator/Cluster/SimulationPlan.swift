@@ -38,6 +38,9 @@ package struct SimulationPlan: Sendable {
     /// of their own keeps the runs of all other seeds, and the failures recorded for them, unchanged.
     package static let tenantSeeds: Range<UInt64> = 1_000_000_000..<2_000_000_000
 
+    /// Tenants and faults start this late, because a member that is lost earlier keeps the feature level from rising.
+    static let tenantStartMicroseconds: UInt64 = 800_000
+
     var hasTenants: Bool { SimulationPlan.tenantSeeds.contains(seed) }
 
     package init(seed: UInt64) {
@@ -80,6 +83,9 @@ package struct SimulationPlan: Sendable {
         self.workload = workload
         faults = []
         faults = drawFaults(&random, isLong: isLong)
+        guard hasTenants else { return }
+        for index in faults.indices { faults[index].time += SimulationPlan.tenantStartMicroseconds }
+        faultyMicroseconds += SimulationPlan.tenantStartMicroseconds
     }
 
     /// Cluster sizes to pick from. Three is the most common, as in production.

@@ -16,7 +16,7 @@ extension ClusterSimulation {
         tenants.setup = tenants.requests.drawSetup()
         for number in 0...plan.workload.clients {
             tenants.all.append(Tenant(requestsLeft: ClusterSimulation.requestsPerTenant))
-            wakeTenant(number)
+            events.schedule(.tenant(number), at: SimulationPlan.tenantStartMicroseconds)
         }
     }
 

@@ -195,7 +195,7 @@ let package = Package(
             ]),
         optimizedTests("ConcordCheckerTests", ["ConcordChecker"]),
         tests("ConcordHarnessTests", ["ConcordHarness", "ConcordChecker", "ConcordCommandLine"]),
-        tests("ConcordClientTests", ["ConcordClient", "ConcordTestKit", "ConcordAPI", "ConcordModel"]),
+        tests("ConcordClientTests", ["ConcordClient", "ConcordTestKit", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(

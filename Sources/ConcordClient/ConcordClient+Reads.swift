@@ -13,7 +13,9 @@ extension ConcordClient {
         target.add(consistency)
         if let revision { target.add("revision", "\(revision)") }
         let reply = try await read(target)
-        return ReadResult(node: ConcordNode(try reply.decode(NodeDocument.self)), position: reply.position)
+        let document =
+            if let plain = NodeReader.read(reply.body) { plain.node } else { try reply.decode(NodeDocument.self) }
+        return ReadResult(node: ConcordNode(document), position: reply.position)
     }
 
     /// Reads a node that may not exist.

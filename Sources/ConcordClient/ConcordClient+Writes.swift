@@ -92,7 +92,7 @@ extension ConcordClient {
 extension WriteResult {
     /// Decodes the reply to a write. The node is absent if its revision has been compacted.
     fileprivate init(_ reply: TransportReply) throws(ConcordError) {
-        let facts = try reply.decode(Facts.self)
+        let facts = if let plain = NodeReader.read(reply.body) { Facts(plain) } else { try reply.decode(Facts.self) }
         node = facts.node.map(ConcordNode.init)
         created = reply.status == 201
         number = facts.value.flatMap { Int64($0) }
@@ -105,6 +105,10 @@ extension WriteResult {
         var value: String?
         var deletedCount: UInt64?
         var node: NodeDocument?
+
+        init(_ plain: NodeReader.Document) {
+            (value, deletedCount, node) = (plain.node.text, plain.deletedCount, plain.node)
+        }
 
         init(from decoder: any Decoder) throws {
             let members = try decoder.container(keyedBy: CodingKeys.self)

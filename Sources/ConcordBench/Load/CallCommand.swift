@@ -25,6 +25,7 @@ extension Bench {
 
     /// Short blocks expose both sides to the same drift of the machine and its disk.
     private static let callsPerBlock = 100
+    private static let socketClientID = String(repeating: "c", count: 32)
 
     func call() async throws -> ExitCode {
         try await withCluster(members: 1) { cluster in
@@ -32,11 +33,19 @@ extension Bench {
             defer { client.shutdown() }
             let socket = try HTTPConnections(1, to: [cluster.members[0].endpoint])
             let (target, value) = ("/v1/kv/call?timeout=3000ms", String(repeating: "x", count: 64))
+            let head = "\(target) HTTP/1.1\r\nHost: \(client.endpoints[0].authority)\r\n"
+            // The library numbers its writes, and the member does more work for a numbered write.
+            let put = { (index: Int) in
+                "PUT \(head)Content-Type: application/octet-stream\r\n"
+                    + "Concord-Client: \(Bench.socketClientID); seq=\(index + 1); done=\(index)\r\n"
+                    + "Content-Length: \(value.utf8.count)\r\n\r\n\(value)"
+            }
+            let get = { (_: Int) in "GET \(head)\r\n" }
             let costs = [
-                try await cost(of: "put", HTTPConnection.request("PUT", target, body: value), on: socket) {
+                try await cost(of: "put", put, on: socket) {
                     try await client.put("/call", value)
                 },
-                try await cost(of: "get", HTTPConnection.request("GET", target), on: socket) {
+                try await cost(of: "get", get, on: socket) {
                     _ = try await client.get("/call")
                 },
             ]
@@ -53,15 +62,16 @@ extension Bench {
     }
 
     private func cost(
-        of work: String, _ request: [UInt8], on socket: HTTPConnections, call: () async throws -> Void
+        of work: String, _ request: (Int) -> String, on socket: HTTPConnections, call: () async throws -> Void
     ) async throws -> CallCost {
         let count = parsed[BenchDeclaration.calls]
         var (raw, library): ([Double], [Double]) = ([], [])
         while raw.count < count {
             let block = 0..<min(Bench.callsPerBlock, count - raw.count)
-            for _ in block {
+            let encoded = block.map { [[UInt8](request(raw.count + $0).utf8)] }
+            for bytes in encoded {
                 let start = ContinuousClock.now
-                _ = try socket.ask([request])
+                _ = try socket.ask(bytes)
                 raw.append(start.duration(to: .now) / .microseconds(1))
             }
             for _ in block {

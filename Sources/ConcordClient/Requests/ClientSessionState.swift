@@ -25,8 +25,14 @@ struct ClientSessionState {
 
         mutating func endWrite(_ sequence: UInt64) {
             inFlight -= 1
-            answeredOutOfOrder.insert(sequence)
-            while answeredOutOfOrder.remove(answeredThrough + 1) != nil { answeredThrough += 1 }
+            if sequence == answeredThrough + 1 {
+                answeredThrough = sequence
+            } else {
+                answeredOutOfOrder.insert(sequence)
+            }
+            while !answeredOutOfOrder.isEmpty, answeredOutOfOrder.remove(answeredThrough + 1) != nil {
+                answeredThrough += 1
+            }
         }
     }
 

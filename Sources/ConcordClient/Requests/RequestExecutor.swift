@@ -129,6 +129,7 @@ struct RequestExecutor: Sendable {
 
     private func attempt(_ call: Call, _ progress: inout Progress) async -> Step {
         let remaining = progress.deadline - environment.now()
+        let replyGrace = replyGrace
         // Reserve time for the reply even on the last attempt, but give the member at least half of the time left.
         let memberTimeout = min(options.attemptTimeout, max(remaining - replyGrace, remaining / 2))
         let transportTimeout = min(memberTimeout + replyGrace, remaining)
@@ -146,12 +147,18 @@ struct RequestExecutor: Sendable {
     private func makeRequest(_ call: Call, _ writeID: ClientSession.WriteID?, _ timeout: Duration) -> TransportRequest {
         var request = call.request
         if call.takesTimeout {
-            let milliseconds = max(1, timeout / .milliseconds(1))
-            request.target += request.target.utf8.contains(UInt8(ascii: "?")) ? "&" : "?"
-            request.target += "timeout=\(Int64(milliseconds))ms"
+            request.target.reserveCapacity(request.target.utf8.count + 24)
+            request.target += request.target.utf8.contains(UInt8(ascii: "?")) ? "&timeout=" : "?timeout="
+            request.target += String(max(1, timeout.clampedMilliseconds))
+            request.target += "ms"
         }
         if let writeID {
-            let value = "\(writeID.clientID); seq=\(writeID.sequence); done=\(session.answeredThrough(for: writeID))"
+            var value = writeID.clientID
+            value.reserveCapacity(64)
+            value += "; seq="
+            value += String(writeID.sequence)
+            value += "; done="
+            value += String(session.answeredThrough(for: writeID))
             request.headers.append((name: "Concord-Client", value: value))
         }
         return request

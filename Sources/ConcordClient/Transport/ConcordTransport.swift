@@ -38,10 +38,11 @@ public struct TransportReply: Sendable {
 
     /// Returns the value of the first header with this name, ignoring case.
     public func header(_ name: String) -> String? {
-        // Case conversion is slow, and every call looks up several headers.
-        headers.first { header in
+        // Unicode case conversion is slow, and header names are ASCII.
+        func folded(_ byte: UInt8) -> UInt8 { byte &- UInt8(ascii: "A") < 26 ? byte | 0x20 : byte }
+        return headers.first { header in
             header.name.utf8.count == name.utf8.count
-                && (header.name == name || header.name.lowercased() == name.lowercased())
+                && header.name.utf8.elementsEqual(name.utf8) { folded($0) == folded($1) }
         }?.value
     }
 }

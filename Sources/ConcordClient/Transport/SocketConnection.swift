@@ -13,6 +13,8 @@
         /// True until TCP and any TLS handshake are complete, so nothing of the request has been sent.
         var isConnecting = true
         var interest: Interest = .writable
+        /// Whether the socket has been added to epoll.
+        var isRegistered = false
         var exchange: SocketExchange?
         private var output = ByteQueue()
         private var input = ByteQueue()

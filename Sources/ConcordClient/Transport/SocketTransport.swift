@@ -7,7 +7,7 @@
     /// A transport that uses persistent socket connections, served by an event loop on a dedicated thread. It is about
     /// ten times faster than `URLSessionTransport` on Linux, and uses OpenSSL for `https`.
     public final class SocketTransport: ConcordTransport {
-        private let mailbox: Mailbox<SocketCommand>
+        private let driver: SocketDriver
         let gate: SocketGate
         let tls: SocketTLS
         private let thread: Mutex<Thread?>
@@ -27,17 +27,15 @@
             self.tls = tls
             do {
                 let loop = try EventLoop()
-                let mailbox = Mailbox<SocketCommand>(waking: loop.wakeup)
                 let gate = SocketGate()
+                let driver = SocketDriver(
+                    wakeup: loop.wakeup, gate: gate, tls: tls, connectionsPerEndpoint: connectionsPerEndpoint)
                 let handover = Mutex<EventLoop?>(loop)
                 let thread = try Thread.start(name: "concord-client") {
                     guard let loop = handover.withLock({ $0.take() }) else { return }
-                    let transportLoop = SocketTransportLoop(
-                        loop: loop, mailbox: mailbox, gate: gate, tls: tls,
-                        connectionsPerEndpoint: connectionsPerEndpoint)
-                    transportLoop.run()
+                    driver.run(loop)
                 }
-                self.mailbox = mailbox
+                self.driver = driver
                 self.gate = gate
                 self.thread = Mutex(thread)
             } catch {
@@ -52,7 +50,7 @@
         /// Stops the thread and closes all connections. In-flight requests fail before this method returns.
         public func close() {
             gate.close()
-            mailbox.post(.close)
+            driver.mailbox.post(.close)
             thread.withLock { $0.take() }?.join()
         }
 
@@ -64,7 +62,7 @@
                 throw .notSent("the method \(request.method) is not known")
             }
             let id = nextExchange.wrappingAdd(1, ordering: .relaxed).newValue
-            let patience = UInt64(max(1, timeout / .milliseconds(1)))
+            let patience = UInt64(max(1, timeout.clampedMilliseconds))
             let deadline = SystemClock.monotonicMilliseconds() + patience
             let call = SocketCall()
             let result = await withTaskCancellationHandler {
@@ -73,7 +71,7 @@
                         id: id, endpoint: endpoint, bytes: bytes, isResponseToHead: request.method == "HEAD",
                         deadline: deadline, continuation: continuation)
                     var isOpen = true
-                    let isWanted = call.post { isOpen = gate.pass { mailbox.post(.exchange(exchange)) } }
+                    let isWanted = call.post { isOpen = driver.start(exchange) }
                     if !isWanted {
                         continuation.resume(returning: .failure(.cancelled))
                     } else if !isOpen {
@@ -81,7 +79,7 @@
                     }
                 }
             } onCancel: {
-                if call.cancel() { mailbox.post(.cancel(id)) }
+                if call.cancel() { driver.mailbox.post(.cancel(id)) }
             }
             return try result.get()
         }
@@ -92,9 +90,9 @@
             writer.writeRequestLine(
                 method, target: [UInt8](request.target.utf8), host: [UInt8](endpoint.authority.utf8))
             for (name, value) in request.headers {
-                writer.writeHeaderText([UInt8](name.utf8))
+                writer.writeField(name)
                 writer.writeRaw(": ")
-                writer.writeHeaderText([UInt8](value.utf8))
+                writer.writeField(value)
                 writer.writeRaw("\r\n")
             }
             if let body = request.body {
@@ -115,6 +113,14 @@
             case "DELETE": .delete
             default: nil
             }
+        }
+    }
+
+    extension ByteWriter {
+        /// Like `writeHeaderText`, but copies text without control characters in one piece.
+        fileprivate mutating func writeField(_ text: String) {
+            let text = [UInt8](text.utf8)
+            if text.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) { writeRaw(text) } else { writeHeaderText(text) }
         }
     }
 

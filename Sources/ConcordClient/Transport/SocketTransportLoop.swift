@@ -2,7 +2,8 @@
     import ConcordBytes
     import ConcordLinux
 
-    /// The event loop of a `SocketTransport`. All methods run on the loop's thread.
+    /// The connections and exchanges of a `SocketTransport`. All methods run under the lock of `SocketDriver`, and all
+    /// except `sendAtOnce` on the transport's thread.
     final class SocketTransportLoop {
         private struct Pool {
             /// Idle connections. The most recently used one is reused first, so that surplus ones time out.
@@ -12,7 +13,16 @@
             var openCount = 0
         }
 
-        private let loop: EventLoop
+        typealias Outcome = (continuation: SocketContinuation, result: Result<TransportReply, TransportFailure>)
+
+        /// What the thread must do after a turn, once it has released the lock.
+        struct Turn {
+            let outcomes: [Outcome]
+            let nextDeadline: UInt64?
+            let isLast: Bool
+        }
+
+        private let wakeup: Wakeup
         private let mailbox: Mailbox<SocketCommand>
         private let gate: SocketGate
         private let tls: SocketTLS
@@ -27,33 +37,57 @@
         private var nextToken: UInt64 = 0
         /// A lower bound on the deadlines of all exchanges.
         private var earliestDeadline: UInt64?
+        /// Connections that were opened, closed or given another interest since epoll was last updated.
+        private var changed: [SocketConnection] = []
+        private var outcomes: [Outcome] = []
         private var isClosed = false
 
         init(
-            loop: consuming EventLoop, mailbox: Mailbox<SocketCommand>, gate: SocketGate, tls: SocketTLS,
+            wakeup: Wakeup, mailbox: Mailbox<SocketCommand>, gate: SocketGate, tls: SocketTLS,
             connectionsPerEndpoint: Int
         ) {
-            self.loop = loop
+            self.wakeup = wakeup
             self.mailbox = mailbox
             self.gate = gate
             self.tls = tls
             self.connectionsPerEndpoint = connectionsPerEndpoint
         }
 
-        /// Runs until the transport is closed.
-        func run() {
-            var ready: [ReadyDescriptor] = []
-            while !isClosed {
-                do {
-                    try loop.wait(until: earliestDeadline, into: &ready)
-                } catch {
-                    isClosed = true
-                }
-                for descriptor in ready { serve(descriptor) }
-                for command in mailbox.takeAll() { execute(command) }
-                expire()
+        /// Serves the ready connections, the mailbox and the deadlines.
+        func beginTurn(_ ready: [ReadyDescriptor]) {
+            for descriptor in ready { serve(descriptor) }
+            for command in mailbox.takeAll() { execute(command) }
+            expire()
+            if isClosed { end() }
+        }
+
+        func endTurn() -> Turn {
+            defer { outcomes = [] }
+            return Turn(outcomes: outcomes, nextDeadline: earliestDeadline, isLast: isClosed)
+        }
+
+        /// Starts the exchange on an idle connection, from any thread and without blocking.
+        /// - Returns: false, with nothing sent, if there is no such connection.
+        func sendAtOnce(_ exchange: SocketExchange) -> Bool {
+            guard let token = pools[exchange.endpoint]?.idle.popLast(), let connection = connections[token] else {
+                return false
             }
-            end()
+            let knownDeadline = earliestDeadline
+            defer {
+                if earliestDeadline != knownDeadline || !changed.isEmpty || !outcomes.isEmpty { wakeup.signal() }
+            }
+            // The member may have hung up since the last turn. Sending now would leave a write's outcome unknown.
+            guard case .waits = connection.receive(scratch) else {
+                forget(connection)
+                return false
+            }
+            earliestDeadline = min(earliestDeadline ?? exchange.deadline, exchange.deadline)
+            handle(connection.startSending(exchange), of: connection)
+            return true
+        }
+
+        func joinResolvers() {
+            for resolver in resolvers.values { resolver.join() }
         }
 
         private func execute(_ command: SocketCommand) {
@@ -74,11 +108,10 @@
             endExchanges { _ in .closed }
             for command in mailbox.takeAll() {
                 if case .exchange(let exchange) = command {
-                    exchange.continuation.resume(returning: .failure(.closed))
+                    finish(exchange, .failure(.closed))
                 }
             }
             connections = [:]
-            for resolver in resolvers.values { resolver.join() }
         }
 
         // MARK: Exchanges
@@ -92,6 +125,10 @@
             }
             pools[exchange.endpoint, default: Pool()].waiting.append(exchange)
             serveWaiting(exchange.endpoint)
+        }
+
+        private func finish(_ exchange: SocketExchange, _ result: Result<TransportReply, TransportFailure>) {
+            outcomes.append((exchange.continuation, result))
         }
 
         /// Opens connections for waiting exchanges, up to the per-endpoint limit.
@@ -112,14 +149,14 @@
                 pools[endpoint]?.waiting.removeAll { exchange in
                     guard let failure = failureFor(exchange) else { return false }
                     let reason = TransportFailure.notSent("all connections to \(endpoint) were busy")
-                    exchange.continuation.resume(returning: .failure(failure == .timedOut ? reason : failure))
+                    finish(exchange, .failure(failure == .timedOut ? reason : failure))
                     return true
                 }
             }
             for (token, exchange) in lookups {
                 guard let failure = failureFor(exchange) else { continue }
                 let reason = TransportFailure.notSent("timed out resolving \(exchange.endpoint)")
-                exchange.continuation.resume(returning: .failure(failure == .timedOut ? reason : failure))
+                finish(exchange, .failure(failure == .timedOut ? reason : failure))
                 lookups[token] = nil
                 pools[exchange.endpoint]?.openCount -= 1
                 touched.insert(exchange.endpoint)
@@ -129,7 +166,7 @@
                 let reason = TransportFailure.notSent("timed out connecting")
                 let unsent = failure == .timedOut && connection.isConnecting
                 connection.exchange = nil
-                exchange.continuation.resume(returning: .failure(unsent ? reason : failure))
+                finish(exchange, .failure(unsent ? reason : failure))
                 forget(connection)
                 touched.insert(connection.endpoint)
             }
@@ -201,7 +238,7 @@
                     let connection = SocketConnection(
                         token: token, endpoint: exchange.endpoint, socket: try StreamSocket.connect(to: address),
                         otherAddresses: addresses, exchange: exchange)
-                    try loop.watch(connection.socket.number, token: token, interest: .writable)
+                    changed.append(connection)
                     connections[token] = connection
                     return
                 } catch {
@@ -213,7 +250,7 @@
 
         private func giveUp(_ exchange: SocketExchange, _ reason: String) {
             pools[exchange.endpoint]?.openCount -= 1
-            exchange.continuation.resume(returning: .failure(.notSent(reason)))
+            finish(exchange, .failure(.notSent(reason)))
         }
 
         private func serve(_ ready: ReadyDescriptor) {
@@ -240,14 +277,19 @@
                     try connection.socket.startTLS(context, host: connection.endpoint.host)
                 }
             } catch {
-                connections[connection.token] = nil
-                connect(exchange, connection.otherAddresses, lastFailure: "\(error)")
-                serveWaiting(connection.endpoint)
-                return
+                return tryNextAddress(after: connection, exchange, error)
             }
             if connection.socket.isHandshaking { return watch(connection, .readable) }
             connection.isConnecting = false
             handle(connection.startSending(exchange), of: connection)
+        }
+
+        private func tryNextAddress(
+            after connection: SocketConnection, _ exchange: SocketExchange, _ error: SystemError
+        ) {
+            connections[connection.token] = nil
+            connect(exchange, connection.otherAddresses, lastFailure: "\(error)")
+            serveWaiting(connection.endpoint)
         }
 
         private func handle(_ progress: SocketConnection.Progress, of connection: SocketConnection) {
@@ -259,16 +301,16 @@
                 connection.exchange = nil
                 if exchange == nil || !keepsAlive {
                     forget(connection)
+                    serveWaiting(connection.endpoint)
                 } else {
                     release(connection)
                 }
-                exchange?.continuation.resume(returning: .success(reply))
-                serveWaiting(connection.endpoint)
+                if let exchange { finish(exchange, .success(reply)) }
             case .broken(let reason):
                 let exchange = connection.exchange
                 connection.exchange = nil
                 forget(connection)
-                exchange?.continuation.resume(returning: .failure(.interrupted(reason)))
+                if let exchange { finish(exchange, .failure(.interrupted(reason))) }
                 serveWaiting(connection.endpoint)
             }
         }
@@ -288,15 +330,24 @@
         private func watch(_ connection: SocketConnection, _ interest: Interest) {
             guard connection.interest != interest else { return }
             connection.interest = interest
-            do {
-                try loop.change(connection.socket.number, token: connection.token, interest: interest)
-            } catch {
+            changed.append(connection)
+        }
+
+        /// Returns a connection whose entry in epoll is out of date.
+        func takeChanged() -> (connection: SocketConnection, isOpen: Bool)? {
+            changed.popLast().map { ($0, connections[$0.token] != nil) }
+        }
+
+        func failedToWatch(_ connection: SocketConnection, _ error: SystemError) {
+            if connection.isConnecting, let exchange = connection.exchange {
+                tryNextAddress(after: connection, exchange, error)
+            } else {
                 handle(.broken("\(error)"), of: connection)
             }
         }
 
         private func forget(_ connection: SocketConnection) {
-            loop.unwatch(connection.socket.number)
+            changed.append(connection)
             connections[connection.token] = nil
             pools[connection.endpoint]?.openCount -= 1
             pools[connection.endpoint]?.idle.removeAll { $0 == connection.token }

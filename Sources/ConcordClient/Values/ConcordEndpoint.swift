@@ -25,7 +25,7 @@ public struct ConcordEndpoint: Hashable, Sendable {
 
     /// `HOST:PORT`, as sent in the `Host` header.
     public var authority: String {
-        host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        (host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]:" : host + ":") + String(port)
     }
 
     private static func hostAndPort(_ text: Substring) -> (String, UInt16)? {

@@ -210,6 +210,47 @@ enum TransportKind: String, CaseIterable, Sendable {
         #expect(member.seen.map(\.connection) == [0, 1])
     }
 
+    /// The caller sends such a request itself, while the transport's thread sleeps until a much later deadline.
+    @Test(arguments: [TransportFailure.timedOut, .cancelled, .closed])
+    func `an unanswered request on a reused connection ends and is sent once`(_ end: TransportFailure) async throws {
+        let member = try FakeMember { _, index in index == 0 ? .reply(status: 200, headers: [], body: "") : .silence }
+        defer { member.stop() }
+        let (transport, target) = (try SocketTransport(), try endpoint(member))
+        let request = TransportRequest(method: "PUT", target: "/a", body: [1])
+        _ = try await transport.send(request, to: target, timeout: .seconds(600))
+        let timeout: Duration = end == .timedOut ? .milliseconds(100) : .seconds(600)
+        let result = await withTaskGroup { group in
+            group.addTask { await failure(transport, request, target, timeout: timeout) }
+            while member.seen.count < 2, !Task.isCancelled { await Task.yield() }
+            if end == .cancelled { group.cancelAll() }
+            if end == .closed { transport.close() }
+            return await group.next()
+        }
+        #expect(result == end)
+        #expect(member.seen.map(\.connection) == [0, 0])
+    }
+
+    @Test func `callers that compete for idle connections each get their own reply`() async throws {
+        let member = try FakeMember { seen, index in
+            index % 50 == 49
+                ? .lastReply(status: 200, body: seen.target) : .reply(status: 200, headers: [], body: seen.target)
+        }
+        defer { member.stop() }
+        let (transport, target) = (try SocketTransport(connectionsPerEndpoint: 3), try endpoint(member))
+        try await withThrowingDiscardingTaskGroup { group in
+            for caller in 0..<4 {
+                group.addTask {
+                    for index in 0..<200 {
+                        let request = TransportRequest(method: "GET", target: "/\(caller)/\(index)")
+                        let reply = try await transport.send(request, to: target, timeout: .seconds(20))
+                        #expect(reply.body == [UInt8](request.target.utf8))
+                    }
+                }
+            }
+        }
+        #expect(member.seen.count == 800)
+    }
+
     @Test func `closing a transport fails pending and later requests`() async throws {
         let member = try FakeMember { _, _ in .silence }
         defer { member.stop() }

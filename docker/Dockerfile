@@ -8,7 +8,7 @@
 FROM swift:6.3-bookworm AS build
 
 RUN apt-get update -q \
-    && apt-get install -y -q --no-install-recommends libssl-dev \
+    && apt-get install -y -q --no-install-recommends libssl-dev ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     # Put OpenSSL's archives in a directory that the linker searches first, so that they are linked statically.
     && mkdir /static \
@@ -54,6 +54,8 @@ RUN groupadd --gid 7400 concord \
     && install -d -o concord -g concord -m 0700 /var/lib/concord
 
 COPY --from=build /programs/ /usr/local/bin/
+# The base image has no authorities. OpenSSL reads this file unless --ca-file or --tls-ca is given.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
 COPY --chmod=0755 docker/health /usr/local/bin/concord-health
 
 # Check that both programs run with only the base image's libraries.

@@ -52,11 +52,11 @@ start() { # member
 # Waits until all members are ready, and sets $leader.
 find_leader() {
     local deadline=$((SECONDS + 60)) status
-    until status=$("$bin/concord" status 2>/dev/null) && [ "$(grep -c '  ready$' <<<"$status")" = 3 ]; do
+    until status=$("$bin/concord" status 2>/dev/null) && [ "$(grep -c '  ready$' <<<"$status")" = 3 ] &&
+        leader=$(awk '$2 == "leader" { print $1; exit }' <<<"$status") && [ -n "$leader" ]; do
         [ $SECONDS -lt $deadline ] || fail "the cluster is not ready after a minute"
         sleep 0.2
     done
-    leader=$(awk '$2 == "leader" { print $1; exit }' <<<"$status")
 }
 
 for name in a b c; do start $name; done

@@ -101,6 +101,13 @@ struct TenantModel {
         if case .outcome(let outcome) = seen.answer, case .write(_, .key(let key), _) = seen.body {
             return check(outcome, ofKey: key)
         }
+        // The member list is authorized at its read barrier, and answered once the leader has added its positions.
+        if case .cluster = seen.body, case .served = seen.answer {
+            let wasAllowed = states[Int(seen.revisionMin.rawValue)...Int(seen.revision.rawValue)].contains {
+                $0.rights.allows(.cluster, to: seen.principal, clock: max($0.clock, seen.clock.lowerBound), $0.tree)
+            }
+            if wasAllowed { return nil }
+        }
         let state = states[Int(seen.revision.rawValue)]
         // The member decided at some time in this range, during which a token may have expired.
         let decisions = [seen.clock.lowerBound, seen.clock.upperBound].map {

@@ -34,7 +34,7 @@ import Testing
         Wrong(name: "condition none, spelled out", bytes: "04 09000000 0800 02000000 2f61 00", error: .invalid),
         Wrong(name: "condition 4", bytes: "04 09000000 0800 02000000 2f61 04", error: .invalid),
         Wrong(name: "kind 31", bytes: "1f 04000000 0000 0200", error: .invalid),
-        Wrong(name: "kind 48", bytes: "2b 04000000 0000 0200", error: .invalid),
+        Wrong(name: "kind 48", bytes: "30 04000000 0000 0200", error: .invalid),
         Wrong(name: "grant, flag 1", bytes: "20 0a000000 0100 0000000000000000", error: .invalid),
         Wrong(name: "1001 leases", bytes: "22 06000000 0000 e9030000", error: .tooLong),
         Wrong(name: "a claim, flag 2", bytes: "23 06000000 0200 00000000", error: .invalid),

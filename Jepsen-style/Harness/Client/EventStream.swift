@@ -43,10 +43,14 @@ package final class EventStream {
         return stream.reader.status == 200 ? .open(stream) : .refused(stream.reader.answer)
     }
 
+    /// The start of a complete line that was not JSON. Unlike a broken connection, no fault explains this.
+    private(set) var invalidLine: String?
+
     package func next(within time: Duration) -> Next {
         switch nextLine(within: time) {
         case .line(let line):
             do throws(HistoryError) { return .document(try HistoryValue(json: line)) } catch {
+                invalidLine = String(decoding: line.prefix(200), as: UTF8.self)
                 return .ended("a line is not valid JSON: \(error)")
             }
         case .quiet: return .quiet

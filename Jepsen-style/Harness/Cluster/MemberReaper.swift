@@ -11,7 +11,7 @@ final class MemberReaper: Sendable {
         members=
         while read -r member; do members="$members $member"; done
         for member in $members; do
-            grep -qF -e "$1" "/proc/$member/cmdline" "/proc/$member/environ" 2>/dev/null || continue
+            grep -qF -e "${1%/}/" "/proc/$member/cmdline" "/proc/$member/environ" 2>/dev/null || continue
             kill -KILL "$member"
             rm -f "/dev/shm/faketime_shm_$member" "/dev/shm/sem.faketime_sem_$member"
         done

@@ -39,7 +39,12 @@ final class ObjectWorkload: Workload {
     func actor(_ index: Int) -> any WorkloadActor { Client(workload: self, driver: makeDriver()) }
 
     func check(_ history: History, limits: CheckLimits) -> Verdict {
-        guard ["write", "add", "enqueue", "txn"].contains(where: { history.hasAnswer($0, with: nil) }) else {
+        let hasAppended = history.operations.contains { operation in
+            guard operation.function == "txn", operation.outcome == .ok, case .list(let steps) = operation.argument
+            else { return false }
+            return steps.contains { if case .list(let parts) = $0 { parts.first == .text("append") } else { false } }
+        }
+        guard hasAppended || ["write", "add", "enqueue"].contains(where: { history.hasAnswer($0, with: nil) }) else {
             return .unknown("no write was acknowledged")
         }
         var operations = history.operations

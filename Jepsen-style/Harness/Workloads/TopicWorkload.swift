@@ -52,6 +52,8 @@ private final class Subscriber: WorkloadActor {
     func step(_ client: WorkloadClient) {
         guard let stream else { return subscribe(client) }
         guard case .document(let document) = stream.next(within: Self.quietMax), document["type"] != .text("end") else {
+            // The checker reports this as malformed.
+            if let line = stream.invalidLine { client.deliver("message", .text(line), key: TopicWorkload.topic) }
             return self.stream = nil
         }
         guard document["type"] == .text("message") else { return }

@@ -113,7 +113,9 @@ private final class WatchActor: WorkloadActor {
             receive(document, client)
             if client.random.oneIn(10) { read(client) }
         case .quiet: if .now - lastHeard > Self.quietMax { self.stream = nil }
-        case .ended: self.stream = nil
+        case .ended:
+            if let line = stream.invalidLine { workload.report("a watch received invalid JSON: \(line)") }
+            self.stream = nil
         }
     }
 

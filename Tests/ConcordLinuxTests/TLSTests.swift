@@ -18,12 +18,12 @@ import Testing
     }
 
     @Test func `a client accepts only its authority's certificate for the host that it dialled`() throws {
-        let distrustful = try TLSContext(.client, identity: nil, authorities: stranger.identity.certificate)
+        let wrongCA = try TLSContext(.client, identity: nil, authorities: stranger.identity.certificate)
         let cases: [(TLSContext, String, String?)] = [
             (client, "a.test", nil), (client, "A.TEST.", nil), (client, "127.0.0.1", nil), (client, "::1", nil),
             (client, "b.test", "hostname mismatch"), (client, "a", "hostname mismatch"),
             (client, ".test", "invalid host name"), (client, "127.0.0.2", "IP address mismatch"),
-            (distrustful, "a.test", "unable to get local issuer certificate"),
+            (wrongCA, "a.test", "unable to get local issuer certificate"),
         ]
         for (context, host, failure) in cases {
             let session = TLSPair(context, server, host: host).client

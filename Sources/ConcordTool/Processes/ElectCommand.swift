@@ -16,7 +16,7 @@ extension ToolDeclaration {
     static let elect = CommandDeclaration(
         "elect", summary: "Runs a command on one candidate at a time, or shows who leads.",
         discussion: """
-            Start it on several hosts: one runs the command, and the others stand by. If leadership is lost, the \
+            Start it on several hosts: one runs the command, and the others wait. If leadership is lost, the \
             command's process group gets SIGTERM, then SIGKILL before another candidate can lead. concord then \
             campaigns again, and restarts the command when it wins. Signals sent to concord are forwarded to the group.
 

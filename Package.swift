@@ -140,6 +140,12 @@ let package = Package(
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
         program("concord-sim", ["ConcordSimulator", "ConcordLinux", "ConcordCommandLine"]),
+        program(
+            "concord-work",
+            [
+                "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
+                "ConcordModel", "ConcordBytes", "ConcordCommandLine",
+            ]),
 
         example("scheduler"),
         example("work-queue"),

@@ -52,6 +52,10 @@ import Testing
         "concord-bench": ["ConcordBench", "ConcordCommandLine"],
         "concord-jepsen": ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"],
         "concord-sim": ["ConcordSimulator", "ConcordLinux", "ConcordCommandLine"],
+        "concord-work": [
+            "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
+            "ConcordModel", "ConcordBytes", "ConcordCommandLine",
+        ],
     ]
 
     /// The system modules that each module may import. Unlisted modules use only the standard library.
@@ -72,6 +76,7 @@ import Testing
         "ConcordTrials": ["Foundation", "Glibc", "Synchronization"],
         "concord-jepsen": ["Foundation"],
         "concord-sim": ["Foundation", "Synchronization"],
+        "concord-work": ["Foundation"],
     ]
 
     @Test func `every module imports only its allowed modules`() {

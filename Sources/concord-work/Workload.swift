@@ -1,0 +1,86 @@
+/// The reason why a workload did not do the work that it stands for.
+struct WorkFailure: Error {
+    let reason: String
+
+    init(_ reason: String) {
+        self.reason = reason
+    }
+}
+
+/// The kinds of work whose cost `.ci/cost` tracks. A change to one of them needs new baselines.
+enum Workload: String, CaseIterable {
+    /// Writes of 64 bytes, 64 in a turn.
+    case put
+    /// Writes of 64 bytes, one in a turn.
+    case putOne = "put-one"
+    /// Linearizable reads, 64 in a turn.
+    case get
+    /// Transactions of 100 writes, one in a turn.
+    case txn
+    case imageWrite = "image-write"
+    case imageRead = "image-read"
+
+    private static let requestsPerTurn = 64
+    private static let putsPerTransaction = 100
+    private static let value = String(repeating: "v", count: 64)
+
+    var defaultKeys: Int { self == .imageWrite || self == .imageRead ? 10_000 : 1000 }
+
+    /// - Returns: the number of operations done, which is `count` rounded up to whole turns or images.
+    func run(count: Int, keys: Int) throws(WorkFailure) -> Int {
+        // All names have the same length, so that every request costs the same.
+        let paths = (0..<keys).map { "/load/key-\(1_000_000 + $0)" }
+        switch self {
+        case .put: return try serve(paths.map(Workload.put), count, perTurn: Workload.requestsPerTurn, paths)
+        case .putOne: return try serve(paths.map(Workload.put), count, perTurn: 1, paths)
+        case .get:
+            let requests = paths.map { Workload.request("GET", "/v1/kv" + $0) }
+            return try serve(requests, count, perTurn: Workload.requestsPerTurn, paths)
+        case .txn: return try serve(Workload.transactions(paths), count, perTurn: 1, paths)
+        case .imageWrite:
+            let work = try ImageWork(paths: paths)
+            for _ in stride(from: 0, to: count, by: keys) { try work.write { _ in } }
+        case .imageRead:
+            let work = try ImageWork(paths: paths)
+            var pieces: [[UInt8]] = []
+            try work.write { pieces.append($0) }
+            for _ in stride(from: 0, to: count, by: keys) { try work.read(pieces) }
+        }
+        return (count + keys - 1) / keys * keys
+    }
+
+    /// Creates the nodes at `paths` in a new cluster, and then sends it `requests` in a cycle.
+    private func serve(_ requests: [[UInt8]], _ count: Int, perTurn: Int, _ paths: [String]) throws(WorkFailure) -> Int
+    {
+        let cluster = try MemoryCluster()
+        try cluster.serve([Workload.put("/load")], 0..<1, expecting: "201")
+        try cluster.serve(paths.map(Workload.put), paths.indices, expecting: "201")
+        var done = 0
+        while done < count {
+            try cluster.serve(requests, done..<done + perTurn, expecting: "200")
+            done += perTurn
+        }
+        try cluster.checkAgreement()
+        return done
+    }
+
+    // MARK: Requests
+
+    private static func put(_ path: String) -> [UInt8] {
+        request("PUT", "/v1/kv" + path, body: value)
+    }
+
+    private static func transactions(_ paths: [String]) -> [[UInt8]] {
+        stride(from: 0, to: paths.count, by: putsPerTransaction).map { first in
+            let steps = (first..<first + putsPerTransaction).map {
+                #"{"op":"put","path":"\#(paths[$0 % paths.count])","value":"\#(value)"}"#
+            }
+            return request("POST", "/v1/txn", body: #"{"then":[\#(steps.joined(separator: ","))]}"#)
+        }
+    }
+
+    private static func request(_ method: String, _ target: String, body: String = "") -> [UInt8] {
+        let length = body.isEmpty ? "" : "Content-Length: \(body.utf8.count)\r\n"
+        return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: 127.0.0.1:7400\r\n\(length)\r\n\(body)".utf8)
+    }
+}

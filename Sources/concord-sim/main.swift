@@ -7,6 +7,9 @@ let environment = ProcessInfo.processInfo.environment
 if arguments.contains("--explore") {
     end(explore(arguments.filter { $0 != "--explore" }, environment: environment))
 }
+if arguments.contains("--distances") {
+    end(distances(arguments.filter { $0 != "--distances" }, environment: environment))
+}
 switch Program.start(SimulatorFlags.program, arguments: arguments, environment: environment) {
 case .run(let parsed): end(run(parsed))
 case .exit(let code): end(code)

@@ -38,6 +38,7 @@ package struct Bench {
         case "locks": try await locks()
         case "watches": try await watches()
         case "leases": try await leases()
+        case "nodes": try await nodes()
         case "overload": try await overload()
         case "failover": try await failover()
         case "durability": try await durability()

@@ -93,9 +93,8 @@ package enum BenchDeclaration {
             .init("durability", "Check that acknowledged writes survive a crash of all members"),
         ],
         subcommands: [
-            put, get, call, locks, watches, leases, overload, compare, compareBuilds, compareTLS, failover, durability,
-            frozenLeader,
-            rollingUpgrade, disk, snapshot, followerCatchUp,
+            put, get, call, locks, watches, leases, nodes, overload, compare, compareBuilds, compareTLS, failover,
+            durability, frozenLeader, rollingUpgrade, disk, snapshot, followerCatchUp,
         ])
 
     private static let load: [any FlagProtocol] = [

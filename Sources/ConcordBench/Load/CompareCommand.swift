@@ -23,7 +23,7 @@ extension Bench {
         let report = try await withCluster { cluster in
             (try await compare(cluster, baselines), true)
         }
-        print(isJSON ? BenchJSON.text(of: report) : report.text(ratioTitle: "Concord is"))
+        self.report(report, text: report.text(ratioTitle: "Concord is"), goals: [])
         return .success
     }
 
@@ -50,7 +50,7 @@ extension Bench {
             }
             return (report, true)
         }
-        print(isJSON ? BenchJSON.text(of: report) : report.text(ratioTitle: "this build is"))
+        self.report(report, text: report.text(ratioTitle: "this build is"), goals: [])
         return .success
     }
 
@@ -63,21 +63,32 @@ extension Bench {
             }
             return (report, true)
         }
-        print(isJSON ? BenchJSON.text(of: report) : report.text(ratioTitle: "secured is"))
+        self.report(report, text: report.text(ratioTitle: "secured is"), goals: [])
         return .success
     }
 
     private func compare(_ clusters: [TestCluster], names: [String]) async throws -> ContestReport {
-        let leaders = [try await clusters[0].waitForLeader(), try await clusters[1].waitForLeader()]
         for cluster in clusters { try await fill(cluster) }
         var report = ContestReport(parsed, services: names)
+        try await alternate(clusters, into: &report)
+        return report
+    }
+
+    /// Runs the rounds of `report` on two clusters.
+    /// - Parameter adjust: changes the plan for the cluster with the given index.
+    func alternate(
+        _ clusters: [TestCluster], into report: inout ContestReport,
+        adjust: (Int, inout LoadPlan) -> Void = { _, _ in }
+    ) async throws {
+        let leaders = [try await clusters[0].waitForLeader(), try await clusters[1].waitForLeader()]
         try report.runRounds(probing: dataDirectory) { round, plan, contest in
             // Alternate the order, so that neither cluster benefits from running first.
             for index in round % 2 == 0 ? [0, 1] : [1, 0] {
+                var plan = plan
+                adjust(index, &plan)
                 contest.entries[index].add(try measure(plan, leaders[index], of: clusters[index]))
             }
         }
-        return report
     }
 
     // MARK: Shared helpers

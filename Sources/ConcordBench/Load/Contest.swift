@@ -44,15 +44,6 @@ package struct Contest: Encodable, Sendable {
     var clients: Int
     var entries: [Entry]
 
-    /// Returns every combination of workload and client count.
-    static func all(_ parsed: ParsedArguments, services: [String]) -> [Contest] {
-        parsed[BenchDeclaration.work].flatMap { work in
-            parsed[BenchDeclaration.clients].map { clients in
-                Contest(work: work, clients: clients, entries: services.map { Entry(service: $0) })
-            }
-        }
-    }
-
     /// The workload that corresponds to the `--work` name.
     var plannedWork: LoadPlan.Work {
         switch work {
@@ -79,11 +70,31 @@ struct ContestReport: Encodable {
     }
 
     init(_ parsed: ParsedArguments, services: [String]) {
+        self.init(
+            parsed, works: parsed[BenchDeclaration.work], valueBytes: parsed[BenchDeclaration.valueBytes],
+            keys: parsed[BenchDeclaration.keys], services: services)
+    }
+
+    /// Plans a contest for every combination of workload and client count.
+    init(_ parsed: ParsedArguments, works: [String], valueBytes: Int, keys: Int, services: [String]) {
         rounds = parsed[BenchDeclaration.compareRounds]
         seconds = parsed[BenchDeclaration.compareSeconds]
-        valueBytes = parsed[BenchDeclaration.valueBytes]
-        keys = parsed[BenchDeclaration.keys]
-        contests = Contest.all(parsed, services: services)
+        self.valueBytes = valueBytes
+        self.keys = keys
+        contests = works.flatMap { work in
+            parsed[BenchDeclaration.clients].map { clients in
+                Contest(work: work, clients: clients, entries: services.map { Contest.Entry(service: $0) })
+            }
+        }
+    }
+
+    /// Returns a goal for the first service's write rate relative to the second's, for each number of clients.
+    func ratioGoals(_ name: String, atLeast bound: Double, applies: Bool) -> [Goal] {
+        contests.filter { $0.work == "put" }.map { contest in
+            Goal(
+                "writes of \(contest.clients) clients \(name)", contest.entries[0].ratio(to: contest.entries[1]),
+                atLeast: bound, "×", applies: applies)
+        }
     }
 
     /// Runs a short warm-up round, followed by the measured rounds.
@@ -136,7 +147,6 @@ struct ContestReport: Encodable {
             Medians of \(rounds) alternating rounds of \(seconds) s, ratios too; \(valueBytes)-byte values, \(keys) keys, \
             requests to the leader, three members and the load on this machine.
             \(ProbeOutput.summary(probes))
-            Command: `\(Bench.commandLine)`
             """
     }
 }

@@ -181,6 +181,31 @@ enum LoadRunner {
         }
     }
 
+    /// Creates many nodes quickly, in a cluster without access control.
+    /// - Parameter step: returns the step of a transaction that writes a key.
+    static func fillInTransactions(at endpoint: HostAndPort, keys: Int, step: (Int) -> String) throws {
+        let (steps, width) = (LoadRequests.transactionSteps, 16)
+        var connections = try HTTPConnections(width, to: [endpoint])
+        _ = try connections.ask([HTTPConnection.request("PUT", "/v1/kv\(LoadKeys.parent)", body: "")])
+        var line = ProgressLine()
+        defer { line.clear() }
+        for first in stride(from: 0, to: keys, by: steps * width) {
+            line.show("\(first) of \(keys) nodes")
+            let requests = stride(from: first, to: min(keys, first + steps * width), by: steps).map { start in
+                LoadRequests.transaction((start..<min(keys, start + steps)).map(step))
+            }
+            // An election can fail a batch, and so can a new cluster that has not raised its feature level yet.
+            try Polling.wait(for: "nodes to be written", seconds: 30) {
+                do {
+                    return try connections.ask(requests).count == requests.count
+                } catch {
+                    connections = try HTTPConnections(width, to: [endpoint])
+                    throw error
+                }
+            }
+        }
+    }
+
     /// Runs a plan, by default after a short warm-up, and measures throughput, latency and CPU time.
     static func measure(_ plan: LoadPlan, threads: Int, servers: [Int32], warmsUp: Bool = true) throws -> LoadRow {
         if warmsUp {

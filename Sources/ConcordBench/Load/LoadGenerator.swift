@@ -5,6 +5,8 @@ package import ConcordLinux
 package struct LoadPlan: Sendable {
     package enum Work: Equatable, Sendable {
         case put
+        /// A write whose request is assembled when it is sent, because there are too many keys to do so in advance.
+        case scatteredPut
         /// A linearizable read.
         case get
         /// A read of the contacted member's local state.
@@ -98,7 +100,7 @@ package final class LoadGenerator {
     private var clients: [Client] = []
     private var broken: [Int] = []
     private var random: SeededRandom
-    private let requests: LoadRequests
+    private var requests: LoadRequests
     private var outcome = LoadOutcome()
 
     /// Connects all clients.

@@ -1,17 +1,27 @@
-import ConcordBytes
+package import ConcordBytes
 
 /// A workload's requests, serialised in advance because the generator competes with the servers for CPU.
-struct LoadRequests {
-    let all: [[UInt8]]
+package struct LoadRequests {
+    /// The number of writes in a transaction.
+    package static let transactionSteps = 100
+
+    package private(set) var all: [[UInt8]]
     /// The number of consecutive requests that make up one operation.
     private let perOperation: Int
+    /// For scattered writes, the number of keys and the bytes before and after a key's path.
+    private var template: (keys: Int, head: [UInt8], tail: [UInt8])?
 
-    init(_ plan: LoadPlan) {
+    package init(_ plan: LoadPlan) {
+        let value = String(repeating: "x", count: plan.valueBytes)
         switch plan.work {
         case .put, .get, .localGet:
             perOperation = 1
-            let value = String(repeating: "x", count: plan.valueBytes)
             all = (0..<plan.keys).map { LoadRequests.request(plan, "/v1/kv\(LoadKeys.path($0))", value) }
+        case .scatteredPut:
+            perOperation = 1
+            all = Array(repeating: [], count: plan.clients)
+            let head = [UInt8]("PUT /v1/kv".utf8)
+            template = (plan.keys, head, Array(LoadRequests.request(plan, "/v1/kv", value).dropFirst(head.count)))
         case .lock(let leases, let isShared):
             perOperation = 2
             all = (plan.firstClient..<plan.firstClient + plan.clients).flatMap { client in
@@ -25,17 +35,34 @@ struct LoadRequests {
         }
     }
 
+    /// Returns the step of a transaction that writes one node. `value` must need no escaping.
+    static func putStep(_ key: Int, value: String, lease: String? = nil) -> String {
+        let owner = lease.map { #","lease":"\#($0)""# } ?? ""
+        return #"{"op":"put","path":"\#(LoadKeys.path(key))","value":"\#(value)"\#(owner)}"#
+    }
+
+    static func transaction(_ steps: [String], token: String? = nil) -> [UInt8] {
+        HTTPConnection.request("POST", "/v1/txn", body: #"{"then":[\#(steps.joined(separator: ","))]}"#, token: token)
+    }
+
     private static func request(_ plan: LoadPlan, _ path: String, _ value: String) -> [UInt8] {
         switch plan.work {
-        case .put: HTTPConnection.request("PUT", path, body: value, token: plan.credentials.token)
+        case .put, .scatteredPut: HTTPConnection.request("PUT", path, body: value, token: plan.credentials.token)
         case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local", token: plan.credentials.token)
         case .get, .lock: HTTPConnection.request("GET", path, token: plan.credentials.token)
         }
     }
 
     /// Returns the index of the first request of a client's next operation.
-    func first(client: Int, _ random: inout SeededRandom) -> Int {
-        perOperation == 1 ? Int(random.below(UInt64(all.count))) : client * perOperation
+    package mutating func first(client: Int, _ random: inout SeededRandom) -> Int {
+        if let template {
+            all[client].removeAll(keepingCapacity: true)
+            all[client] += template.head
+            all[client] += LoadKeys.path(Int(random.below(UInt64(template.keys)))).utf8
+            all[client] += template.tail
+            return client
+        }
+        return perOperation == 1 ? Int(random.below(UInt64(all.count))) : client * perOperation
     }
 
     func isLast(_ request: Int) -> Bool { request % perOperation == perOperation - 1 }

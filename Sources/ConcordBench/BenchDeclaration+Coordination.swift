@@ -8,6 +8,9 @@ extension BenchDeclaration {
     static let connections = Flag(
         "connections", .integer(in: 1...60_000), default: "10000",
         help: "Number of watchers, each on its own connection, spread across the members.")
+    static let perConnection = Flag(
+        "per-connection", .integer(in: 1...WatchLoad.watchesPerStreamMax), default: "1",
+        help: "Number of watches that share each connection's stream.")
     static let depth = Flag(
         "depth", .list(of: .integer(in: 1...1000)), default: "1,8",
         help: "Maximum number of changes awaiting delivery. Each value gets its own run.")
@@ -42,14 +45,16 @@ extension BenchDeclaration {
         discussion: """
             On a temporary cluster, all watchers watch one node. One client updates it whenever fewer than --depth \
             changes are awaiting delivery. Exits with 1 if a watcher misses a change or receives one twice or out of \
-            order.
+            order. With --per-connection, each stream watches that many nodes, and a change is a transaction that writes \
+            them all.
 
             Memory is measured as growth of the members' resident set (VmRSS). The cost of a connection is taken after \
             three reads on each. The cost of a watch is the further growth after each has received one change.
             """,
-        flags: [membersCount, connections, depth, watchSeconds, watchValueBytes],
+        flags: [membersCount, connections, perConnection, depth, watchSeconds, watchValueBytes],
         examples: [
             .init("watches --connections 10000", "Ten thousand watchers at three members"),
+            .init("watches --connections 100 --per-connection 100", "Ten thousand watches on shared streams"),
             .init("watches --members 1 --connections 8000 --depth 1", "Put all watchers on a single member"),
         ])
 

@@ -11,8 +11,8 @@ extension BenchDeclaration {
     static let stateWriters = Flag(
         "writers", .integer(in: 1...1000), default: "16", help: "Number of concurrent writers.")
     static let snapshots = Flag(
-        "snapshots", .integer(in: 1...1000), default: "3",
-        help: "Minimum number of snapshots per member during the overwrite phase.")
+        "snapshots", .integer(in: 1...1000), default: "2",
+        help: "Minimum number of snapshots per member during the overwrite phase. Two enclose a time without one.")
     static let snapshotAfter = Flag(
         "snapshot-after", .size(in: 4096...(1 << 40)), default: "64MiB",
         help: "Passed to the servers as --snapshot-after.")

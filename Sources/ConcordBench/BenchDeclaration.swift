@@ -36,6 +36,7 @@ package enum BenchDeclaration {
 
     static let rounds = Flag("rounds", .integer(in: 1...100_000), default: "20", help: "Number of rounds.")
     static let stop = Switch("stop", help: "Send SIGTERM instead of SIGKILL, so that the leader can hand over.")
+    static let freeze = Switch("freeze", help: "Send SIGSTOP instead of SIGKILL, so that no connection closes.")
     static let writers = Flag("writers", .integer(in: 1...1000), default: "16", help: "Number of concurrent writers.")
     static let minimumWrites = Flag(
         "writes", .integer(in: 1...1_000_000), default: "1000", help: "Minimum number of acknowledged writes per round."
@@ -63,8 +64,11 @@ package enum BenchDeclaration {
     static let compareSeconds = Flag(
         "seconds", short: "s", .integer(in: 1...3600), default: "3", help: "Duration of each run, in seconds.")
     static let work = Flag(
-        "work", .list(of: .choice(of: ["put", "get", "local-get"])), default: "put,get,local-get",
-        help: "The workloads to compare.")
+        "work", .list(of: .choice(of: ["put", "get", "local-get", "txn"])), default: "put,get,local-get",
+        help: "The workloads to compare. txn counts each of the 100 writes of a transaction.")
+    static let plot = OptionalFlag("plot", .path("FILE.svg"), help: "Also draw the results into this SVG file.")
+    static let manyMembers = Flag(
+        "members", .integer(in: 1...9), default: "7", help: "Number of members to compare with three.")
     static let withToken = Switch("with-token", help: "Also require a token in the cluster with TLS.")
     static let comparedBuild = Flag(
         required: "old", .path("CONCORDD"), help: "Server binary to compare against.")
@@ -93,8 +97,9 @@ package enum BenchDeclaration {
             .init("durability", "Check that acknowledged writes survive a crash of all members"),
         ],
         subcommands: [
-            put, get, call, locks, watches, leases, nodes, overload, compare, compareBuilds, compareTLS, failover,
-            durability, frozenLeader, rollingUpgrade, disk, snapshot, followerCatchUp,
+            put, get, transactions, latency, call, locks, watches, idleWatches, stalledWatcher, leases, leaseExpiry,
+            nodes, overload, compare, compareBuilds, compareTLS, compareMembers, failover, durability, frozenLeader,
+            rollingUpgrade, disk, snapshot, followerCatchUp,
         ])
 
     private static let load: [any FlagProtocol] = [
@@ -118,6 +123,12 @@ package enum BenchDeclaration {
             .init("get --local --target all", "Local reads at every member"),
         ])
 
+    private static let transactions = CommandDeclaration(
+        "txn", summary: "Writes values in transactions of 100, in a closed loop.",
+        discussion: "Rates and CPU time count each write. Latencies and errors are those of whole transactions.",
+        flags: load,
+        examples: [.init("txn --clients 4,16,64", "Three numbers of clients")])
+
     private static let compare = CommandDeclaration(
         "compare", summary: "Compares Concord with etcd or ZooKeeper in alternating rounds.",
         discussion: """
@@ -128,7 +139,7 @@ package enum BenchDeclaration {
             """,
         flags: [
             compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, baselines, baselineScript,
-            baselinePrograms,
+            baselinePrograms, plot,
         ],
         examples: [.init("compare --peers etcd --clients 1,64,256", "Compare with etcd, as a Markdown table")])
 
@@ -139,7 +150,7 @@ package enum BenchDeclaration {
             values and keys. Requests go to the leader, and the median of the rounds is reported. See \
             Jepsen-style/rolling-upgrade for how to build an older commit.
             """,
-        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, comparedBuild],
+        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, comparedBuild, plot],
         examples: [
             .init("compare-builds --old /tmp/previous/concordd --work put,get", "Compare writes and reads")
         ])
@@ -150,8 +161,17 @@ package enum BenchDeclaration {
             Runs two local three-member clusters. One uses TLS on both ports, and the other uses none. \
             Needs the concord program next to the server.
             """,
-        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, withToken],
+        flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, withToken, plot],
         examples: [.init("compare-tls --clients 64 --work put,get", "Compare writes and reads")])
+
+    private static let compareMembers = CommandDeclaration(
+        "compare-members", summary: "Compares the write rate of a larger cluster with that of three members.",
+        discussion: """
+            Runs two local clusters in alternating rounds. All members share this machine's processors and disk, so the \
+            result shows the total work of a write rather than the capacity of separate machines.
+            """,
+        flags: [manyMembers, compareRounds, compareSeconds, growthClients, valueBytes, keys, threads, plot],
+        examples: [.init("compare-members --members 7", "Seven members against three")])
 
     private static let failover = CommandDeclaration(
         "failover", summary: "Repeatedly kills the leader and measures how long writes stall.",
@@ -160,9 +180,10 @@ package enum BenchDeclaration {
             member, and measures the time from the signal to the response. The old leader is restarted before the next \
             round.
             """,
-        flags: [rounds, stop, writers],
+        flags: [rounds, stop, freeze, writers],
         examples: [
             .init("failover --rounds 200", "kill -9, two hundred times"),
+            .init("failover --freeze --rounds 100", "Freeze the leader a hundred times"),
             .init("failover --stop", "Use graceful shutdowns instead"),
         ])
 

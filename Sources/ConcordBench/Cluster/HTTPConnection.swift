@@ -60,6 +60,26 @@ final class HTTPConnections {
         }
     }
 
+    /// Starts a watch stream on every connection, and waits until all have begun.
+    /// - Parameter request: returns the request for the connection with the given index.
+    func beginWatches(_ request: (Int) -> [UInt8]) throws {
+        for first in stride(from: 0, to: all.count, by: WatchLoad.setUpInFlightMax) {
+            let part = first..<min(all.count, first + WatchLoad.setUpInFlightMax)
+            for index in part { try all[index].send(request(index)) }
+            let deadline = SystemClock.monotonicMilliseconds() + 30_000
+            for connection in all[part] {
+                var line = WatchScanner.next(&connection.input)
+                while line == nil,
+                    try connection.stream.receive(into: &connection.input, scratch: scratch, deadline: deadline)
+                {
+                    line = WatchScanner.next(&connection.input)
+                }
+                if case .ended(let text) = line { throw TestCluster.Failure(description: "a watch has ended: \(text)") }
+                guard line == .begun else { throw TestCluster.Failure(description: "a watch did not begin") }
+            }
+        }
+    }
+
     /// Sends each request on its own connection, beginning with connection `first`.
     /// - Returns: the response bodies.
     /// - Throws: if any request does not succeed within `seconds`.

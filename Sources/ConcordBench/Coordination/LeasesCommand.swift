@@ -112,13 +112,17 @@ extension Bench {
     }
 
     private func show(_ output: Output) {
-        if isJSON { return print(BenchJSON.text(of: output)) }
-        print(
+        let text =
             "\(output.leases) leases of \(output.ttlMilliseconds) ms, granted in \(NumberFormat.text(output.grantSeconds)) s: "
-                + "\(output.renewals) renewals in \(NumberFormat.text(output.seconds)) s, \(output.batch) a request, made "
-                + "\(output.entries) entries in the log and took \(NumberFormat.text(output.leaderPercent)) % of a processor of "
-                + "the leader, which used \(NumberFormat.text(output.idlePercent)) % without leases; a request took "
-                + "\(NumberFormat.text(output.p50Milliseconds)) ms (median), "
-                + "\(NumberFormat.text(output.p99Milliseconds)) ms (p99)")
+            + "\(output.renewals) renewals in \(NumberFormat.text(output.seconds)) s, \(output.batch) a request, made "
+            + "\(output.entries) entries in the log and took \(NumberFormat.text(output.leaderPercent)) % of a processor of "
+            + "the leader, which used \(NumberFormat.text(output.idlePercent)) % without leases; a request took "
+            + "\(NumberFormat.text(output.p50Milliseconds)) ms (median), "
+            + "\(NumberFormat.text(output.p99Milliseconds)) ms (p99)"
+        let goals = [
+            Goal("log entries", Double(output.entries), atMost: 0, ""),
+            Goal("leader's CPU use", output.leaderPercent, atMost: 2, "%", applies: output.leases == 100_000),
+        ]
+        report(output, text: text, goals: goals)
     }
 }

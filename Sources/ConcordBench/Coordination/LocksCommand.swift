@@ -48,7 +48,6 @@ extension Bench {
     }
 
     private func show(_ output: Output) {
-        if isJSON { return print(BenchJSON.text(of: output)) }
         var table = TextTable([
             ("work", .left), ("clients", .right), ("ops/s", .right), ("least – most", .right),
             ("of the writes", .right), ("p50 ms", .right), ("p99 ms", .right), ("server CPU µs/op", .right),
@@ -66,13 +65,19 @@ extension Bench {
                 NumberFormat.text(Sample(entry.serverMicroseconds).median), "\(entry.errors)",
             ])
         }
-        print(
-            """
+        let text = """
             \(table.markdown())
             Medians of \(output.rounds) alternating rounds of \(output.seconds) s, ratios too; requests to the leader, three \
             members and the load on this machine.
             \(ProbeOutput.summary(output.probes))
-            Command: `\(Bench.commandLine)`
-            """)
+            """
+        let rates = output.works.map { Sample($0.entries[0].operationsPerSecond).median }
+        let goals = [
+            Goal("lock-release pairs of one client", rates[1], atLeast: 1200, "ops/s"),
+            Goal(
+                "hand-offs among 100 waiters", rates[2], atLeast: 1500, "ops/s", applies: output.works[2].clients == 100
+            ),
+        ]
+        report(output, text: text, goals: goals)
     }
 }

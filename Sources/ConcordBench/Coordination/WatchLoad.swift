@@ -1,8 +1,8 @@
 import ConcordBytes
 import ConcordLinux
 
-/// Drives one writer and many watchers of a single node from one thread. Checks that every watcher receives every
-/// change exactly once and in order.
+/// Drives one writer and many watchers of the same nodes from one thread. Checks that every watch receives every change
+/// exactly once and in order.
 final class WatchLoad {
     struct Outcome {
         /// The time from sending a write to its delivery, recorded once per watcher.
@@ -13,10 +13,11 @@ final class WatchLoad {
 
     private final class Watcher {
         let connection: HTTPConnection
-        /// The number of changes received.
-        var seen = 0
+        /// The number of changes that each of the connection's watches has received.
+        var seen: [Int]
 
-        init(_ connection: HTTPConnection) {
+        init(_ connection: HTTPConnection, watches: Int) {
+            seen = Array(repeating: 0, count: watches)
             self.connection = connection
         }
     }
@@ -25,7 +26,7 @@ final class WatchLoad {
         var startedAt: UInt64
         /// The revision reported to the first watcher that received this change.
         var revision: UInt64 = 0
-        var watchersReached = 0
+        var watchesReached = 0
     }
 
     /// How long watchers may take to receive the outstanding changes after a run.
@@ -33,6 +34,9 @@ final class WatchLoad {
     /// The requests in flight while connections and watches are set up. A burst of thousands would raise the members'
     /// peak memory, which would then be mistaken for the cost of a watch.
     static let setUpInFlightMax = 60
+    /// The server's limits.
+    static let watchesPerStreamMax = 100
+    static let streamsPerMemberMax = 8000
 
     private let loop: EventLoop
     private let scratch = ScratchBuffer()
@@ -44,24 +48,30 @@ final class WatchLoad {
     /// The number of changes that every watcher has received.
     private var completed = 0
     private var isWriting = false
-    private var begun = 0
     private var latency = Histogram()
 
-    /// Starts a watch on `path` on each connection.
-    init(_ connections: [HTTPConnection], path: String, valueBytes: Int, writer endpoint: HostAndPort) throws {
+    /// Starts a watch on each of `paths` on each connection. A change writes all of them, in one transaction.
+    init(_ connections: HTTPConnections, paths: [String], valueBytes: Int, writer endpoint: HostAndPort) throws {
         loop = try EventLoop()
-        watchers = connections.map(Watcher.init)
+        watchers = connections.all.map { Watcher($0, watches: paths.count) }
         writer = try HTTPConnection(endpoint)
-        change = HTTPConnection.request("PUT", "/v1/kv\(path)", body: String(repeating: "x", count: valueBytes))
-        let watch = HTTPConnection.request("GET", "/v1/watch?path=\(path)&timeout=30s")
-        try loop.watch(writer.stream.socket.number, token: UInt64(connections.count), interest: .readable)
-        for (index, connection) in connections.enumerated() {
+        let value = String(repeating: "x", count: valueBytes)
+        change =
+            paths.count == 1
+            ? HTTPConnection.request("PUT", "/v1/kv\(paths[0])", body: value)
+            : LoadRequests.transaction(paths.map { LoadRequests.putStep($0, value: value) })
+        let watch = WatchLoad.request(paths)
+        try connections.beginWatches { _ in watch }
+        for (index, connection) in (connections.all + [writer]).enumerated() {
             try loop.watch(connection.stream.socket.number, token: UInt64(index), interest: .readable)
-            try connection.send(watch)
-            guard (index + 1) % WatchLoad.setUpInFlightMax == 0 || index + 1 == connections.count else { continue }
-            let deadline = SystemClock.monotonicNanoseconds() + WatchLoad.drainNanoseconds
-            try wait(until: deadline, for: "every watch to begin") { begun == index + 1 }
         }
+    }
+
+    /// Returns the request for a stream that watches `paths`. With several, each watch has its index as its id.
+    static func request(_ paths: [String]) -> [UInt8] {
+        if paths.count == 1 { return HTTPConnection.request("GET", "/v1/watch?path=\(paths[0])&timeout=30s") }
+        let watches = paths.enumerated().map { #"{"id":"\#($0)","path":"\#($1)"}"# }.joined(separator: ",")
+        return HTTPConnection.request("POST", "/v1/watch?timeout=30s", body: #"{"watches":[\#(watches)]}"#)
     }
 
     /// Writes for `seconds`, then waits until every watcher has received every change.
@@ -132,15 +142,19 @@ final class WatchLoad {
         let now = SystemClock.monotonicNanoseconds()
         while let line = WatchScanner.next(&watcher.connection.input) {
             switch line {
-            case .begun: begun += 1
-            case .events(let revision): try take(revision, watcher, now)
+            case .begun: break
+            case .events(let revision): try take(revision, watcher, watch: 0, now)
+            case .sharedEvents(let watch, let revision): try take(revision, watcher, watch: Int(clamping: watch), now)
             case .ended(let text): throw TestCluster.Failure(description: "a watch has ended: \(text)")
             }
         }
     }
 
-    private func take(_ revision: UInt64, _ watcher: Watcher, _ now: UInt64) throws {
-        let index = watcher.seen
+    private func take(_ revision: UInt64, _ watcher: Watcher, watch: Int, _ now: UInt64) throws {
+        guard watch < watcher.seen.count else {
+            throw TestCluster.Failure(description: "a watcher received events for an unknown watch, at \(revision)")
+        }
+        let index = watcher.seen[watch]
         guard index < changes.count else {
             throw TestCluster.Failure(description: "a watcher received more changes than were written, at \(revision)")
         }
@@ -149,9 +163,9 @@ final class WatchLoad {
             throw TestCluster.Failure(
                 description: "a watcher received revision \(revision), and another \(changes[index].revision) instead")
         }
-        watcher.seen += 1
-        changes[index].watchersReached += 1
-        if changes[index].watchersReached == watchers.count { completed = index + 1 }
+        watcher.seen[watch] += 1
+        changes[index].watchesReached += 1
+        if changes[index].watchesReached == watchers.count * watcher.seen.count { completed = index + 1 }
         latency.record(now - changes[index].startedAt)
     }
 }

@@ -7,11 +7,15 @@ package enum WatchScanner {
         case begun
         /// The events of one revision.
         case events(revision: UInt64)
+        /// The events of one revision for one watch of a shared stream, whose ids are numbers.
+        case sharedEvents(watch: UInt64, revision: UInt64)
         /// The member rejected or closed the watch.
         case ended(String)
     }
 
     private static let eventsPrefix = [UInt8]("{\"type\":\"events\",\"revision\":".utf8)
+    private static let sharedPrefix = [UInt8]("{\"type\":\"events\",\"id\":\"".utf8)
+    private static let afterID = [UInt8]("\",\"revision\":".utf8)
     private static let endPrefix = [UInt8]("{\"type\":\"end\"".utf8)
     private static let headPrefix = [UInt8]("HTTP/1.1 ".utf8)
     private static let successPrefix = [UInt8]("HTTP/1.1 200".utf8)
@@ -36,6 +40,13 @@ package enum WatchScanner {
         case UInt8(ascii: "{"):
             if begins(input, count, with: eventsPrefix) {
                 return .events(revision: number(input, from: eventsPrefix.count, count))
+            }
+            if begins(input, count, with: sharedPrefix) {
+                var end = sharedPrefix.count
+                while end < count, input[end] != UInt8(ascii: "\"") { end += 1 }
+                return .sharedEvents(
+                    watch: number(input, from: sharedPrefix.count, end),
+                    revision: number(input, from: min(count, end + afterID.count), count))
             }
             return begins(input, count, with: endPrefix) ? .ended(text(input, count)) : nil
         case UInt8(ascii: "H") where begins(input, count, with: headPrefix):

@@ -28,6 +28,7 @@ extension Bench {
         }
 
         var connections: Int
+        var watchesPerConnection: Int
         var members: Int
         var valueBytes: Int
         var runs: [Run] = []
@@ -39,6 +40,7 @@ extension Bench {
 
         private enum CodingKeys: String, CodingKey {
             case connections, members, runs, probes
+            case watchesPerConnection = "watches_per_connection"
             case valueBytes = "value_bytes"
             case bytesPerConnection = "bytes_per_connection"
             case noiseBytes = "noise_bytes_per_connection"
@@ -47,7 +49,7 @@ extension Bench {
     }
 
     /// File descriptors needed in addition to the watchers' sockets.
-    private static let otherDescriptors = 100
+    static let otherDescriptors = 100
 
     func watches() async throws -> ExitCode {
         let count = parsed[BenchDeclaration.connections]
@@ -58,7 +60,8 @@ extension Bench {
                     + "files; raise the limit (ulimit -Hn), or ask for fewer with --connections")
         }
         var output = Output(
-            connections: count, members: parsed[BenchDeclaration.membersCount],
+            connections: count, watchesPerConnection: parsed[BenchDeclaration.perConnection],
+            members: parsed[BenchDeclaration.membersCount],
             valueBytes: parsed[BenchDeclaration.watchValueBytes],
             probes: ProbeOutput(try Probes.measure(in: dataDirectory)))
         note(output.probes.text)
@@ -78,36 +81,26 @@ extension Bench {
     /// Opens the connections and then starts the watches, measuring the members' memory growth after each step.
     private func beginWatches(_ cluster: TestCluster, _ output: inout Output) async throws -> WatchLoad {
         let leader = try await cluster.waitForLeader()
-        let path = "\(LoadKeys.parent)/watched"
+        let paths = (0..<output.watchesPerConnection).map(LoadKeys.path)
         let client = try cluster.client()
         defer { client.shutdown() }
-        try await client.put(path, "", createsParents: true)
-        let before = try memory(of: cluster)
+        for path in paths { try await client.put(path, "", createsParents: true) }
+        let before = try cluster.totalResidentBytes()
         let connections = try HTTPConnections(output.connections, to: cluster.members.map(\.endpoint))
-        let read = HTTPConnection.request("GET", "/v1/kv\(path)")
+        let read = HTTPConnection.request("GET", "/v1/kv\(paths[0])")
         for _ in 0..<3 { try connections.askAll(read, inFlightMax: WatchLoad.setUpInFlightMax) }
-        let connected = try memory(of: cluster)
+        let connected = try cluster.totalResidentBytes()
         for _ in 0..<3 { try connections.askAll(read, inFlightMax: WatchLoad.setUpInFlightMax) }
-        let readAgain = try memory(of: cluster)
+        let readAgain = try cluster.totalResidentBytes()
         let load = try WatchLoad(
-            connections.all, path: path, valueBytes: output.valueBytes, writer: cluster.members[leader].endpoint)
+            connections, paths: paths, valueBytes: output.valueBytes, writer: cluster.members[leader].endpoint)
         try load.runOnce()
-        let watched = try memory(of: cluster)
+        let watched = try cluster.totalResidentBytes()
         let count = Double(output.connections)
         output.bytesPerConnection = Double(connected - before) / count
         output.noiseBytes = Double(readAgain - connected) / count
-        output.bytesPerWatch = Double(watched - readAgain) / count
+        output.bytesPerWatch = Double(watched - readAgain) / count / Double(paths.count)
         return load
-    }
-
-    /// Returns the total resident memory of all members, in bytes.
-    private func memory(of cluster: TestCluster) throws -> Int {
-        try cluster.members.indices.reduce(0) { sum, index in
-            guard let bytes = ProcFS.residentBytes(of: try cluster.process(index).identifier) else {
-                throw TestCluster.Failure(description: "\(cluster.members[index].name) has exited")
-            }
-            return sum + bytes
-        }
     }
 
     private func run(_ load: WatchLoad, depth: Int, _ cluster: TestCluster, _ output: Output) throws -> Output.Run {
@@ -129,7 +122,6 @@ extension Bench {
     }
 
     private func show(_ output: Output) {
-        if isJSON { return print(BenchJSON.text(of: output)) }
         var table = TextTable([
             ("changes at once", .right), ("deliveries/s", .right), ("changes/s", .right), ("p50 ms", .right),
             ("p99 ms", .right), ("max ms", .right), ("server CPU µs/delivery", .right), ("client", .right),
@@ -142,15 +134,24 @@ extension Bench {
                 NumberFormat.text(run.clientMicroseconds),
             ])
         }
-        print(
-            """
+        let nodes = output.watchesPerConnection == 1 ? "one node" : "\(output.watchesPerConnection) nodes"
+        let text = """
             \(table.markdown())
-            \(output.connections) connections that watch one node at \(output.members) members; every change reached each of \
+            \(output.connections) connections that watch \(nodes) at \(output.members) members; every change reached each of \
             them once and in order.
             Memory of the members: \(NumberFormat.whole(output.bytesPerConnection)) bytes a connection, \
             \(NumberFormat.whole(output.bytesPerWatch)) more a watch; further reads moved it by \
             \(NumberFormat.whole(output.noiseBytes)) bytes a connection.
-            Command: `\(Bench.commandLine)`
-            """)
+            """
+        let (best, isMany) = (output.runs.map(\.deliveriesPerSecond).max(), output.connections >= 10_000)
+        let deliveries =
+            output.watchesPerConnection == 1
+            ? Goal("deliveries to 10,000 connections, best run", best, atLeast: 100_000, "per s", applies: isMany)
+            : Goal("deliveries on shared streams, best run", best, atLeast: 1_000_000, "per s")
+        let memory = [
+            Goal("a watch", output.bytesPerWatch, atMost: 100, "bytes", applies: isMany),
+            Goal("a connection", output.bytesPerConnection, atMost: 8000, "bytes", applies: isMany),
+        ]
+        report(output, text: text, goals: [deliveries] + memory)
     }
 }

@@ -26,6 +26,11 @@ extension Bench {
 
     func failover() async throws -> ExitCode {
         let rounds = parsed[BenchDeclaration.rounds]
+        let (isStopped, isFrozen) = (parsed[BenchDeclaration.stop], parsed[BenchDeclaration.freeze])
+        guard !(isStopped && isFrozen) else {
+            StandardStream.error.write("concord-bench failover: --stop and --freeze exclude each other\n")
+            return .usage
+        }
         let probes = ProbeOutput(try Probes.measure(in: dataDirectory))
         note(probes.text)
         return try await withCluster { cluster in
@@ -41,17 +46,19 @@ extension Bench {
             line.clear()
             let sample = Sample(gaps)
             let output = Output(
-                rounds: rounds, signal: parsed[BenchDeclaration.stop] ? "SIGTERM" : "SIGKILL",
+                rounds: rounds, signal: isFrozen ? "SIGSTOP" : isStopped ? "SIGTERM" : "SIGKILL",
                 medianMilliseconds: sample.median, p99Milliseconds: sample.quantile(0.99),
                 longestMilliseconds: sample.maximum, gapsMilliseconds: gaps, backgroundWrites: writes, probes: probes)
-            if isJSON {
-                print(BenchJSON.text(of: output))
-            } else {
-                print(
-                    "\(output.signal) to the leader, \(rounds) rounds under load (\(writes) writes): median "
-                        + "\(NumberFormat.text(output.medianMilliseconds)) ms, p99 \(NumberFormat.text(output.p99Milliseconds)) ms, "
-                        + "longest \(NumberFormat.text(output.longestMilliseconds)) ms")
-            }
+            let text =
+                "\(output.signal) to the leader, \(rounds) rounds under load (\(writes) writes): median "
+                + "\(NumberFormat.text(output.medianMilliseconds)) ms, p99 \(NumberFormat.text(output.p99Milliseconds)) ms, "
+                + "longest \(NumberFormat.text(output.longestMilliseconds)) ms"
+            let applies = isFrozen || rounds >= 200
+            let goals = [
+                Goal("next write, p50", sample.median, atMost: isFrozen ? 400 : 30, "ms", applies: applies),
+                Goal("next write, p99", sample.quantile(0.99), atMost: isFrozen ? 700 : 250, "ms", applies: applies),
+            ]
+            report(output, text: text, goals: isStopped ? [] : goals)
             return (.success, true)
         }
     }
@@ -62,18 +69,25 @@ extension Bench {
         let background = try BackgroundWriters(
             cluster, writers: parsed[BenchDeclaration.writers], first: leader + 1, path: "/failover")
         try await background.waitForWrites(200)
-        let client = try cluster.client(first: leader + 1)
+        let isFrozen = parsed[BenchDeclaration.freeze]
+        // A request to a frozen leader would hang, and measure the client's timeout.
+        let others = cluster.members.indices.filter { $0 != leader }.map { cluster.members[$0].url }
+        let client = isFrozen ? try ConcordClient(endpoints: others) : try cluster.client(first: leader + 1)
         defer { client.shutdown() }
         // Open the connection that the measured write will use.
         try await client.put("/failover/gap", "\(round) before", createsParents: true)
         let start = SystemClock.monotonicNanoseconds()
-        if parsed[BenchDeclaration.stop] {
+        if isFrozen {
+            try cluster.process(leader).send(.stop)
+            try await waitUntilStopped(cluster.process(leader))
+        } else if parsed[BenchDeclaration.stop] {
             try cluster.process(leader).send(.terminate)
         } else {
             try cluster.process(leader).send(.kill)
         }
         try await client.put("/failover/gap", "\(round) after")
         let gap = Double(SystemClock.monotonicNanoseconds() - start) / 1e6
+        if isFrozen { cluster.kill([leader]) }
         let written = try await background.stop()
         if parsed[BenchDeclaration.stop] {
             // Let the graceful shutdown finish. Its duration is not measured.

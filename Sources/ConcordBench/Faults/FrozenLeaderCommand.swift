@@ -71,7 +71,7 @@ extension Bench {
         }
     }
 
-    private func waitUntilStopped(_ process: ChildProcess) async throws {
+    func waitUntilStopped(_ process: ChildProcess) async throws {
         let deadline = SystemClock.monotonicMilliseconds() + 5000
         while !ProcFS.isStopped(process.identifier) {
             guard SystemClock.monotonicMilliseconds() < deadline else {

@@ -134,7 +134,9 @@ extension Bench {
         ])
         let value = String(repeating: "x", count: parsed[BenchDeclaration.nodeValueBytes])
         let start = SystemClock.monotonicNanoseconds()
-        try LoadRunner.fillInTransactions(at: leader, keys: count) { LoadRequests.putStep($0, value: value) }
+        try LoadRunner.fillInTransactions(at: leader, keys: count) {
+            LoadRequests.putStep(LoadKeys.path($0), value: value)
+        }
         try await expectNodes(count, in: cluster)
         return Double(SystemClock.monotonicNanoseconds() - start) / 1e9
     }

@@ -53,27 +53,37 @@ package final class BaselineCluster: Sendable {
     /// - Returns: `nil` if the service does not support the workload.
     func measure(_ plan: LoadPlan, leader: String) throws -> DriverResult? {
         let numbers = ["\(Int(plan.seconds))", "\(plan.valueBytes)", "\(plan.keys)"]
+        let spread = BaselineCluster.spread(plan.clients)
+        let shared = ["\(spread.connections)", "\(spread.depth)"] + numbers + ["\(spread.extra)"]
         let arguments: [String]
         switch (name, plan.work) {
         case ("etcd", .put): arguments = [leader, "put", "\(plan.clients)"] + numbers
         case ("etcd", .get): arguments = [leader, "get", "\(plan.clients)"] + numbers
         case ("etcd", .localGet): arguments = [leader, "sget", "\(plan.clients)"] + numbers
-        case ("zk", .put): arguments = [leader, "set"] + BaselineCluster.connections(plan.clients) + numbers
-        case ("zk", .localGet): arguments = [leader, "get"] + BaselineCluster.connections(plan.clients) + numbers
+        case ("etcd", .transaction): arguments = [leader, "txn", "\(plan.clients)"] + numbers
+        case ("zk", .put): arguments = [leader, "set"] + shared
+        case ("zk", .localGet): arguments = [leader, "get"] + shared
+        case ("zk", .transaction): arguments = [leader, "multi"] + shared
         default: return nil
         }
         let text = try Subprocess.run(driver, arguments)
+        // A driver built from older sources would silently run another load.
+        let steps = plan.work == .transaction ? " steps=\(LoadRequests.transactionSteps) " : " "
+        guard text.contains(" clients=\(plan.clients)\(steps)") else {
+            throw TestCluster.Failure(
+                description: "\(driver) is out of date; run: PEERS_BIN=\(programs) \(script) install")
+        }
         guard let figures = BaselineCluster.parse(text) else {
             throw TestCluster.Failure(description: "the driver of \(name) printed: \(text)")
         }
         return figures
     }
 
-    /// Returns the number of connections and the in-flight requests per connection. ZooKeeper's client is asynchronous,
-    /// so the simulated clients share at most eight connections.
-    private static func connections(_ clients: Int) -> [String] {
+    /// Spreads simulated clients over at most eight connections, because ZooKeeper's client is asynchronous.
+    /// - Returns: the connections, the requests in flight on each, and how many connections carry one more.
+    package static func spread(_ clients: Int) -> (connections: Int, depth: Int, extra: Int) {
         let connections = min(clients, 8)
-        return ["\(connections)", "\(max(1, clients / connections))"]
+        return (connections, clients / connections, clients % connections)
     }
 
     /// Parses a line such as `etcd put clients=1 ops/s=822 p50=1.13ms p99=2.70ms p999=4.00ms errors=0`.

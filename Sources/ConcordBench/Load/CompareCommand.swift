@@ -6,6 +6,7 @@ import ConcordLinux
 
 extension Bench {
     func compare() async throws -> ExitCode {
+        try checkWork()
         var baselines: [BaselineCluster] = []
         var tokens: [Int] = []
         defer {
@@ -23,7 +24,7 @@ extension Bench {
         let report = try await withCluster { cluster in
             (try await compare(cluster, baselines), true)
         }
-        self.report(report, text: report.text(ratioTitle: "Concord is"), goals: [])
+        try show(report, ratioTitle: "Concord is", goals: report.goals)
         return .success
     }
 
@@ -44,17 +45,19 @@ extension Bench {
     // MARK: Two clusters
 
     func compareBuilds() async throws -> ExitCode {
+        try checkWork()
         let report = try await withCluster { new in
             let report = try await withCluster(program: parsed[BenchDeclaration.comparedBuild]) { old in
                 (try await compare([new, old], names: ["this build", "old build"]), true)
             }
             return (report, true)
         }
-        self.report(report, text: report.text(ratioTitle: "this build is"), goals: [])
+        try show(report, ratioTitle: "this build is", goals: [])
         return .success
     }
 
     func compareTLS() async throws -> ExitCode {
+        try checkWork()
         let hasToken = parsed[BenchDeclaration.withToken]
         let report = try await withCluster(usesTLS: true) { secured in
             if hasToken { try secured.requireToken() }
@@ -63,7 +66,24 @@ extension Bench {
             }
             return (report, true)
         }
-        self.report(report, text: report.text(ratioTitle: "secured is"), goals: [])
+        try show(report, ratioTitle: "secured is", goals: [])
+        return .success
+    }
+
+    func compareMembers() async throws -> ExitCode {
+        let count = parsed[BenchDeclaration.manyMembers]
+        var report = ContestReport(
+            parsed, works: ["put"], valueBytes: parsed[BenchDeclaration.valueBytes],
+            keys: parsed[BenchDeclaration.keys], services: ["\(count) members", "3 members"])
+        try await withCluster(members: count) { many in
+            try await withCluster { three in
+                for cluster in [many, three] { try await fill(cluster) }
+                return (try await alternate([many, three], into: &report), true)
+            }
+            return ((), true)
+        }
+        let goals = report.ratioGoals("against 3 members", atLeast: 0.8, applies: count == 7)
+        try show(report, ratioTitle: "\(count) members are", goals: goals)
         return .success
     }
 
@@ -81,10 +101,12 @@ extension Bench {
         adjust: (Int, inout LoadPlan) -> Void = { _, _ in }
     ) async throws {
         let leaders = [try await clusters[0].waitForLeader(), try await clusters[1].waitForLeader()]
+        let warmUpSeconds = min(1, Double(report.seconds) / 3)
         try report.runRounds(probing: dataDirectory) { round, plan, contest in
             // Alternate the order, so that neither cluster benefits from running first.
             for index in round % 2 == 0 ? [0, 1] : [1, 0] {
                 var plan = plan
+                if round == 0 { plan.seconds = warmUpSeconds }
                 adjust(index, &plan)
                 contest.entries[index].add(try measure(plan, leaders[index], of: clusters[index]))
             }
@@ -93,7 +115,16 @@ extension Bench {
 
     // MARK: Shared helpers
 
-    private func fill(_ cluster: TestCluster) async throws {
+    private func checkWork() throws {
+        if parsed[BenchDeclaration.work].contains("txn") { try checkTransactionSize() }
+    }
+
+    private func show(_ contests: ContestReport, ratioTitle: String, goals: [Goal]) throws {
+        report(contests, text: contests.text(ratioTitle: ratioTitle), goals: goals)
+        try plot(contests.charts, note: "\(contests.setup) \(ProbeOutput.summary(contests.probes))")
+    }
+
+    func fill(_ cluster: TestCluster) async throws {
         try await LoadRunner.fill(
             cluster.members.map(\.url), keys: parsed[BenchDeclaration.keys],
             valueBytes: parsed[BenchDeclaration.valueBytes], options: cluster.credentials.options)

@@ -45,12 +45,11 @@ package struct Contest: Encodable, Sendable {
     var entries: [Entry]
 
     /// The workload that corresponds to the `--work` name.
-    var plannedWork: LoadPlan.Work {
-        switch work {
-        case "put": .put
-        case "get": .get
-        default: .localGet
-        }
+    var plannedWork: LoadPlan.Work { LoadPlan.Work(named: work) }
+
+    /// Describes the workload with the given `--work` name.
+    static func title(of work: String) -> String {
+        ["put": "Writes", "get": "Linearizable reads", "txn": "Writes in transactions of 100"][work] ?? "Local reads"
     }
 }
 
@@ -85,15 +84,6 @@ struct ContestReport: Encodable {
             parsed[BenchDeclaration.clients].map { clients in
                 Contest(work: work, clients: clients, entries: services.map { Contest.Entry(service: $0) })
             }
-        }
-    }
-
-    /// Returns a goal for the first service's write rate relative to the second's, for each number of clients.
-    func ratioGoals(_ name: String, atLeast bound: Double, applies: Bool) -> [Goal] {
-        contests.filter { $0.work == "put" }.map { contest in
-            Goal(
-                "writes of \(contest.clients) clients \(name)", contest.entries[0].ratio(to: contest.entries[1]),
-                atLeast: bound, "×", applies: applies)
         }
     }
 
@@ -142,11 +132,11 @@ struct ContestReport: Encodable {
                 ])
             }
         }
-        return """
-            \(table.markdown())
-            Medians of \(rounds) alternating rounds of \(seconds) s, ratios too; \(valueBytes)-byte values, \(keys) keys, \
-            requests to the leader, three members and the load on this machine.
-            \(ProbeOutput.summary(probes))
-            """
+        return "\(table.markdown())\n\(setup)\n\(ProbeOutput.summary(probes))"
+    }
+
+    var setup: String {
+        "Medians of \(rounds) alternating rounds of \(seconds) s, ratios too; \(valueBytes)-byte values, \(keys) keys, "
+            + "requests to the leader, all members and the load on this machine."
     }
 }

@@ -28,17 +28,18 @@ struct LoadRow: Encodable {
         case clientMicroseconds = "client_cpu_us_per_op"
     }
 
-    init(_ outcome: LoadOutcome, clients: Int, serverMicroseconds: Int?, clientNanoseconds: UInt64) {
+    init(_ outcome: LoadOutcome, of plan: LoadPlan, serverMicroseconds: Int?, clientNanoseconds: UInt64) {
         let latency = outcome.latencyNanoseconds
         let milliseconds = { (share: Double) in Double(latency.quantile(share)) / 1e6 }
-        let count = Double(max(1, latency.count))
-        self.clients = clients
-        operationsPerSecond = outcome.operationsPerSecond
+        let steps = UInt64(plan.work == .transaction ? LoadRequests.transactionSteps : 1)
+        let count = Double(max(1, latency.count * steps))
+        clients = plan.clients
+        operationsPerSecond = outcome.operationsPerSecond * Double(steps)
         p50Milliseconds = milliseconds(0.5)
         p99Milliseconds = milliseconds(0.99)
         p999Milliseconds = milliseconds(0.999)
         longestMilliseconds = Double(latency.maximum) / 1e6
-        operations = latency.count
+        operations = latency.count * steps
         errors = outcome.errors
         self.serverMicroseconds = serverMicroseconds.map { Double($0) / count }
         clientMicroseconds = Double(clientNanoseconds) / 1000 / count
@@ -64,6 +65,9 @@ struct ProbeOutput: Encodable {
         roundTripMicroseconds = probes.roundTripMicroseconds
         processors = ProcessInfo.processInfo.activeProcessorCount
     }
+
+    /// The least that a write can take: a client's round trip, a peer's round trip and an fdatasync.
+    var writeMilliseconds: Double { (2 * roundTripMicroseconds + synchroniseMicroseconds) / 1000 }
 
     var text: String {
         "probes: fdatasync \(NumberFormat.whole(synchroniseMicroseconds)) µs "
@@ -99,6 +103,7 @@ extension Bench {
     }
 
     func load(_ work: LoadPlan.Work) async throws -> ExitCode {
+        if work == .transaction { try checkTransactionSize() }
         if let endpoints = parsed[BenchDeclaration.endpoints] {
             return try await load(work, endpoints.map(\.description), processes: nil)
         }
@@ -130,15 +135,22 @@ extension Bench {
         let output = Output(
             work: "\(work)", valueBytes: parsed[BenchDeclaration.valueBytes], keys: parsed[BenchDeclaration.keys],
             target: parsed[BenchDeclaration.target], runs: rows, probes: probes)
-        print(isJSON ? BenchJSON.text(of: output) : LoadRunner.table(rows).text())
-        if work == .put, let single = rows.first(where: { $0.clients == 1 }) {
-            let minimum = (2 * probes.roundTripMicroseconds + probes.synchroniseMicroseconds) / 1000
-            note(
-                "A write needs a client's round trip, a peer's round trip and an fdatasync: \(NumberFormat.text(minimum)) ms here. "
-                    + "With 1 client the median is \(NumberFormat.text(single.p50Milliseconds / max(minimum, 0.001))) times that."
-            )
+        let goals = rows.flatMap { row in
+            Goal.of(
+                work, clients: row.clients, rates: [row.operationsPerSecond], p50: [row.p50Milliseconds],
+                p99: [row.p99Milliseconds], probes: [probes])
         }
+        report(output, text: LoadRunner.table(rows).text(), goals: goals)
         return rows.allSatisfy { $0.operations > 0 } ? .success : .failure
+    }
+
+    /// The writes of a transaction need distinct keys, and together they must fit in a request of 4 MiB.
+    func checkTransactionSize() throws {
+        guard parsed[BenchDeclaration.keys] >= LoadRequests.transactionSteps,
+            parsed[BenchDeclaration.valueBytes] <= 32 << 10
+        else {
+            throw TestCluster.Failure(description: "transactions need at least 100 keys, and values of at most 32KiB")
+        }
     }
 
     private func targets(_ urls: [String], options: ConcordClient.Options) async throws -> [HostAndPort] {
@@ -221,7 +233,7 @@ enum LoadRunner {
         let isWhole = !servers.isEmpty && serversBefore.count == servers.count && serversAfter.count == servers.count
         let serverMicroseconds = isWhole ? serversAfter.reduce(0, +) - serversBefore.reduce(0, +) : nil
         return LoadRow(
-            outcome, clients: plan.clients, serverMicroseconds: serverMicroseconds,
+            outcome, of: plan, serverMicroseconds: serverMicroseconds,
             clientNanoseconds: clientNanoseconds)
     }
 

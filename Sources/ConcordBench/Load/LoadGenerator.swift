@@ -7,6 +7,8 @@ package struct LoadPlan: Sendable {
         case put
         /// A write whose request is assembled when it is sent, because there are too many keys to do so in advance.
         case scatteredPut
+        /// A transaction of `LoadRequests.transactionSteps` writes, each of which counts as an operation.
+        case transaction
         /// A linearizable read.
         case get
         /// A read of the contacted member's local state.
@@ -14,6 +16,16 @@ package struct LoadPlan: Sendable {
         /// Acquiring and releasing a lock, counted as one operation. Each client has its own lease. With `isShared`,
         /// all clients contend for one lock, so every operation is a hand-off. Otherwise each has its own lock.
         case lock(leases: [String], isShared: Bool)
+
+        /// - Parameter name: a value of `--work`.
+        init(named name: String) {
+            switch name {
+            case "put": self = .put
+            case "get": self = .get
+            case "txn": self = .transaction
+            default: self = .localGet
+            }
+        }
     }
 
     package var work: Work

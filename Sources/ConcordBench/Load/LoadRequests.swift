@@ -17,6 +17,13 @@ package struct LoadRequests {
         case .put, .get, .localGet:
             perOperation = 1
             all = (0..<plan.keys).map { LoadRequests.request(plan, "/v1/kv\(LoadKeys.path($0))", value) }
+        case .transaction:
+            perOperation = 1
+            all = stride(from: 0, to: plan.keys, by: LoadRequests.transactionSteps).map { first in
+                let keys = (first..<first + LoadRequests.transactionSteps).map { $0 % plan.keys }
+                let steps = keys.map { LoadRequests.putStep(LoadKeys.path($0), value: value) }
+                return LoadRequests.transaction(steps, token: plan.credentials.token)
+            }
         case .scatteredPut:
             perOperation = 1
             all = Array(repeating: [], count: plan.clients)
@@ -36,9 +43,9 @@ package struct LoadRequests {
     }
 
     /// Returns the step of a transaction that writes one node. `value` must need no escaping.
-    static func putStep(_ key: Int, value: String, lease: String? = nil) -> String {
+    static func putStep(_ path: String, value: String, lease: String? = nil) -> String {
         let owner = lease.map { #","lease":"\#($0)""# } ?? ""
-        return #"{"op":"put","path":"\#(LoadKeys.path(key))","value":"\#(value)"\#(owner)}"#
+        return #"{"op":"put","path":"\#(path)","value":"\#(value)"\#(owner)}"#
     }
 
     static func transaction(_ steps: [String], token: String? = nil) -> [UInt8] {
@@ -49,7 +56,7 @@ package struct LoadRequests {
         switch plan.work {
         case .put, .scatteredPut: HTTPConnection.request("PUT", path, body: value, token: plan.credentials.token)
         case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local", token: plan.credentials.token)
-        case .get, .lock: HTTPConnection.request("GET", path, token: plan.credentials.token)
+        case .get, .lock, .transaction: HTTPConnection.request("GET", path, token: plan.credentials.token)
         }
     }
 

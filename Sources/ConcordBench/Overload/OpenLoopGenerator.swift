@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import Foundation
 
 /// Sends requests on a fixed schedule, whether or not earlier ones have been answered. A request for a busy connection
 /// is pipelined, so a slow server cannot lower the load.
@@ -11,6 +12,9 @@ final class OpenLoopGenerator {
         var latencyNanoseconds = Histogram()
         var refused = 0
         var failed = 0
+        /// Only `measure` sets these: the time from when each request was due until it was issued, and the duration.
+        var lateNanoseconds = Histogram()
+        var seconds = 0.0
     }
 
     private final class Client {
@@ -19,9 +23,16 @@ final class OpenLoopGenerator {
         var scanner = HTTPResponseScanner()
         /// When each unanswered request was due.
         var due: [UInt64] = []
+        /// The numbers of the requests that wait for `output` to drain.
+        var unsent: ArraySlice<Int> = []
 
         init(_ connection: HTTPConnection) { self.connection = connection }
     }
+
+    /// How long `measure` waits for responses after the last request was due.
+    private static let drainNanoseconds: UInt64 = 60_000_000_000
+    /// The longest sleep during which responses go unnoticed.
+    private static let napNanoseconds: UInt64 = 50_000
 
     private let loop: EventLoop
     private let scratch = ScratchBuffer()
@@ -55,6 +66,61 @@ final class OpenLoopGenerator {
         return outcome
     }
 
+    /// Unlike `run`, skips no request and waits for every response, so that the slowest are not omitted.
+    /// - Parameter isOver: ends the schedule early.
+    func measure(rate: Int, seconds: Double, until isOver: () -> Bool = { false }) throws -> Outcome {
+        outcome = Outcome()
+        var schedule = OpenLoopSchedule(rate: rate, seconds: seconds, start: SystemClock.monotonicNanoseconds())
+        var (now, blocked, ready) = (schedule.start, Set<Int>(), [ReadyDescriptor]())
+        while schedule.next != nil || answered < schedule.issued {
+            if isOver() { schedule.stop() }
+            for _ in 0..<EventLoop.readyMax {
+                guard let (number, due) = schedule.take(at: now) else { break }
+                let index = number % clients.count
+                clients[index].due.append(due)
+                clients[index].unsent.append(number)
+                outcome.lateNanoseconds.record(SystemClock.monotonicNanoseconds() - due)
+                if !flush(clients[index]) { blocked.insert(index) }
+            }
+            if !blocked.isEmpty { blocked = blocked.filter { !flush(clients[$0]) } }
+            try wait(until: schedule.next, into: &ready)
+            now = SystemClock.monotonicNanoseconds()
+            for event in ready { try receive(clients[Int(event.token)], now: now) }
+            guard schedule.next != nil || now < schedule.end + OpenLoopGenerator.drainNanoseconds else {
+                throw TestCluster.Failure(description: "\(rate) requests a second left a backlog of over a minute")
+            }
+        }
+        outcome.seconds = Double(max(now, schedule.end) - schedule.start) / 1e9
+        return outcome
+    }
+
+    private var answered: Int { Int(outcome.latencyNanoseconds.count) + outcome.refused + outcome.failed }
+
+    /// epoll's timeout counts whole milliseconds, which would delay requests by more than they take. Shorter waits
+    /// therefore sleep in small steps, which leave the processor to the servers.
+    private func wait(until due: UInt64?, into ready: inout [ReadyDescriptor]) throws {
+        let now = SystemClock.monotonicNanoseconds()
+        let left = due.map { $0 > now ? $0 - now : 0 } ?? 1_000_000
+        try loop.wait(until: left < 1_000_000 ? 0 : now / 1_000_000 + 1, into: &ready)
+        if ready.isEmpty, left > 0, left < 1_000_000 {
+            usleep(UInt32(min(left, OpenLoopGenerator.napNanoseconds) / 1000))
+            try loop.wait(until: 0, into: &ready)
+        }
+    }
+
+    /// - Returns: whether the kernel has taken all of the client's requests.
+    private func flush(_ client: Client) -> Bool {
+        while true {
+            if client.output.isEmpty {
+                guard let number = client.unsent.popFirst() else { return true }
+                client.output.append(requests[number % requests.count])
+                outcome.sent += 1
+            }
+            _ = client.connection.stream.socket.send(from: &client.output)
+            if !client.output.isEmpty { return false }
+        }
+    }
+
     /// Skips the request if the kernel has not taken the previous one. The report then shows a lower offered rate.
     private func send(_ number: Int, due: UInt64) {
         let client = clients[number % clients.count]
@@ -80,4 +146,33 @@ final class OpenLoopGenerator {
             }
         }
     }
+}
+
+/// The evenly spaced times at which requests are due, in nanoseconds.
+package struct OpenLoopSchedule: Sendable {
+    package let start: UInt64
+    package private(set) var issued = 0
+    private let rate: Int
+    private var count: Int
+
+    package init(rate: Int, seconds: Double, start: UInt64) {
+        self.rate = rate
+        self.start = start
+        count = Int((max(0, seconds) * Double(rate)).rounded(.up))
+    }
+
+    /// When the next request is due, or `nil` after the last.
+    package var next: UInt64? { issued < count ? due(issued) : nil }
+    package var end: UInt64 { due(count) }
+
+    /// Returns the next request if it is due. Its due time does not depend on how late it is taken.
+    package mutating func take(at now: UInt64) -> (number: Int, due: UInt64)? {
+        guard let next, next <= now else { return nil }
+        issued += 1
+        return (issued - 1, next)
+    }
+
+    package mutating func stop() { count = issued }
+
+    private func due(_ number: Int) -> UInt64 { start + UInt64(number) * 1_000_000_000 / UInt64(rate) }
 }

@@ -85,7 +85,12 @@ extension Bench {
                 leases     \(probe.failure ?? "none ended")
                 renewal and health check took at most \(probe.longestMilliseconds) ms
                 """
-            print(isJSON ? BenchJSON.text(of: report) : text + report.failures.map { "\nFAILED: \($0)" }.joined())
+            let applies = parsed[BenchDeclaration.overloadFactor] == 3 && seconds >= 60
+            self.report(
+                report, text: text + report.failures.map { "\nFAILED: \($0)" }.joined(),
+                goals: [
+                    Goal("share of the peak that succeeds", 100 * succeeded / peak, atLeast: 90, "%", applies: applies)
+                ])
             return (report.failures.isEmpty ? .success : .failure, report.failures.isEmpty)
         }
     }

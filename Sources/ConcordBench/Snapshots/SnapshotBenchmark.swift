@@ -29,6 +29,7 @@ struct SnapshotBenchmark {
             line.show("filling: \(NumberFormat.mebibytes(count * valueBytes))")
         }
         output.fillSeconds = seconds(since: filled)
+        output.filled = try cluster.largestMemory()
         output.snapshots = try logs.drain(phase: "filling")
         line.clear()
         note("filled in \(NumberFormat.text(output.fillSeconds)) s, \(output.snapshots.count) snapshots meanwhile")
@@ -212,7 +213,7 @@ private final class SnapshotEvents: Sendable {
     /// count as quiet, because that member may already have started another.
     func split(
         _ writes: [StateWriters.Write]
-    ) -> (quiet: SnapshotOutput.Writes, during: SnapshotOutput.Writes) {
+    ) -> (quiet: LatencySummary, during: LatencySummary) {
         let intervals = state.withLock { $0.intervals }
         let known = intervals.map { $0.map(\.upperBound).max() ?? 0 }.min() ?? 0
         let all = intervals.joined()
@@ -224,6 +225,6 @@ private final class SnapshotEvents: Sendable {
                 quiet.record(write.end - write.start)
             }
         }
-        return (SnapshotOutput.Writes(quiet), SnapshotOutput.Writes(during))
+        return (LatencySummary(quiet), LatencySummary(during))
     }
 }

@@ -15,39 +15,40 @@ extension Bench {
                 snapshots: parsed[BenchDeclaration.snapshots], note: note
             ).run()
             output.probes = probes
-            show(output)
+            report(output, text: text(of: output), goals: output.goals)
             return (output.elections == 0 ? .success : .failure, output.elections == 0)
         }
     }
 
-    private func show(_ output: SnapshotOutput) {
-        if isJSON { return print(BenchJSON.text(of: output)) }
+    private func text(of output: SnapshotOutput) -> String {
+        var lines: [String] = []
         for snapshot in output.snapshots {
-            print(
+            lines.append(
                 "  \(snapshot.member) wrote \(NumberFormat.mebibytes(snapshot.bytes)) in \(NumberFormat.text(snapshot.seconds)) s, "
                     + "\(snapshot.phase); its loop's longest turn meanwhile \(NumberFormat.text(snapshot.longestTurn)) ms"
             )
         }
-        for (what, writes) in [("none under way", output.quiet), ("one under way", output.during)] {
-            print(
-                "writes with \(what): \(writes.count), p50 \(NumberFormat.text(writes.p50)) ms, p99 \(NumberFormat.text(writes.p99)) ms, "
-                    + "longest \(NumberFormat.text(writes.longest)) ms")
-        }
+        lines.append("writes with none under way: \(output.quiet.text)")
+        lines.append("writes with one under way: \(output.during.text)")
+        lines.append(
+            "largest member after filling: \(NumberFormat.mebibytes(output.filled.residentBytes)) in memory, "
+                + "\(NumberFormat.mebibytes(output.filled.peakBytes)) at most")
         for member in output.members {
-            print(
+            lines.append(
                 "\(member.name): longest turn \(NumberFormat.text(member.longestTurn)) ms, "
                     + "\(NumberFormat.mebibytes(member.residentBytes)) in memory at the end, "
                     + "\(NumberFormat.mebibytes(member.peakBytes)) at most")
         }
         for restart in output.restarts {
-            print(
+            lines.append(
                 "\(restart.who) started again: ready after \(NumberFormat.text(restart.readySeconds)) s; read "
                     + "\(NumberFormat.mebibytes(restart.snapshotBytes)) of snapshot in \(NumberFormat.text(restart.restoreSeconds)) s, "
                     + "and \(NumberFormat.mebibytes(restart.logBytes)) of log files")
         }
-        print(
+        lines.append(
             output.elections == 0
                 ? "no election" : "\(output.elections) elections, although no member failed")
+        return lines.joined(separator: "\n")
     }
 }
 
@@ -64,27 +65,6 @@ struct SnapshotOutput: Encodable {
         enum CodingKeys: String, CodingKey {
             case member, phase, bytes, seconds
             case longestTurn = "longest_turn_ms"
-        }
-    }
-
-    struct Writes: Encodable {
-        var count: UInt64
-        var p50: Double
-        var p99: Double
-        var longest: Double
-
-        enum CodingKeys: String, CodingKey {
-            case count
-            case p50 = "p50_ms"
-            case p99 = "p99_ms"
-            case longest = "max_ms"
-        }
-
-        init(_ histogram: Histogram) {
-            count = histogram.count
-            p50 = Double(histogram.quantile(0.5)) / 1e6
-            p99 = Double(histogram.quantile(0.99)) / 1e6
-            longest = Double(histogram.maximum) / 1e6
         }
     }
 
@@ -125,10 +105,11 @@ struct SnapshotOutput: Encodable {
     var stateBytes: Int
     var valueBytes: Int
     var fillSeconds = 0.0
+    var filled = MemberMemory()
     var replaceSeconds = 0.0
     var snapshots: [Snapshot] = []
-    var quiet = Writes(Histogram())
-    var during = Writes(Histogram())
+    var quiet = LatencySummary(Histogram())
+    var during = LatencySummary(Histogram())
     var members: [Member] = []
     /// How much the term increased after the first leader was elected and before the restarts.
     var elections = 0
@@ -136,13 +117,28 @@ struct SnapshotOutput: Encodable {
     var probes: ProbeOutput?
 
     enum CodingKeys: String, CodingKey {
-        case snapshots, members, elections, restarts, probes
+        case filled, snapshots, members, elections, restarts, probes
         case stateBytes = "state_bytes"
         case valueBytes = "value_bytes"
         case fillSeconds = "fill_seconds"
         case replaceSeconds = "replace_seconds"
         case quiet = "writes_without_snapshot"
         case during = "writes_during_snapshot"
+    }
+
+    var goals: [Goal] {
+        let applies = stateBytes == 1 << 30
+        let gibibytes = { (bytes: Int) in Double(bytes) / Double(1 << 30) }
+        let turn = snapshots.filter { $0.phase == "replacing" }.map(\.longestTurn).max()
+        return [
+            Goal("memory after filling", gibibytes(filled.residentBytes), atMost: 1.6, "GiB", applies: applies),
+            Goal("peak memory", members.map(\.peakBytes).max().map(gibibytes), atMost: 1.6, "GiB", applies: applies),
+            Goal("all members started again", restarts.last?.readySeconds, atMost: 4, "s", applies: applies),
+            Goal("longest turn during a snapshot", turn, atMost: 10, "ms", applies: applies),
+            Goal(
+                "writes' p99 during against between snapshots", during.p99Ratio(to: quiet), atMost: 2, "×",
+                applies: applies),
+        ]
     }
 }
 

@@ -13,7 +13,7 @@ final class StateWriters: Sendable {
     private let client: ConcordClient
     private let writers: Int
     private let nodes: Int
-    private let filler: String
+    private let filler: [UInt8]
     private let filled = Atomic<Int>(0)
     private let writes = Mutex<[Write]>([])
     private let isStopped = Atomic<Bool>(false)
@@ -23,7 +23,7 @@ final class StateWriters: Sendable {
         self.client = client
         self.writers = writers
         self.nodes = nodes
-        filler = String(repeating: "x", count: valueBytes)
+        filler = [UInt8](repeating: UInt8(ascii: "x"), count: valueBytes)
     }
 
     func fill(_ report: @escaping @Sendable (Int) -> Void) async throws {
@@ -69,7 +69,8 @@ final class StateWriters: Sendable {
 
     /// Returns a fixed-size value that starts with `number`, so that successive values differ.
     private func value(of number: Int) -> ConcordValue {
-        let text = "\(number) "
-        return ConcordValue(text + filler.dropFirst(text.utf8.count))
+        var bytes = [UInt8]("\(number) ".utf8)
+        bytes += filler.dropFirst(bytes.count)
+        return ConcordValue(bytes)
     }
 }

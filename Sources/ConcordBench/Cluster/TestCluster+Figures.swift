@@ -21,6 +21,18 @@ extension TestCluster {
 
     func totalResidentBytes() throws -> Int { try bytes(ProcFS.residentBytes).reduce(0, +) }
 
+    /// Reads an integer from a member's metrics.
+    /// - Parameter series: the metric's name, with its labels.
+    func metric(_ series: String, of index: Int) throws -> Int {
+        let page = try HTTPConnections(1, to: [members[index].endpoint]).ask([HTTPConnection.request("GET", "/metrics")]
+        )
+        let line = String(decoding: page[0], as: UTF8.self).split(separator: "\n").first { $0.hasPrefix("\(series) ") }
+        guard let value = line.flatMap({ Int($0.dropFirst(series.count + 1)) }) else {
+            throw Failure(description: "\(members[index].name) does not report \(series)")
+        }
+        return value
+    }
+
     private func bytes(_ read: (Int32) -> Int?) throws -> [Int] {
         try members.indices.map { index in
             guard let bytes = read(try process(index).identifier) else {

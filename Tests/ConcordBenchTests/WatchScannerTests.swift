@@ -27,6 +27,14 @@ import Testing
         }
     }
 
+    @Test func `events of a shared stream name their watch`() {
+        var input = ByteQueue()
+        input.append([UInt8]("{\"type\":\"events\",\"id\":\"42\",\"revision\":7,\"events\":[]}\n".utf8))
+        input.append([UInt8]("{\"type\":\"events\",\"id\":\"4\n".utf8))
+        #expect(WatchScanner.next(&input) == .sharedEvents(watch: 42, revision: 7))
+        #expect(WatchScanner.next(&input) == .sharedEvents(watch: 4, revision: 0), "a line that was cut off")
+    }
+
     @Test func `an error status ends the watch`() {
         var input = ByteQueue()
         input.append([UInt8]("HTTP/1.1 503 Service Unavailable\r\nContent-Length: 2\r\n\r\n{}".utf8))

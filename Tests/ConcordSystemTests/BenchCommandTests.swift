@@ -12,6 +12,11 @@ import Testing
         func number(_ name: String) -> Double { (document[name] as? NSNumber)?.doubleValue ?? -1 }
 
         func list(_ name: String) -> [[String: Any]] { document[name] as? [[String: Any]] ?? [] }
+
+        func object(_ name: String) -> [String: Any] { document[name] as? [String: Any] ?? [:] }
+
+        /// The figure of each goal, or `nil` where the run measured none.
+        var figures: [Double?] { list("goals").map { ($0["figure"] as? NSNumber)?.doubleValue } }
     }
 
     private func run(_ arguments: [String]) throws -> Run {
@@ -54,6 +59,7 @@ import Testing
         #expect(made.allSatisfy { number($0, "bytes") >= 4_194_304 && number($0, "longest_turn_ms") > 0 })
         let during = run.document["writes_during_snapshot"] as? [String: Any] ?? [:]
         #expect(number(during, "count") > 0 && number(during, "max_ms") >= number(during, "p50_ms"))
+        #expect(number(run.object("filled"), "resident_bytes") > 4_194_304)
         #expect(run.list("members").count == members)
         #expect(run.list("members").allSatisfy { number($0, "longest_turn_ms") > 0 })
         let restarts = run.list("restarts")
@@ -120,5 +126,68 @@ import Testing
             #expect(entries.map { $0["service"] as? String } == ["this build", "old build"])
             #expect(entries.allSatisfy { ($0["ops_per_second"] as? [Double])?.first ?? 0 > 0 })
         }
+    }
+
+    // MARK: Goals
+
+    /// Runs a command that must succeed, print its command line, and measure a figure for each of its goals.
+    private func measure(_ line: String, _ more: [String] = [], goals: Int) throws -> Run {
+        let run = try run(line.split(separator: " ").map(String.init) + more)
+        #expect(run.ending == .exited(code: 0), "\(run.errorOutput)")
+        #expect((run.document["command"] as? String)?.hasPrefix("concord-bench \(line)") == true)
+        #expect(run.figures.count == goals && !run.figures.contains(nil), "\(run.figures)")
+        return run
+    }
+
+    @Test func `the node benchmark fills, compares and restarts a cluster`() throws {
+        let run = try measure("nodes --nodes 2050 --clients 4 --rounds 1 --seconds 1", goals: 7)
+        #expect((run.document["answer_seconds"] as? [Double])?.count == 3)
+        #expect(number(run.object("restarted"), "resident_bytes") > 0)
+    }
+
+    @Test func `a transaction counts as a hundred operations`() throws {
+        let row = try measure("txn --clients 2 --seconds 1 --keys 100", goals: 1).list("runs").first ?? [:]
+        #expect(number(row, "operations") > 0 && Int(number(row, "operations")) % 100 == 0)
+    }
+
+    @Test func `the latency benchmark sends every request that is due, and draws a plot`() throws {
+        let scratch = try ScratchDirectory()
+        defer { withExtendedLifetime(scratch) {} }
+        let plot = "\(scratch.path)/plot.svg"
+        let run = try measure("latency --rates 200 --rounds 1 --seconds 1 --keys 10 --plot", [plot], goals: 0)
+        #expect(run.list("runs").map { number($0, "requests") } == [200])
+        #expect(try String(contentsOfFile: plot, encoding: .utf8).contains(">p99</text>"))
+    }
+
+    @Test func `writes resume after the leader is frozen`() throws {
+        let run = try measure("failover --freeze --rounds 1 --writers 4", goals: 2)
+        #expect(run.document["signal"] as? String == "SIGSTOP")
+    }
+
+    @Test func `every watch of a shared stream receives every change`() throws {
+        let run = try measure("watches --connections 4 --per-connection 5 --seconds 1 --depth 2", goals: 3)
+        let row = run.list("runs").first ?? [:]
+        #expect((number(row, "deliveries_per_second") / number(row, "changes_per_second")).rounded() == 20)
+    }
+
+    @Test func `idle watches stay open while the write rate is compared`() throws {
+        let run = try measure("idle-watches --watches 350 --clients 2 --keys 10 --rounds 1 --seconds 1", goals: 3)
+        #expect(run.number("watches") == 350 && run.number("connections") == 4)
+    }
+
+    @Test func `deliveries continue beside a watcher that never reads`() throws {
+        let run = try measure("stalled-watcher --connections 2 --rounds 1 --seconds 1", goals: 1)
+        #expect(run.list("with").map { number($0, "count") > 0 } == [true])
+    }
+
+    @Test func `the expiry benchmark waits until every lease has ended`() throws {
+        let run = try measure("lease-expiry --leases 200 --ttl 2s --with-nodes --rate 500", goals: 2)
+        #expect(run.number("expiry_seconds") > 0)
+    }
+
+    @Test func `compare-members measures both clusters`() throws {
+        let run = try measure("compare-members --members 5 --clients 2 --keys 10 --rounds 1 --seconds 1", goals: 1)
+        let entries = run.list("contests").first?["entries"] as? [[String: Any]] ?? []
+        #expect(entries.map { $0["service"] as? String } == ["5 members", "3 members"])
     }
 }

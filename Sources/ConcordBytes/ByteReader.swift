@@ -90,6 +90,13 @@
         return try readBytes(count: count)
     }
 
+    /// Like `readBytes(limit:)`, but returns where the bytes are instead of copying them.
+    @inlinable package mutating func skipBytes(limit: Int) throws(ByteError) -> Range<Int> {
+        let count = Int(try readUInt32())
+        guard count <= limit else { throw .tooLong }
+        return try advance(count)..<position
+    }
+
     /// Reads a string of up to `limit` bytes with a 32-bit length prefix. Invalid UTF-8 is rejected.
     @inlinable package mutating func readString(limit: Int) throws(ByteError) -> String {
         let bytes = try readBytes(limit: limit)
@@ -111,15 +118,13 @@
         guard position == end else { throw .trailing }
     }
 
-    @inlinable package mutating func readInteger<Value: FixedWidthInteger & UnsignedInteger>() throws(ByteError)
-        -> Value
-    {
-        let size = MemoryLayout<Value>.size
-        let start = try advance(size)
-        var value: Value = 0
-        for offset in 0..<size {
-            value |= Value(truncatingIfNeeded: bytes[start + offset]) << Value(truncatingIfNeeded: 8 * offset)
+    @inlinable @inline(__always)
+    package mutating func readInteger<Value: FixedWidthInteger & BitwiseCopyable>() throws(ByteError) -> Value {
+        let start = try advance(MemoryLayout<Value>.size)
+        precondition(start >= 0 && start <= bytes.count - MemoryLayout<Value>.size, "a reader has left its bytes")
+        // Safe: the value lies within the buffer, as checked above.
+        return unsafe bytes.withUnsafeBytes {
+            Value(littleEndian: unsafe $0.loadUnaligned(fromByteOffset: start, as: Value.self))
         }
-        return value
     }
 }

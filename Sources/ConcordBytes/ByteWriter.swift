@@ -50,6 +50,12 @@
         bytes.append(contentsOf: value)
     }
 
+    @inlinable package mutating func writeBytes(slice value: ArraySlice<UInt8>) {
+        precondition(value.count <= Int(UInt32.max), "a byte string of 4 GiB or more cannot be encoded")
+        write(UInt32(value.count))
+        bytes.append(contentsOf: value)
+    }
+
     /// Writes a string as UTF-8 with a 32-bit length prefix.
     @inlinable package mutating func writeString(_ value: String) {
         writeBytes([UInt8](value.utf8))
@@ -72,10 +78,7 @@
     }
 
     @inlinable package mutating func writeInteger<Value: FixedWidthInteger & UnsignedInteger>(_ value: Value) {
-        var rest = value
-        for _ in 0..<MemoryLayout<Value>.size {
-            bytes.append(UInt8(truncatingIfNeeded: rest))
-            rest >>= 8
-        }
+        // Safe: the buffer is the value's own bytes, and is only read during the call.
+        unsafe withUnsafeBytes(of: value.littleEndian) { unsafe bytes.append(contentsOf: $0) }
     }
 }

@@ -1,4 +1,6 @@
-/// CRC-32C (Castagnoli polynomial, RFC 3720 appendix B.4), computed eight bytes at a time.
+import CConcordChecksum
+
+/// CRC-32C (Castagnoli polynomial, RFC 3720 appendix B.4), by the processor's instruction where there is one.
 package enum CRC32C {
     /// Returns the checksum of `bytes`. Pass an earlier checksum as `seed` to chain the two.
     package static func checksum(_ bytes: [UInt8], seed: UInt32 = 0) -> UInt32 {
@@ -7,6 +9,19 @@ package enum CRC32C {
 
     /// The checksum of `range` of `bytes`.
     package static func checksum(_ bytes: [UInt8], in range: Range<Int>, seed: UInt32 = 0) -> UInt32 {
+        guard hasInstruction else { return portableChecksum(bytes, in: range, seed: seed) }
+        precondition(
+            range.lowerBound >= 0 && range.upperBound <= bytes.count, "a checksum's range lies outside its bytes")
+        // Safe: the buffer outlives the call, and the range was checked above.
+        return unsafe bytes.withUnsafeBytes {
+            ~(unsafe concord_crc32c(~seed, $0.baseAddress?.advanced(by: range.lowerBound), range.count))
+        }
+    }
+
+    private static let hasInstruction = concord_has_crc32c()
+
+    /// Computes the same checksum from tables, eight bytes at a time.
+    package static func portableChecksum(_ bytes: [UInt8], in range: Range<Int>, seed: UInt32 = 0) -> UInt32 {
         precondition(
             range.lowerBound >= 0 && range.upperBound <= bytes.count, "a checksum's range lies outside its bytes")
         var crc = ~seed

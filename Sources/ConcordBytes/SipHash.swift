@@ -27,7 +27,8 @@ package enum SipHash128 {
 
     @inlinable package init() {}
 
-    @inlinable package mutating func add(_ word: UInt64) {
+    @inlinable @inline(__always)
+    package mutating func add(_ word: UInt64) {
         wordsCount &+= 1
         compress(word)
     }
@@ -44,12 +45,17 @@ package enum SipHash128 {
         var position = start
         let end = start + count
         // Safe: the buffer outlives the closure and every load lies within the range checked above.
-        unsafe bytes.withUnsafeBytes { buffer in
+        self = unsafe bytes.withUnsafeBytes { [self] buffer in
+            // A local copy stays in registers.
+            var stream = self
             while position + 8 <= end {
-                add(UInt64(littleEndian: unsafe buffer.loadUnaligned(fromByteOffset: position, as: UInt64.self)))
+                let word = unsafe buffer.loadUnaligned(fromByteOffset: position, as: UInt64.self)
+                stream.compress(UInt64(littleEndian: word))
                 position += 8
             }
+            return stream
         }
+        wordsCount &+= UInt64(count / 8)
         guard position < end else { return }
         var last: UInt64 = 0
         for offset in position..<end {
@@ -85,7 +91,8 @@ package enum SipHash128 {
         return UInt128(high) << 64 | UInt128(low)
     }
 
-    @inlinable mutating func compress(_ word: UInt64) {
+    @inlinable @inline(__always)
+    mutating func compress(_ word: UInt64) {
         v3 ^= word
         round()
         round()

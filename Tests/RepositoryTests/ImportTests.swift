@@ -4,7 +4,7 @@ import Testing
 @Suite struct ImportTests {
     /// The Concord modules that each module may import.
     static let allowedImports: [String: Set<String>] = [
-        "ConcordBytes": [],
+        "ConcordBytes": ["CConcordChecksum"],
         "ConcordModel": ["ConcordBytes"],
         "ConcordAPI": ["ConcordModel", "ConcordBytes"],
         "ConcordRaft": ["ConcordBytes"],

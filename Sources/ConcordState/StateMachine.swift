@@ -83,29 +83,55 @@ extension StateMachine {
     /// outcome is stored under the command's origin, including refusals, so that a refused write cannot succeed when it
     /// is resent.
     package mutating func apply(_ command: Command) -> Outcome {
-        let operation = command.operation
+        switch execute(command) {
+        case .outcome(let outcome): return outcome
+        case .nodeWrite(let done):
+            let key = command.operation.namedKey(status: done.status, number: done.number)
+            let result = OperationResult(
+                status: done.status, key: key, node: done.node?.node(key: key, withValue: false), number: done.number)
+            return Outcome(revision: revision, verdict: .applied([result]))
+        }
+    }
+
+    /// Like `apply`, for a command that no request on this member waits for.
+    /// - Returns: the outcome, unless the command is a plain write to a node, whose outcome is then never built.
+    package mutating func applyUnanswered(_ command: Command) -> Outcome? {
+        if case .outcome(let outcome) = execute(command) { outcome } else { nil }
+    }
+
+    private enum Execution {
+        case outcome(Outcome)
+        /// A write that has made the current revision.
+        case nodeWrite(NodeWriteResult)
+    }
+
+    private func stored(_ execution: Execution) -> StoredOutcome {
+        switch execution {
+        case .outcome(let outcome): StoredOutcome(outcome)
+        case .nodeWrite(let done):
+            StoredOutcome(
+                revision: revision.rawValue, verdict: .applied(done.status),
+                number: done.number.map { UInt64(bitPattern: $0) }, setting: nil, wasReplay: false)
+        }
+    }
+
+    private mutating func execute(_ command: Command) -> Execution {
         if let requiredEpoch = command.requiredEpoch, requiredEpoch != epoch {
-            return outcome(RefusalError(.otherTerm), of: operation)
+            return .outcome(outcome(RefusalError(.otherTerm), of: command.operation))
         }
-        guard let origin = command.origin else {
-            let added = tree.history.next
-            let outcome = applyOnce(command)
-            enforceRetention(added: tree.history.next - added)
-            return outcome
-        }
-        switch idempotency.lookUp(origin) {
-        case .refused(let refused): return outcome(refused, of: operation)
-        case .known(let stored): return replay(stored, of: operation)
-        case .fresh: break
-        }
-        if idempotency.isFull(origin) {
-            return outcome(RefusalError(.superseded, number: StateLimits.originOpenMax), of: operation)
+        var slot: IdempotencyTables.OriginSlot?
+        if let origin = command.origin {
+            switch idempotency.lookUp(origin) {
+            case .refused(let refused): return .outcome(outcome(refused, of: command.operation))
+            case .known(let stored): return .outcome(replay(stored, of: command.operation))
+            case .fresh(let fresh): slot = fresh
+            }
         }
         let added = tree.history.next
-        let outcome = applyOnce(command)
-        idempotency.store(StoredOutcome(outcome), for: origin, clock: clock)
+        let execution = applyOnce(command)
+        if let slot { idempotency.store(stored(execution), in: slot, clock: clock) }
         enforceRetention(added: tree.history.next - added)
-        return outcome
+        return execution
     }
 
     /// Returns the outcome stored under a command's origin, if any. A member needs this when it installs a snapshot
@@ -118,10 +144,10 @@ extension StateMachine {
     }
 
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
-    private mutating func applyOnce(_ command: Command) -> Outcome {
+    private mutating func applyOnce(_ command: Command) -> Execution {
         let operation = command.operation
         // Rights come first, so that a replay is shown only to a caller who may still send the operation.
-        if let refused = accessRefusal(of: command) { return outcome(refused, of: operation) }
+        if let refused = accessRefusal(of: command) { return .outcome(outcome(refused, of: operation)) }
         let lookupResult: IdempotencyTables.LookupResult
         // The capacity check comes before the results are known, so it assumes that every step runs.
         let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
@@ -137,20 +163,20 @@ extension StateMachine {
             lookupResult = idempotency.lookUp(key, hash: hash, outcomeBytes: needed, clock: clock, settings)
         }
         switch lookupResult {
-        case .refused(let refused): return outcome(refused, of: operation)
-        case .known(let stored): return replay(stored, of: operation)
+        case .refused(let refused): return .outcome(outcome(refused, of: operation))
+        case .known(let stored): return .outcome(replay(stored, of: operation))
         case .fresh: break
         }
-        let outcome = perform(command)
+        let execution = perform(command)
         switch command.retry {
         case .none: break
-        case .client(let call): idempotency.store(StoredOutcome(outcome), for: call, hash: hash, clock: clock)
-        case .key(let key): idempotency.store(StoredOutcome(outcome), for: key, hash: hash, clock: clock)
+        case .client(let call): idempotency.store(stored(execution), for: call, hash: hash, clock: clock)
+        case .key(let key): idempotency.store(stored(execution), for: key, hash: hash, clock: clock)
         }
-        return outcome
+        return execution
     }
 
-    private mutating func perform(_ command: Command) -> Outcome {
+    private mutating func perform(_ command: Command) -> Execution {
         let change = change(.client, wallMilliseconds: command.wallMilliseconds)
         let operation = command.operation
         do throws(RefusalError) {
@@ -166,35 +192,33 @@ extension StateMachine {
             case .delete(let delete): done = try tree.delete(delete, settings, change)
             case .changeSettings(let values):
                 try settings.change(values)
-                return settingsChanged
+                return .outcome(settingsChanged)
             case .raiseFeatureLevel(let level):
                 guard level >= featureLevel else {
                     throw RefusalError(.invalidRequest, number: UInt64(featureLevel))
                 }
                 featureLevel = level
-                return settingsChanged
+                return .outcome(settingsChanged)
             case .changeMembers(let change):
-                return membershipChanged(.memberChangeBegun, try membership.begin(change))
+                return .outcome(membershipChanged(.memberChangeBegun, try membership.begin(change)))
             case .cancelMemberChange:
-                return membershipChanged(.memberChangeCancelled, try membership.cancel())
+                return .outcome(membershipChanged(.memberChangeCancelled, try membership.cancel()))
             case .memberInfo(let update):
                 try membership.updateInfo(update)
-                return membershipChanged(.memberInfoChanged, nil)
-            case .lease(let lease): return try perform(lease, of: command)
-            case .lock(let lock): return try perform(lock, wallMilliseconds: command.wallMilliseconds)
-            case .pathGuard(let pathGuard): return try perform(pathGuard, wallMilliseconds: command.wallMilliseconds)
-            case .transaction(let transaction): return perform(transaction, of: command)
-            case .topic(let topic): return try perform(topic, change)
-            case .access(let change): return try perform(change)
+                return .outcome(membershipChanged(.memberInfoChanged, nil))
+            case .lease(let lease): return .outcome(try perform(lease, of: command))
+            case .lock(let lock): return .outcome(try perform(lock, wallMilliseconds: command.wallMilliseconds))
+            case .pathGuard(let pathGuard):
+                return .outcome(try perform(pathGuard, wallMilliseconds: command.wallMilliseconds))
+            case .transaction(let transaction): return .outcome(perform(transaction, of: command))
+            case .topic(let topic): return .outcome(try perform(topic, change))
+            case .access(let change): return .outcome(try perform(change))
             case .service(let service): done = try tree.perform(service, settings, change)
             }
             revision = Revision(change.revision)
-            let key = operation.namedKey(status: done.status, number: done.number)
-            let result = OperationResult(
-                status: done.status, key: key, node: done.node?.node(key: key, withValue: false), number: done.number)
-            return Outcome(revision: revision, verdict: .applied([result]))
+            return .nodeWrite(done)
         } catch {
-            return outcome(error, of: operation)
+            return .outcome(outcome(error, of: operation))
         }
     }
 

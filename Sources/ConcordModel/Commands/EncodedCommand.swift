@@ -16,7 +16,8 @@ package struct EncodedCommand: Equatable, Sendable {
     package let extraWork: Int
 
     package init(_ command: Command) {
-        var writer = ByteWriter()
+        // The envelope and a small operation fit without growing the buffer.
+        var writer = ByteWriter(capacity: 224)
         command.encode(into: &writer)
         self.init(command, writer.bytes)
     }

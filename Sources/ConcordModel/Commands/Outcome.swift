@@ -164,7 +164,7 @@ package struct Outcome: Equatable, Sendable {
     package enum Verdict: Equatable, Sendable {
         /// The command's own result, followed by one for each step that it ran.
         case applied([OperationResult])
-        case refused(Refusal)
+        indirect case refused(Refusal)
     }
 
     /// The revision that the command created (for a replay, the original revision). If the command changed nothing, the

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 // Expiry and key encoding for the idempotency tables.
@@ -69,14 +70,14 @@ extension IdempotencyTables {
 
     /// Removes an origin's or client's outcomes up to sequence `through` and returns how many were removed.
     mutating func forget(_ kind: UInt8, _ id: [UInt8], through: UInt64) -> UInt64 {
-        var forgotten: UInt64 = 0
-        let first = IdempotencyTables.name(kind, id, 0)
-        while let record = outcomes.record(at: outcomes.seek(first)), record.key.count == first.count,
-            record.key[..<17] == first[..<17], IdempotencyTables.number(record.key, at: 17) <= through
-        {
-            remove(record.key)
+        var (forgotten, digests, resultBytes): (UInt64, UInt128, UInt64) = (0, 0, 0)
+        outcomes.remove(from: IdempotencyTables.name(kind, id, 0), through: IdempotencyTables.name(kind, id, through)) {
             forgotten += 1
+            digests &+= $0.digest
+            resultBytes += $0.outcome.stepResultsBytes
         }
+        digest &-= digests
+        if kind != KeyPrefix.origin { bytes -= resultBytes }
         return forgotten
     }
 
@@ -131,42 +132,31 @@ extension IdempotencyTables {
 extension IdempotencyTables {
     /// Encodes an id as 16 big-endian bytes.
     static func bytes(_ id: UInt128) -> [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(16)
-        for shift in stride(from: 120, through: 0, by: -8) {
-            bytes.append(UInt8(truncatingIfNeeded: id >> UInt128(shift)))
-        }
-        return bytes
+        var writer = ByteWriter(capacity: idBytes)
+        writer.write(id.byteSwapped)
+        return writer.bytes
     }
 
     /// Returns the key of a stored outcome. Keys with the same id sort by sequence.
     static func name(_ kind: UInt8, _ id: [UInt8], _ sequence: UInt64) -> [UInt8] {
-        var name: [UInt8] = []
-        name.reserveCapacity(25)
-        name.append(kind)
-        name.append(contentsOf: id)
-        append(sequence, to: &name)
-        return name
+        var writer = ByteWriter(capacity: 1 + idBytes + 8)
+        writer.write(kind)
+        writer.writeRaw(id)
+        writer.write(sequence.byteSwapped)
+        return writer.bytes
     }
 
     /// Returns a key for an expiry queue. The keys sort by cluster clock.
     static func expiryKey(_ clock: UInt64, _ name: [UInt8]) -> [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(8 + name.count)
-        append(clock, to: &bytes)
-        bytes.append(contentsOf: name)
-        return bytes
+        var writer = ByteWriter(capacity: 8 + name.count)
+        writer.write(clock.byteSwapped)
+        writer.writeRaw(name)
+        return writer.bytes
     }
 
     static func number(_ bytes: [UInt8], at offset: Int) -> UInt64 {
         var number: UInt64 = 0
         for position in offset..<offset + 8 { number = number << 8 | UInt64(bytes[position]) }
         return number
-    }
-
-    private static func append(_ number: UInt64, to bytes: inout [UInt8]) {
-        for shift in stride(from: 56, through: 0, by: -8) {
-            bytes.append(UInt8(truncatingIfNeeded: number >> UInt64(shift)))
-        }
     }
 }

@@ -71,38 +71,54 @@ struct IdempotencyTables: Sendable {
     /// The bytes counted towards `idempotencyBytesMax`: clients, their outcomes, and idempotency keys.
     var bytes: UInt64 = 0
     var digest: UInt128 = 0
+    /// The key of the last origin. Most commands in a row have the same one.
+    private var lastMember = (id: UInt128(0), key: IdempotencyTables.bytes(0))
 
     var keysCount: UInt64 { keyExpiries.count }
 
     // MARK: Origins
 
+    /// Where the outcome of a new command will be stored. Valid until the next lookup of an origin.
+    struct OriginSlot {
+        let location: OrderedIndex<OriginRecord>.Location
+        let name: [UInt8]
+    }
+
+    enum OriginLookupResult {
+        case fresh(OriginSlot)
+        case known(StoredOutcome)
+        case refused(RefusalError)
+    }
+
     /// Looks up a command by its origin. Unless the command is superseded, this also updates the member's record and
     /// discards its outcomes up to `origin.done`.
-    mutating func lookUp(_ origin: Origin) -> LookupResult {
-        let member = IdempotencyTables.bytes(origin.member)
-        let location = origins.find(member)
+    mutating func lookUp(_ origin: Origin) -> OriginLookupResult {
+        if lastMember.id != origin.member { lastMember = (origin.member, IdempotencyTables.bytes(origin.member)) }
+        let member = lastMember.key
+        var location = origins.find(member)
         let known = location.map { origins[$0] }
         if let known, origin.boot < known.boot { return .refused(RefusalError(.superseded)) }
         let isSameBoot = known?.boot == origin.boot
         let done = Swift.max(origin.done, isSameBoot ? known?.done ?? 0 : 0)
         if origin.sequence <= done { return .refused(RefusalError(.superseded)) }
 
-        let old = known?.digest ?? 0
-        var new = OriginRecord(key: member, boot: origin.boot, done: done, openCount: 0)
-        if let known {
-            new.openCount = known.openCount
-            if new.openCount > 0, !isSameBoot || done > known.done {
+        var new = OriginRecord(key: member, boot: origin.boot, done: done, openCount: known?.openCount ?? 0)
+        if !isSameBoot || done != known?.done {
+            if new.openCount > 0 {
                 new.openCount -= forget(KeyPrefix.origin, member, through: isSameBoot ? done : UInt64.max)
             }
+            new.digest = StateHash.digest(of: new)
+            digest = digest &- (known?.digest ?? 0) &+ new.digest
+            if let location { origins.update(location) { $0 = new } } else { origins.insert(new) }
+            location = location ?? origins.find(member)
         }
-        new.digest = StateHash.digest(of: new)
-        digest = digest &- old &+ new.digest
-        if let location { origins.update(location) { $0 = new } } else { origins.insert(new) }
-
-        if let record = outcomes.record(IdempotencyTables.name(KeyPrefix.origin, member, origin.sequence)) {
-            return .known(record.outcome)
+        let name = IdempotencyTables.name(KeyPrefix.origin, member, origin.sequence)
+        if let record = outcomes.record(name) { return .known(record.outcome) }
+        // A correct member never gets this far. Further commands are dropped, because their outcomes cannot be stored.
+        guard new.openCount < StateLimits.originOpenMax, let location else {
+            return .refused(RefusalError(.superseded, number: StateLimits.originOpenMax))
         }
-        return .fresh
+        return .fresh(OriginSlot(location: location, name: name))
     }
 
     /// Returns the outcome stored for this origin without modifying the tables.
@@ -112,19 +128,9 @@ struct IdempotencyTables: Sendable {
         return outcomes.record(IdempotencyTables.name(KeyPrefix.origin, member, origin.sequence))?.outcome
     }
 
-    /// Returns whether the member has reached `originOpenMax` stored outcomes, which a correct member never does.
-    /// Further commands are dropped as `superseded`, because their outcomes could not be stored.
-    func isFull(_ origin: Origin) -> Bool {
-        (origins.record(IdempotencyTables.bytes(origin.member))?.openCount ?? 0) >= StateLimits.originOpenMax
-    }
-
-    mutating func store(_ outcome: StoredOutcome, for origin: Origin, clock: UInt64) {
-        let member = IdempotencyTables.bytes(origin.member)
-        guard let location = origins.find(member) else {
-            preconditionFailure("stored an outcome for an origin that was not looked up")
-        }
-        insert(IdempotencyTables.name(KeyPrefix.origin, member, origin.sequence), outcome, hash: 0, clock: clock)
-        let (old, new) = origins.update(location) { record in
+    mutating func store(_ outcome: StoredOutcome, in slot: OriginSlot, clock: UInt64) {
+        insert(slot.name, outcome, hash: 0, clock: clock)
+        let (old, new) = origins.update(slot.location) { record in
             let old = record.digest
             record.openCount += 1
             record.digest = StateHash.digest(of: record)

@@ -13,6 +13,7 @@ package struct StateImageReader: Sendable {
     private var counts: [UInt64] = [1]
     /// The key of the previous record in this section.
     private var lastKey: [UInt8]?
+    private var lastNode: NodeRecord?
     private var lastRevision: UInt64 = 0
     /// The number of keys that have no node although their latest event is not a deletion. Must end at zero.
     private var keysWithoutNode = 0
@@ -35,10 +36,7 @@ package struct StateImageReader: Sendable {
             case .globals(let globals):
                 try enter(.globals)
                 try take(globals)
-            case .node(let node):
-                try enter(.node)
-                try checkAscending(to: node.body.key.bytes)
-                try state.tree.restore(node, revision: state.revision)
+            case .node(let node): try take(node)
             case .directory(let directory):
                 try enter(.directory)
                 try checkAscending(to: directory.key)
@@ -142,6 +140,15 @@ package struct StateImageReader: Sendable {
         }
         hash = globals.hash
         counts += globals.counts
+    }
+
+    private mutating func take(_ node: NodeRecord) throws(StateImageError) {
+        try enter(.node)
+        if let last = lastNode, ByteOrder.compare(last.keyBytes, last.keyCount, node.keyBytes, node.keyCount) >= 0 {
+            throw .inconsistent("keys out of order")
+        }
+        try state.tree.restore(node, after: lastNode, revision: state.revision)
+        lastNode = node
     }
 
     private mutating func take(_ topic: TopicRecord) throws(StateImageError) {

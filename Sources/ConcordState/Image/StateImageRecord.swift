@@ -18,7 +18,7 @@ enum StateImageRecord {
         var counts: [UInt64]
     }
 
-    case globals(Globals)
+    indirect case globals(Globals)
     /// A globals record with an unsupported format version.
     case newer(UInt16)
     case node(NodeRecord)
@@ -138,19 +138,17 @@ extension NodeRecord {
         writer.write(createRevision)
         writer.write(modifyRevision)
         writer.write(version)
-        writer.writeBytes(body.key.bytes)
-        if let value = body.value { writer.writeBytes(value) }
-        if let lease = body.lease { writer.write(lease.rawValue) }
+        body.encode(contents: body, into: &writer)
     }
 
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
         let flags = try reader.readFlags(StateImage.NodeFlag.all)
         let (create, modify, version) = (try reader.readNumber(), try reader.readNumber(), try reader.readNumber())
-        let key = try reader.readKey()
-        let value = try reader.readValue(flags & StateImage.NodeFlag.hasValue != 0)
-        let lease = flags & StateImage.NodeFlag.hasLease == 0 ? nil : LeaseID(try reader.readNumber())
+        let body = try Body(
+            decoding: &reader, hasValue: flags & StateImage.NodeFlag.hasValue != 0,
+            hasLease: flags & StateImage.NodeFlag.hasLease != 0)
         self.init(
-            body: Body(key: key, value: value, lease: lease), isCounted: flags & StateImage.NodeFlag.isCounted != 0,
+            body: body, isCounted: flags & StateImage.NodeFlag.isCounted != 0,
             createRevision: create, modifyRevision: modify, version: version, lastEvent: 0)
     }
 }
@@ -208,9 +206,7 @@ extension HistoryEvent {
         writer.write(previousRevision)
         if changesChildren { parentBefore.encode(into: &writer) }
         if isDeletion { ownBefore.encode(into: &writer) }
-        writer.writeBytes(body.key.bytes)
-        if let value = before?.value { writer.writeBytes(value) }
-        if let lease = before?.lease { writer.write(lease.rawValue) }
+        body.encode(contents: before, into: &writer)
     }
 
     /// Decodes an event. `after` is a placeholder until the key's next event or live node supplies the value.
@@ -226,13 +222,12 @@ extension HistoryEvent {
         let (create, version, previous) = (try reader.readNumber(), try reader.readNumber(), try reader.readNumber())
         let parentBefore = has(Flag.changesChildren) ? try ChildCounters(decoding: &reader) : .none
         let ownBefore = has(Flag.isDeletion) ? try ChildCounters(decoding: &reader) : .none
-        let key = try reader.readKey()
-        let value = try reader.readValue(has(Flag.hadValue))
-        let lease = has(Flag.hadLease) ? LeaseID(try reader.readNumber()) : nil
+        guard ownBefore.childrenCount == 0 else { throw .invalid }
+        let body = try Body(decoding: &reader, hasValue: has(Flag.hadValue), hasLease: has(Flag.hadLease))
         self.init(
             revision: revision, wallMilliseconds: wallMilliseconds,
-            after: has(Flag.isDeletion) ? nil : Body(key: key, value: nil),
-            before: has(Flag.isCreation) ? nil : Body(key: key, value: value, lease: lease), createRevision: create,
+            after: has(Flag.isDeletion) ? nil : body,
+            before: has(Flag.isCreation) ? nil : body, createRevision: create,
             version: version, previousRevision: previous, cause: cause, isCounted: has(Flag.isCounted),
             changesChildren: has(Flag.changesChildren), previousOfKey: 0, previousOfParent: 0,
             parentBefore: parentBefore,

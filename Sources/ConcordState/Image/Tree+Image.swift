@@ -1,27 +1,29 @@
+import ConcordBytes
 import ConcordModel
 
 // Loads the tree from an image: nodes, then directories, then events, rebuilding the links between them.
 
 extension Tree {
-    /// Adds a node from an image. Throws if it violates a tree invariant.
-    mutating func restore(_ node: NodeRecord, revision: Revision) throws(StateImageError) {
+    /// Adds a node from an image, after all nodes with smaller keys. Throws if it violates a tree invariant.
+    /// - Parameter previous: the node before this one.
+    mutating func restore(_ node: NodeRecord, after previous: NodeRecord?, revision: Revision) throws(StateImageError) {
         guard node.keyCount > 0, node.version >= 1, node.createRevision >= 1,
             node.createRevision <= node.modifyRevision, node.modifyRevision <= revision.rawValue
         else { throw .inconsistent("an invalid node") }
-        if node.isCounted {
+        if !node.isCounted {
+            uncountedNodes += 1
+        } else if !node.isCounted(beside: previous) {
             guard let parentCount = Tree.parentCount(of: node.keyBytes, node.keyCount),
                 let parent = nodes.find(node.keyBytes, parentCount)
             else { throw .inconsistent("a node without its parent") }
             if nodes[parent].body.hasLease { throw .inconsistent("a child of an ephemeral node") }
-        } else {
-            uncountedNodes += 1
         }
         var node = node
         node.digest = StateHash.digest(of: node)
         digest &+= node.digest
         bytes += node.countedBytes
         if let lease = node.body.lease { leases.link(.node, node.body.key, to: lease) }
-        nodes.insert(node)
+        nodes.append(node)
     }
 
     mutating func restore(_ directory: DirectoryRecord, revision: Revision) throws(StateImageError) {
@@ -45,15 +47,18 @@ extension Tree {
         else { throw .inconsistent("an invalid event") }
         let number = history.next
         let node = nodes.find(key.bytes, key.keyCount)
-        let gone = tombstones.record(key.bytes, key.keyCount)
+        let gone = node == nil ? tombstones.record(key.bytes, key.keyCount) : nil
         let previous = node.map { nodes[$0].lastEvent } ?? gone?.lastEvent ?? 0
         var event = event
         event.previousOfKey = previous
-        if history.events.contains(previous) { try complete(previous, before: event) }
+        let replaced = StateHash.replacedDigest(event)
+        if history.events.contains(previous) { try complete(previous, before: event, digest: replaced) }
+        // A creation's placeholder holds only the key. The node's own buffer does that too, and costs no memory.
+        if event.isCreation, let node { event.after = nodes[node].body }
         if event.changesChildren, let parentCount {
             event.previousOfParent = try linkChildChange(key, parentCount, number)
         }
-        history.restore(event)
+        history.restore(event, replaced: replaced)
         if let node {
             nodes.update(node) { $0.lastEvent = number }
             return 0
@@ -66,7 +71,9 @@ extension Tree {
     }
 
     /// Fills in the value that event `number` wrote, using the value that the key's next event replaced.
-    private mutating func complete(_ number: UInt64, before event: HistoryEvent) throws(StateImageError) {
+    private mutating func complete(_ number: UInt64, before event: HistoryEvent, digest: UInt128)
+        throws(StateImageError)
+    {
         let previous = history.events[number]
         if previous.isDeletion {
             guard event.isCreation else { throw .inconsistent("a deleted node was changed") }
@@ -76,7 +83,7 @@ extension Tree {
             event.previousRevision == previous.revision, event.isCounted == previous.isCounted,
             event.version == (event.isDeletion ? previous.version : previous.version + 1)
         else { throw .inconsistent("an event does not follow the one before it") }
-        history.complete(number, after: body)
+        history.complete(number, after: body, digest: digest)
     }
 
     /// Appends an event to its parent's chain of child changes and returns the previous event in that chain.
@@ -101,12 +108,17 @@ extension Tree {
     mutating func checkRestored(floor: UInt64) throws(StateImageError) {
         var children: [OrderedIndex<DirectoryRecord>.Location: UInt64] = [:]
         var cursor = nodes.start
+        // The latest run of counted siblings, which share one lookup of their directory.
+        var siblings: (first: NodeRecord, directory: OrderedIndex<DirectoryRecord>.Location, count: UInt64)?
         while let node = nodes.record(at: cursor) {
             nodes.advance(&cursor)
-            if node.isCounted, let parentCount = Tree.parentCount(of: node.keyBytes, node.keyCount) {
+            if node.isCounted(beside: siblings?.first) {
+                siblings?.count += 1
+            } else if node.isCounted, let parentCount = Tree.parentCount(of: node.keyBytes, node.keyCount) {
                 guard let directory = directories.find(node.keyBytes, parentCount), directories[directory].nodeExists
                 else { throw .inconsistent("a parent without its directory") }
-                children[directory, default: 0] += 1
+                if let siblings { children[siblings.directory, default: 0] += siblings.count }
+                siblings = (node, directory, 1)
             }
             guard node.keyCount > 0 else { continue }
             guard node.lastEvent > 0 else {
@@ -117,8 +129,9 @@ extension Tree {
             guard !event.isDeletion, event.revision == node.modifyRevision, event.version == node.version,
                 event.createRevision == node.createRevision, event.isCounted == node.isCounted
             else { throw .inconsistent("a node that does not match its last event") }
-            history.complete(node.lastEvent, after: node.body)
+            history.complete(node.lastEvent, after: node.body, digest: node.digest)
         }
+        if let siblings { children[siblings.directory, default: 0] += siblings.count }
         var directory = directories.start
         while let record = directories.record(at: directory), let location = directories.find(record.key) {
             guard record.counters.childrenCount == children[location] ?? 0 else {
@@ -126,5 +139,15 @@ extension Tree {
             }
             directories.advance(&directory)
         }
+    }
+}
+
+extension NodeRecord {
+    /// Whether this node and `other` are both counted by the same parent.
+    fileprivate func isCounted(beside other: NodeRecord?) -> Bool {
+        guard isCounted, let other, other.isCounted, let count = Tree.parentCount(of: keyBytes, keyCount),
+            count == Tree.parentCount(of: other.keyBytes, other.keyCount)
+        else { return false }
+        return ByteOrder.compare(keyBytes, count, other.keyBytes, count) == 0
     }
 }

@@ -25,16 +25,54 @@ extension OrderedIndex {
         guard let location = find(bytes, keyCount) else { return nil }
         let (record, left) = leaves.update(location.leaf) { ($0.remove(at: location.position), $0.count) }
         count -= 1
-        if left < OrderedIndex.leafMin, height > 0 {
-            mergeUnderfull(root, level: height, record.keyBytes, keyCount)
-            while height > 0, branches.read(root, { $0.children.count }) == 1 {
-                let only = branches.read(root) { $0.children[0] }
-                branches.remove(root)
-                root = only
-                height -= 1
-            }
-        }
+        if left < OrderedIndex.leafMin { rebalance(around: record) }
         return record
+    }
+
+    /// Removes the records from `lower` to `upper`, both included, a leaf at a time.
+    package mutating func remove(from lower: [UInt8], through upper: [UInt8], _ visit: (Record) -> Void) {
+        var cursor = seek(lower)
+        while let first = record(at: cursor), ByteOrder.compare(first.keyBytes, first.keyCount, upper, upper.count) <= 0
+        {
+            let (removed, left, isDone) = leaves.update(cursor.leaf) { run in
+                let (position, found) = run.search(upper, upper.count)
+                let range = cursor.position..<(found ? position + 1 : position)
+                for position in range { visit(run[position]) }
+                run.remove(range)
+                return (range.count, run.count, found || cursor.position < run.count)
+            }
+            count -= UInt64(removed)
+            if left < OrderedIndex.leafMin { rebalance(around: first) }
+            if isDone { return }
+            cursor = seek(lower)
+        }
+    }
+
+    private mutating func rebalance(around removed: Record) {
+        guard height > 0 else { return }
+        mergeUnderfull(root, level: height, removed.keyBytes, removed.keyCount)
+        while height > 0, branches.read(root, { $0.children.count }) == 1 {
+            let only = branches.read(root) { $0.children[0] }
+            branches.remove(root)
+            root = only
+            height -= 1
+        }
+    }
+
+    /// Adds a record whose key is greater than all others, without searching for its place.
+    package mutating func append(_ record: Record) {
+        var leaf = root
+        for _ in 0..<height { leaf = branches.read(leaf) { $0.children[$0.children.count - 1] } }
+        guard (1..<OrderedIndex.leafMax).contains(leaves.read(leaf) { $0.count }) else { return insert(record) }
+        let capacity = height > 0 ? OrderedIndex.leafMax : 0
+        leaves.update(leaf) { run in
+            let last = run[run.count - 1]
+            precondition(
+                ByteOrder.compare(last.keyBytes, last.keyCount, record.keyBytes, record.keyCount) < 0,
+                "a record was appended out of order")
+            run.insert(record, at: run.count, capacity: capacity)
+        }
+        count += 1
     }
 
     @discardableResult

@@ -78,6 +78,11 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
         return records.remove(at: position)
     }
 
+    mutating func remove(_ range: Range<Int>) {
+        hints.removeSubrange(range)
+        records.removeSubrange(range)
+    }
+
     /// Removes and returns the records from `position` onwards.
     mutating func split(at position: Int) -> SortedRun {
         let right = SortedRun(records[position...])
@@ -94,6 +99,7 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
     /// Recomputes `prefix` and `hints`. The keys are sorted, so the first and last determine the common prefix.
     private mutating func rebuildHints() {
         hints.removeAll(keepingCapacity: true)
+        hints.reserveCapacity(records.count)
         guard let first = records.first, let last = records.last else {
             prefix = []
             return

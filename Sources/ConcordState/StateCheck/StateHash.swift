@@ -81,13 +81,15 @@ enum StateHash {
                 of: $0, isCounted: event.isCounted, createRevision: event.createRevision,
                 modifyRevision: event.revision, version: event.version)
         }
-        let before = event.before.map {
-            digest(
-                of: $0, isCounted: event.isCounted, createRevision: event.createRevision,
-                modifyRevision: event.previousRevision,
-                version: event.isDeletion ? event.version : event.version - 1)
-        }
-        return digest(of: event, after: after ?? 0, before: before ?? 0)
+        return digest(of: event, after: after ?? 0, before: replacedDigest(event))
+    }
+
+    /// Returns the digest of the node version that an event replaced; 0 for a creation.
+    static func replacedDigest(_ event: HistoryEvent) -> UInt128 {
+        guard let before = event.before else { return 0 }
+        return digest(
+            of: before, isCounted: event.isCounted, createRevision: event.createRevision,
+            modifyRevision: event.previousRevision, version: event.isDeletion ? event.version : event.version - 1)
     }
 
     static func digest(of record: OutcomeRecord) -> UInt128 {

@@ -2,10 +2,17 @@ import ConcordModel
 
 /// A change to one node, with the version it replaced and links to earlier events.
 struct HistoryEvent: Blankable {
+    // There is one of these for most nodes, so the fields are ordered to leave no padding.
+    var digest: UInt128 = 0
     let revision: UInt64
     var wallMilliseconds: UInt64
     /// The new contents; `nil` for a deletion.
     var after: Body?
+    let cause: EventCause
+    /// Whether the node is included in its parent's child counters.
+    let isCounted: Bool
+    /// Whether the event added or removed a child of a parent key.
+    let changesChildren: Bool
     /// The previous contents; `nil` for a creation.
     let before: Body?
     /// The revision at which the node was created.
@@ -14,20 +21,32 @@ struct HistoryEvent: Blankable {
     let version: UInt64
     /// The node's previous modify revision; unused for a creation.
     let previousRevision: UInt64
-    let cause: EventCause
-    /// Whether the node is included in its parent's child counters.
-    let isCounted: Bool
-    /// Whether the event added or removed a child of a parent key.
-    let changesChildren: Bool
     /// The number of the previous event for this key; 0 if none.
     var previousOfKey: UInt64
     /// The number of the previous event that created or deleted a child of the same parent; 0 if none.
     var previousOfParent: UInt64
     /// If `changesChildren` is set, the parent's child counters before the event.
     let parentBefore: ChildCounters
+    private let ownChildRevision: UInt64
+    private let ownChildVersion: UInt64
+
+    init(
+        revision: UInt64, wallMilliseconds: UInt64, after: Body?, before: Body?, createRevision: UInt64,
+        version: UInt64, previousRevision: UInt64, cause: EventCause, isCounted: Bool, changesChildren: Bool,
+        previousOfKey: UInt64, previousOfParent: UInt64, parentBefore: ChildCounters, ownBefore: ChildCounters
+    ) {
+        precondition(ownBefore.childrenCount == 0, "a deleted node had children")
+        (self.revision, self.wallMilliseconds, self.after, self.before) = (revision, wallMilliseconds, after, before)
+        (self.createRevision, self.version, self.previousRevision) = (createRevision, version, previousRevision)
+        (self.cause, self.isCounted, self.changesChildren) = (cause, isCounted, changesChildren)
+        (self.previousOfKey, self.previousOfParent, self.parentBefore) = (previousOfKey, previousOfParent, parentBefore)
+        (ownChildRevision, ownChildVersion) = (ownBefore.childRevision, ownBefore.childVersion)
+    }
+
     /// For a deletion, the node's own final child counters.
-    let ownBefore: ChildCounters
-    var digest: UInt128 = 0
+    var ownBefore: ChildCounters {
+        ChildCounters(childRevision: ownChildRevision, childVersion: ownChildVersion, childrenCount: 0)
+    }
 
     var isCreation: Bool { before == nil }
     var isDeletion: Bool { after == nil }
@@ -69,17 +88,20 @@ struct History: Sendable {
         self.floor = floor
     }
 
-    mutating func restore(_ event: HistoryEvent) {
+    /// Adds an event from an image. Until a put is completed, its digest is that of the version it replaced.
+    mutating func restore(_ event: HistoryEvent, replaced: UInt128) {
         var event = event
-        if event.isDeletion { event.digest = StateHash.recomputed(event) }
+        event.digest = event.isDeletion ? StateHash.digest(of: event, after: 0, before: replaced) : replaced
         append(event)
     }
 
-    mutating func complete(_ number: UInt64, after body: Body) {
+    /// Gives a restored put the version that it wrote.
+    mutating func complete(_ number: UInt64, after body: Body, digest written: UInt128) {
         digest &+= events.update(number) { event in
+            let replaced = event.digest
             event.after = body
-            event.digest = StateHash.recomputed(event)
-            return event.digest
+            event.digest = StateHash.digest(of: event, after: written, before: replaced)
+            return event.digest &- replaced
         }
     }
 

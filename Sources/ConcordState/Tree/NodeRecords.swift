@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 /// The key, value and optional lease id of one node version, in a single buffer shared by the node and its history
@@ -26,6 +27,27 @@ struct Body: Sendable {
         if let value { bytes.append(contentsOf: value) }
         if let lease { bytes.append(contentsOf: lease.recordKey) }
         self.init(bytes: bytes, keyCount16: UInt16(key.count), hasValue: value != nil, hasLease: lease != nil)
+    }
+
+    /// Reads a key, a value and a lease from an image, without intermediate copies.
+    init(decoding reader: inout ByteReader, hasValue: Bool, hasLease: Bool) throws(ByteError) {
+        let key = try reader.skipBytes(limit: ModelLimits.keyBytesMax)
+        let value = hasValue ? try reader.skipBytes(limit: ModelLimits.valueBytesMax) : 0..<0
+        let lease = hasLease ? LeaseID(try reader.readNumber()) : nil
+        guard let keyCount = UInt16(exactly: key.count) else { throw .tooLong }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(key.count + value.count + (hasLease ? Body.leaseBytes : 0))
+        bytes.append(contentsOf: reader.bytes[key])
+        bytes.append(contentsOf: reader.bytes[value])
+        if let lease { bytes.append(contentsOf: lease.recordKey) }
+        self.init(bytes: bytes, keyCount16: keyCount, hasValue: hasValue, hasLease: hasLease)
+    }
+
+    /// Writes the key for an image, followed by the value and lease of `contents`, if any.
+    func encode(contents: Body?, into writer: inout ByteWriter) {
+        writer.writeBytes(slice: bytes[..<keyCount])
+        if let value = contents?.valueSlice { writer.writeBytes(slice: value) }
+        if let lease = contents?.lease { writer.write(lease.rawValue) }
     }
 
     /// Returns the size of the buffer that these parts would need.

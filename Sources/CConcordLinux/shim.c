@@ -2,6 +2,7 @@
 #include "CConcordLinux.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -139,6 +140,11 @@ int concord_thread_start(void *(*entry)(void *), void *context, const char *name
 int concord_thread_join(uint64_t thread) { return -pthread_join((pthread_t)thread, NULL); }
 
 int concord_thread_detach(uint64_t thread) { return -pthread_detach((pthread_t)thread); }
+
+// On Linux, the nice value belongs to the thread. A failure only leaves it as it was.
+void concord_lower_thread_priority(void) { setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + 5); }
+
+void concord_release_free_memory(void) { malloc_trim(0); }
 
 int concord_hmac_sha256(const uint8_t *key, size_t key_count, const uint8_t *bytes, size_t count, uint8_t *result) {
     unsigned int length = 0;

@@ -110,13 +110,13 @@ package struct File: ~Copyable, Sendable {
     /// Reads `count` bytes at `offset`, or fewer if the file ends first.
     package func read(at offset: Int, count: Int) throws(SystemError) -> [UInt8] {
         precondition(offset >= 0 && count >= 0, "negative read offset or count")
-        var bytes = [UInt8](repeating: 0, count: count)
-        // Safe: the buffer outlives the call and the kernel writes at most `count` bytes.
-        let result = unsafe bytes.withUnsafeMutableBytes {
-            unsafe concord_pread(descriptor.number, $0.baseAddress, $0.count, Int64(offset))
+        var result: Int64 = 0
+        // Safe: the kernel writes at most `count` bytes, and only those that it wrote count as initialized.
+        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, filled in
+            result = unsafe concord_pread(descriptor.number, buffer.baseAddress, count, Int64(offset))
+            filled = max(0, Int(result))
         }
-        let got = try checked(result, "read \(name)")
-        if got < count { bytes.removeSubrange(got...) }
+        _ = try checked(result, "read \(name)")
         return bytes
     }
 

@@ -55,6 +55,9 @@ package enum ProcessEnvironment {
     /// The resident set size in bytes, or 0 if it is unavailable.
     package static var residentBytes: Int { Int(max(0, concord_resident_bytes())) }
 
+    /// Returns the allocator's free pages to the system. It walks the whole heap, which can take milliseconds.
+    package static func releaseFreeMemory() { concord_release_free_memory() }
+
     /// Exits immediately, without running exit handlers or flushing buffers.
     package static func exitNow(code: Int32) -> Never {
         concord_exit_now(code)

@@ -127,6 +127,11 @@ package struct StreamSocket: ~Copyable, Sendable {
         return transferred(unsafe concord_send(descriptor.number, buffer.baseAddress, buffer.count), zero: .blocked)
     }
 
+    /// Blocks until the socket with this number is readable, or the time is up.
+    package static func waitUntilReadable(_ number: Int32, milliseconds: Int32) {
+        _ = concord_poll_readable(number, milliseconds)
+    }
+
     /// Shuts down the sending side of the connection.
     package func shutdownWrite() {
         // Errors are ignored because they mean that the connection is already closed.

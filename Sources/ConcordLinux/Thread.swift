@@ -21,6 +21,9 @@ package struct Thread: Sendable {
         return Thread(handle: handle)
     }
 
+    /// Gives the calling thread about a third of the usual share of a busy processor.
+    package static func lowerPriority() { concord_lower_thread_priority() }
+
     /// Waits for the thread to exit. Call this at most once, and not from the thread itself.
     package func join() {
         let result = concord_thread_join(handle)

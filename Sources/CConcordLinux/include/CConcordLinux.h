@@ -103,6 +103,8 @@ int64_t concord_resident_bytes(void);
 int concord_thread_start(void *(*entry)(void *), void *context, const char *name, uint64_t *thread);
 int concord_thread_join(uint64_t thread);
 int concord_thread_detach(uint64_t thread);
+void concord_lower_thread_priority(void);
+void concord_release_free_memory(void);
 
 // Signals and processes.
 void concord_ignore_sigpipe(void);

@@ -22,12 +22,32 @@
                     connectionsPerEndpoint: connectionsPerEndpoint))
         }
 
+        /// Who will read the reply to an exchange.
+        enum Sent {
+            case forThread
+            /// The caller must call `awaitReply`.
+            case forCaller(token: UInt64, socket: Int32)
+        }
+
         /// Sends the exchange or hands it to the thread. The caller never waits for the thread's lock.
-        /// - Returns: false, with nothing sent, if the transport is closed.
-        func start(_ exchange: SocketExchange) -> Bool {
+        /// - Returns: `nil`, with nothing sent, if the transport is closed.
+        func start(_ exchange: SocketExchange) -> Sent? {
             let isSmall = exchange.bytes.count <= SocketDriver.directBytesMax
-            if isSmall, state.withLockIfAvailable({ $0.sendAtOnce(exchange) }) == true { return true }
-            return gate.pass { mailbox.post(.exchange(exchange)) }
+            if isSmall, let sent = state.withLockIfAvailable({ $0.sendAtOnce(exchange) }) ?? nil { return sent }
+            return gate.pass { mailbox.post(.exchange(exchange)) } ? .forThread : nil
+        }
+
+        /// Waits briefly for a reply and delivers it, or leaves it to the thread.
+        /// - Returns: whether the reply came in time.
+        func awaitReply(token: UInt64, socket: Int32) -> Bool {
+            // The thread may close the socket meanwhile. The wait only ends late then, because nothing is read here.
+            StreamSocket.waitUntilReadable(socket, milliseconds: CallerWaits.milliseconds)
+            guard let outcomes = state.withLockIfAvailable({ $0.collect(token) }) else {
+                mailbox.post(.watch(connection: token))
+                return false
+            }
+            for (continuation, result) in outcomes { continuation.resume(returning: result) }
+            return !outcomes.isEmpty
         }
 
         /// Runs the transport's thread until the transport is closed.

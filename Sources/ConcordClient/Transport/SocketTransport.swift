@@ -6,12 +6,16 @@
 
     /// A transport that uses persistent socket connections, served by an event loop on a dedicated thread. It is about
     /// ten times faster than `URLSessionTransport` on Linux, and uses OpenSSL for `https`.
+    ///
+    /// If a call is the only one in flight and replies have been quick, its task keeps its thread for up to a
+    /// millisecond instead of suspending. That saves two thread wakeups.
     public final class SocketTransport: ConcordTransport {
         private let driver: SocketDriver
         let gate: SocketGate
         let tls: SocketTLS
         private let thread: Mutex<Thread?>
         private let nextExchange = Atomic<UInt64>(0)
+        private let waits = CallerWaits()
 
         /// Creates the transport and starts its thread.
         /// - Parameter connectionsPerEndpoint: the connection limit per member. Further requests wait.
@@ -65,17 +69,22 @@
             let patience = UInt64(max(1, timeout.clampedMilliseconds))
             let deadline = SystemClock.monotonicMilliseconds() + patience
             let call = SocketCall()
+            let mayBeAwaited = await waits.begin(id)
+            defer { waits.end() }
             let result = await withTaskCancellationHandler {
                 await withCheckedContinuation { continuation in
                     let exchange = SocketExchange(
                         id: id, endpoint: endpoint, bytes: bytes, isResponseToHead: request.method == "HEAD",
-                        deadline: deadline, continuation: continuation)
-                    var isOpen = true
-                    let isWanted = call.post { isOpen = driver.start(exchange) }
-                    if !isWanted {
-                        continuation.resume(returning: .failure(.cancelled))
-                    } else if !isOpen {
-                        continuation.resume(returning: .failure(.closed))
+                        deadline: deadline, mayBeAwaited: mayBeAwaited, continuation: continuation)
+                    var sent: SocketDriver.Sent?
+                    guard call.post({ sent = driver.start(exchange) }) else {
+                        return continuation.resume(returning: .failure(.cancelled))
+                    }
+                    switch sent {
+                    case nil: continuation.resume(returning: .failure(.closed))
+                    case .forThread: break
+                    case .forCaller(let token, let socket):
+                        waits.record(id, wasAnswered: driver.awaitReply(token: token, socket: socket))
                     }
                 }
             } onCancel: {
@@ -134,6 +143,8 @@
         let isResponseToHead: Bool
         /// On the monotonic clock, in milliseconds.
         let deadline: UInt64
+        /// Whether the caller's thread may wait for the reply.
+        let mayBeAwaited: Bool
         let continuation: SocketContinuation
     }
 
@@ -183,6 +194,8 @@
     enum SocketCommand: Sendable {
         case exchange(SocketExchange)
         case cancel(UInt64)
+        /// The caller has stopped waiting on this connection.
+        case watch(connection: UInt64)
         case resolved(connection: UInt64, Result<[SocketAddress], SystemError>)
         case close
     }

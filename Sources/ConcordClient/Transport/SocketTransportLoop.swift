@@ -3,7 +3,7 @@
     import ConcordLinux
 
     /// The connections and exchanges of a `SocketTransport`. All methods run under the lock of `SocketDriver`, and all
-    /// except `sendAtOnce` on the transport's thread.
+    /// except `sendAtOnce` and `collect` on the transport's thread.
     final class SocketTransportLoop {
         private struct Pool {
             /// Idle connections. The most recently used one is reused first, so that surplus ones time out.
@@ -67,10 +67,10 @@
         }
 
         /// Starts the exchange on an idle connection, from any thread and without blocking.
-        /// - Returns: false, with nothing sent, if there is no such connection.
-        func sendAtOnce(_ exchange: SocketExchange) -> Bool {
+        /// - Returns: `nil`, with nothing sent, if there is no such connection.
+        func sendAtOnce(_ exchange: SocketExchange) -> SocketDriver.Sent? {
             guard let token = pools[exchange.endpoint]?.idle.popLast(), let connection = connections[token] else {
-                return false
+                return nil
             }
             let knownDeadline = earliestDeadline
             defer {
@@ -79,11 +79,26 @@
             // The member may have hung up since the last turn. Sending now would leave a write's outcome unknown.
             guard case .waits = connection.receive(scratch) else {
                 forget(connection)
-                return false
+                return nil
             }
             earliestDeadline = min(earliestDeadline ?? exchange.deadline, exchange.deadline)
-            handle(connection.startSending(exchange), of: connection)
-            return true
+            let progress = connection.startSending(exchange)
+            guard exchange.mayBeAwaited, case .waits(.readable) = progress else {
+                handle(progress, of: connection)
+                return .forThread
+            }
+            // The reply must not wake the thread.
+            watch(connection, .ended)
+            return .forCaller(token: token, socket: connection.socket.number)
+        }
+
+        /// Reads the reply that a caller has waited for, and otherwise leaves the exchange to the thread.
+        func collect(_ token: UInt64) -> [Outcome] {
+            guard let connection = connections[token], connection.interest == .ended else { return [] }
+            handle(connection.receive(scratch), of: connection)
+            if !changed.isEmpty || !lookups.isEmpty { wakeup.signal() }
+            defer { outcomes = [] }
+            return outcomes
         }
 
         func joinResolvers() {
@@ -99,6 +114,8 @@
                 resolved(token, result)
                 // A failed lookup or connect frees a connection slot for a waiting exchange.
                 if let endpoint { serveWaiting(endpoint) }
+            case .watch(let token):
+                if let connection = connections[token], connection.interest == .ended { watch(connection, .readable) }
             case .close: isClosed = true
             }
         }
@@ -322,7 +339,7 @@
                 pools[connection.endpoint] = pool
                 handle(connection.startSending(next), of: connection)
             } else {
-                watch(connection, .readable)
+                if connection.interest != .ended { watch(connection, .readable) }
                 pools[connection.endpoint, default: Pool()].idle.append(connection.token)
             }
         }

@@ -52,7 +52,7 @@ extension Raft {
         log.term(at: index)
     }
 
-    /// Returns the entries in `range`, all of which must be in the log.
+    /// Returns the entries in `range`, all of which must be in the log. Some may be evicted.
     package func entries(in range: ClosedRange<LogIndex>) -> [Entry] {
         Array(log.entries(in: range))
     }

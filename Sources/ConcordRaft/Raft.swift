@@ -25,6 +25,8 @@ package struct Raft: Sendable {
     var logLossInquiry = LogLossInquiry()
     /// The hung disk write that made this member step down, if any.
     var hungWrite: WriteSequence?
+    /// The reads of evicted entries that the disk has not answered, oldest first.
+    var pendingReads: [PendingLogRead] = []
     var output = Output()
     var reportedStatus: RaftStatus
 
@@ -68,6 +70,8 @@ package struct Raft: Sendable {
         case .leader:
             latestClusterClock = max(latestClusterClock, leaderState.clusterClock(now: now))
             if now >= quorumContactEnd { giveUpLeadership() } else { giveUpIfDiskHangs() }
+            giveUpIfReadHangs()
+            giveUpIfQuorumHangs()
         case .follower, .preCandidate, .candidate:
             if now >= timer.deadline { beginPreVote() }
         }
@@ -185,15 +189,16 @@ package struct Raft: Sendable {
         if role == .leader { actAsLeader() }
         output.write = persistence.issue(hardState: hardState, log: log, now: now)
         if deliveredIndex < commitIndex {
-            output.committed = Array(log.entries(in: deliveredIndex.next...commitIndex))
-            deliveredIndex = commitIndex
+            output.committed = Array(log.entries(in: deliveredIndex.next...commitIndex).prefix { !$0.isEvicted })
+            deliveredIndex = output.committed.last?.index ?? deliveredIndex
         }
         if raftStatus != reportedStatus {
             output.raftStatus = raftStatus
             reportedStatus = raftStatus
         }
-        defer { output = Output() }
-        return output
+        var taken = Output()
+        swap(&taken, &output)
+        return taken
     }
 }
 

@@ -10,10 +10,13 @@ package struct RaftSettings: Equatable, Sendable {
     package var appendEntriesMax: Int
     /// The limit on unacknowledged append messages per follower, at most `RaftLimits.inflightMessagesMax`.
     package var inflightMessagesMax: Int
+    /// The size of the durable, delivered entries that stay in memory. Older ones are read back from disk.
+    package var cachedLogBytes: Int
 
     package init(
         heartbeatMilliseconds: UInt64 = 50, electionTimeoutMilliseconds: UInt64 = 250,
-        appendEntriesMax: Int = RaftLimits.appendEntriesMax, inflightMessagesMax: Int = RaftLimits.inflightMessagesMax
+        appendEntriesMax: Int = RaftLimits.appendEntriesMax, inflightMessagesMax: Int = RaftLimits.inflightMessagesMax,
+        cachedLogBytes: Int = RaftLimits.cachedLogBytes
     ) {
         precondition(
             heartbeatMilliseconds > 0 && heartbeatMilliseconds * 2 <= electionTimeoutMilliseconds,
@@ -26,6 +29,7 @@ package struct RaftSettings: Equatable, Sendable {
         self.electionTimeoutMilliseconds = electionTimeoutMilliseconds
         self.appendEntriesMax = appendEntriesMax
         self.inflightMessagesMax = inflightMessagesMax
+        self.cachedLogBytes = cachedLogBytes
     }
 }
 
@@ -137,14 +141,17 @@ package struct Output: Sendable {
     package var write: LogWrite?
     package var messages: [OutboundMessage] = []
     /// Newly committed entries, in order. Each appears once, but `reinstall` redelivers those after its snapshot.
+    /// Delivery pauses at an evicted entry until the caller has it read (`readUndeliveredEntries`).
     package var committed: [Entry] = []
     package var readyBarriers: [ReadyBarrier] = []
     /// Read barriers that will never be answered. The caller should retry with new ids.
     package var lostBarriers: [UInt64] = []
     /// Set when a leadership transfer failed and this member remains the leader.
     package var abandonedTransfer: AbandonedTransfer?
-    /// Set when this member stepped down because of a hung disk write. The value is the age of that write.
+    /// Set when this member stepped down because its disk hangs. The value is how long it has waited.
     package var hungWriteMilliseconds: UInt64?
+    /// The followers whose hung disks made this member step down.
+    package var hungFollowers: [MemberID] = []
     /// Set when role, term or leader changed since the last output.
     package var raftStatus: RaftStatus?
 

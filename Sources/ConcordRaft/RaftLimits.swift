@@ -11,6 +11,9 @@ package enum RaftLimits {
     package static let inflightBytesMax = 4 << 20
     /// The maximum number of unacknowledged append messages per follower.
     package static let inflightMessagesMax = 64
+    /// The size of the newest entries that stay in memory: two windows, so that a follower that keeps up is never
+    /// served from disk.
+    package static let cachedLogBytes = 2 * inflightBytesMax
     /// The maximum number of members in a configuration.
     package static let membersMax = 64
     /// The maximum length of a member's name or peer address.

@@ -38,7 +38,7 @@ package struct LogReplay: Sendable {
             let needed = commands.map(\.requiredFeatureLevel).max() ?? 0
             guard needed <= ModelLimits.featureLevel else { throw .newerFeatureLevel(needed) }
             begin(entry)
-            for command in commands { _ = state.apply(command) }
+            for command in commands { _ = state.applyUnanswered(command) }
             return commands.count
         }
     }

@@ -5,22 +5,47 @@ import ConcordStorage
 
 // Applies committed entries to the state machine.
 
+/// The committed entries that wait to be applied.
+struct ApplyBacklog: Sendable {
+    private var entries: [Entry] = []
+    private var head = 0
+    private(set) var bytes = 0
+
+    var count: Int { entries.count - head }
+    var isEmpty: Bool { head == entries.count }
+    var first: Entry? { isEmpty ? nil : entries[head] }
+
+    mutating func append(_ committed: [Entry]) {
+        for entry in committed {
+            entries.append(entry)
+            bytes += entry.bytes
+        }
+    }
+
+    mutating func removeFirst() {
+        bytes -= entries[head].bytes
+        entries[head].evict()
+        head += 1
+        guard head >= entries.count - head else { return }
+        entries.removeFirst(head)
+        head = 0
+        if entries.isEmpty, entries.capacity > 1024 { entries = [] }
+    }
+}
+
 extension Replica {
     mutating func applyBacklog() {
         var commands = 0
         var bytes = 0
-        while backlogHead < backlog.count, commands < start.appliedCommandsPerTurn,
+        while let entry = backlog.first, commands < start.appliedCommandsPerTurn,
             bytes < ReplicaLimits.appliedBytesPerTurn, effects.halt == nil, !mustNotifyWatchers
         {
-            guard let changes = apply(backlog[backlogHead]) else { break }
-            bytes += backlog[backlogHead].payload.count
+            guard let changes = apply(entry) else { break }
+            bytes += entry.payload.count
             commands += changes
-            backlogHead += 1
+            snapshots.changesCount += UInt64(changes)
+            backlog.removeFirst()
             if effects.halt == nil { rememberHash() }
-        }
-        if backlogHead == backlog.count {
-            backlog.removeAll(keepingCapacity: backlog.count < 1024)
-            backlogHead = 0
         }
     }
 
@@ -49,19 +74,23 @@ extension Replica {
         case .commands:
             let (eventsBefore, revisionBefore) = (state.eventsMade, state.revision.rawValue)
             var work = commands.count
-            for command in commands {
-                let outcome = state.apply(command)
-                work += command.operation.extraWork
-                if case .transaction = command.operation { work += outcome.readWork }
-                if command.operation.isLeaderOnly { leaderOperationApplied() }
-                if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
-                if let origin = command.origin, origin.member == record.id.rawValue, origin.boot == record.boot {
-                    answerWrite(origin.sequence, outcome)
-                }
-                settleClaims()
-            }
+            for index in commands.indices { work += apply(commands[index]) }
             return max(work, Int(state.eventsMade - eventsBefore), Int(state.revision.rawValue - revisionBefore))
         }
+    }
+
+    /// - Returns: the work that the command took beyond that of a plain write.
+    private mutating func apply(_ command: Command) -> Int {
+        var work = command.operation.extraWork
+        let isOwn = command.origin?.member == record.id.rawValue && command.origin?.boot == record.boot
+        if let outcome = isOwn ? state.apply(command) : state.applyUnanswered(command) {
+            if case .transaction = command.operation { work += outcome.readWork }
+            if command.operation.isLeaderOnly { leaderOperationApplied() }
+            if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
+            if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
+        }
+        settleClaims()
+        return work
     }
 
     /// Decodes an entry's commands. If this build cannot interpret them, halts the member and returns `nil`.
@@ -70,7 +99,7 @@ extension Replica {
             effects.halt = .unreadableEntry(entry.index)
             return nil
         }
-        let needed = commands.map(\.requiredFeatureLevel).max() ?? 0
+        let needed = commands.reduce(0) { max($0, $1.requiredFeatureLevel) }
         guard needed <= start.featureLevel else {
             effects.halt = .buildTooOld(featureLevel: needed)
             return nil

@@ -26,6 +26,9 @@ extension Replica {
     /// The highest index this member knows to be committed.
     package var commitIndex: LogIndex { raft?.commitIndex ?? .zero }
 
+    /// The latest cluster clock that this member has heard of.
+    package var heardClusterClock: UInt64 { max(state.clock, raft?.clusterClock ?? 0) }
+
     package var lastIndex: LogIndex { raft?.lastIndex ?? .zero }
 
     package var isLeader: Bool { raftStatus.role == .leader }

@@ -14,7 +14,7 @@ extension Replica {
             }
         }
         // Entries are not applied to a diverged state, which a snapshot will replace.
-        if !isStateDiverged { backlog.append(contentsOf: output.committed) }
+        if !isStateDiverged { backlog.append(output.committed) }
         for barrier in output.readyBarriers { reads.ready(barrier) }
         for barrier in output.lostBarriers {
             reads.lost(barrier)
@@ -23,7 +23,16 @@ extension Replica {
         if let raftStatus = output.raftStatus { raftStatusChanged(to: raftStatus) }
         if let transfer = output.abandonedTransfer { transferAbandoned(transfer) }
         if let age = output.hungWriteMilliseconds { effects.notices.append(.diskHangs(milliseconds: age)) }
+        if !output.hungFollowers.isEmpty { effects.notices.append(.followerDisksHang(output.hungFollowers)) }
         reportLogLossChange()
+    }
+
+    /// Evicts old entries, and asks the disk for those that are needed again.
+    mutating func manageLogCache() {
+        // Reading is faster than applying, so it waits until the backlog is short.
+        if backlog.bytes < RaftLimits.inflightBytesMax, !isStateDiverged { raft?.readUndeliveredEntries() }
+        raft?.evictEntries(except: logBackup?.replay.index.next)
+        effects.logReads = raft?.takeLogReads() ?? []
     }
 
     /// Queues a message until its log write is durable, keeping the queue sorted by write sequence.

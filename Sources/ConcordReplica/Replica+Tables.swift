@@ -39,7 +39,7 @@ extension Replica {
         sizes.append(("settled lock claims", state.takeSettledClaims().count))
         if pending.isEmpty { sizes.append(("slots of finished writes", writes.span)) }
         if forwarded.isEmpty { sizes.append(("bytes of forwarded writes", forwardedBytes)) }
-        if backlogHead == backlog.count { sizes.append(("applied entries", backlog.count)) }
+        if backlog.isEmpty { sizes.append(("bytes of applied entries", backlog.bytes)) }
         if raft?.raftStatus.role == .leader, leaseTerm == raftTerm, appliedIndex == lastIndex, state.leasesCount == 0 {
             sizes.append(("expired leases", expiringLeases.count))
             sizes.append(("deadlines of ended leases", leaseDeadlines.count))

@@ -81,9 +81,7 @@ package struct Replica: Sendable {
     var endsWaits = false
 
     // Applying.
-    /// Committed entries waiting to be applied.
-    var backlog: [Entry] = []
-    var backlogHead = 0
+    var backlog = ApplyBacklog()
 
     // Snapshots.
     var snapshots: SnapshotTracker
@@ -157,6 +155,9 @@ package struct Replica: Sendable {
         case .peerMessage(let sender, let message): receive(message, from: sender)
         case .peerLost(let peer): raft?.leaderConnectionLost(peer)
         case .logDurable(let sequence): logDurable(sequence)
+        case .logRead(let first, let entries):
+            raft?.entriesRead(from: first, entries)
+            logBackup?.awaitsDisk = false
         case .memberRecordDurable: memberRecordDurable()
         case .joins(let cluster): expectedCluster = cluster
         case .snapshot(let result): handle(result)
@@ -197,15 +198,17 @@ package struct Replica: Sendable {
             if let index = reads.firstConfirmed, index <= appliedIndex { hasCaughtUp = true }
             answerReads()
             continueLogBackup()
+            manageLogCache()
+            noteClusterClock()
         }
-        let taken = effects
-        effects = ReplicaEffects()
+        var taken = ReplicaEffects()
+        swap(&taken, &effects)
         return taken
     }
 
     /// The time (milliseconds) at which a tick is due; earlier ticks are harmless.
     package var nextDeadline: UInt64 {
-        if backlogHead < backlog.count || reads.hasAnswerable || logBackup != nil { return now }
+        if !backlog.isEmpty || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
         var deadline = min(
             raft?.nextDeadline ?? UInt64.max, retryAt ?? UInt64.max, nextBarrierAt ?? UInt64.max)
         deadline = min(deadline, nextStateCheck, nextExpiryDeadline)

@@ -165,6 +165,8 @@ package enum ReplicaInput: Sendable {
     case peerLost(MemberID)
     /// Every log write up to this one is durable.
     case logDurable(WriteSequence)
+    /// The answer to one of `ReplicaEffects.logReads`.
+    case logRead(from: LogIndex, [Entry])
     /// The member record from the latest `ReplicaEffects.memberRecord` is durable.
     case memberRecordDurable
     /// Restricts this member to joining the given cluster.
@@ -187,8 +189,10 @@ package enum Notice: Equatable, Sendable {
     case raftStatus(RaftStatus)
     /// A leadership transfer failed and this member is still the leader.
     case transferAbandoned(AbandonedTransfer)
-    /// This member stepped down because a disk write has been pending for the given time.
+    /// This member stepped down because a disk operation has been pending for the given time.
     case diskHangs(milliseconds: UInt64)
+    /// This member stepped down because it had a quorum only with these followers, whose disks hang.
+    case followerDisksHang([MemberID])
     /// The disk was too full to write or receive a snapshot. It is retried after the given delay.
     case snapshotPostponed(milliseconds: UInt64)
     /// A listed peer was started with different member names or addresses, so the cluster cannot form.
@@ -230,6 +234,8 @@ package enum HaltReason: Equatable, Sendable {
 package struct ReplicaEffects: Sendable {
     /// Writes for the storage thread to perform in order.
     package var logWrites: [LogWrite] = []
+    /// The indices from which to read entries back from disk.
+    package var logReads: [LogIndex] = []
     /// A record to persist and then acknowledge with `memberRecordDurable`.
     package var memberRecord: MemberRecord?
     /// Jobs for the snapshot worker to perform in order.

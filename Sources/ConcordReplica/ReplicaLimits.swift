@@ -14,6 +14,8 @@ package enum ReplicaLimits {
     /// Entry bytes applied per turn, which keeps large commands within a similar time budget. A leader sends no
     /// heartbeats while applying, so a long turn could trigger an election.
     package static let appliedBytesPerTurn = 1 << 20
+    /// A change takes as long to apply as this many bytes of its value.
+    static let replayBytesPerChange = UInt64(appliedBytesPerTurn / appliedCommandsPerTurn)
     /// Query steps per turn, roughly one turn's time budget. Remaining reads wait for the next turn. A single query may
     /// exceed this (`StateLimits.stepsPerAnswerMax`).
     package static let answerStepsPerTurn = 20_000

@@ -4,6 +4,7 @@ internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordState
 internal import ConcordStorage
+internal import Synchronization
 
 // Locks, validates and reads the data directory at startup.
 
@@ -39,7 +40,42 @@ extension Server {
         }
     }
 
-    static func openDirectory(
+    /// Opens the directory and loads its snapshot.
+    ///
+    /// Another thread verifies the files while this one builds the state from the newest snapshot file. The verification
+    /// alone chooses the snapshot. If that is another one, or anything fails here, it is loaded afterwards.
+    static func load(
+        _ configuration: ServerConfiguration, log: Logger
+    ) throws(StartFailure) -> (DataDirectory<FileDisk>, RestoredSnapshot?) {
+        let began = SystemClock.monotonicMilliseconds()
+        let opened = Mutex<Result<DataDirectory<FileDisk>, StartFailure>?>(nil)
+        let verification = try system { () throws(SystemError) in
+            try Thread.start(name: "verify") {
+                let result = Result { () throws(StartFailure) in try openDirectory(configuration, log: log) }
+                opened.withLock { $0 = result }
+            }
+        }
+        var newest = newestState(in: configuration.dataDirectory)
+        verification.join()
+        guard let directory = try opened.withLock({ $0.take() })?.get() else {
+            preconditionFailure("the verification ended without a result")
+        }
+        if newest?.snapshot != directory.snapshot { newest = nil }
+        defer { ProcessEnvironment.releaseFreeMemory() }
+        return (
+            directory, try restoredSnapshot(directory, configuration, loaded: newest?.state, began: began, log: log)
+        )
+    }
+
+    private static func newestState(in path: String) -> (snapshot: StoredSnapshot, state: StateMachine)? {
+        guard let disk = try? FileDisk(path: path) else { return nil }
+        var (image, isValid) = (StateImageReader(), true)
+        let snapshot = SnapshotStore.readNewestFile(on: disk) { isValid = isValid && (try? image.read($0)) != nil }
+        guard let snapshot, isValid, let state = try? image.finish() else { return nil }
+        return (snapshot, state)
+    }
+
+    private static func openDirectory(
         _ configuration: ServerConfiguration, log: Logger
     ) throws(StartFailure) -> DataDirectory<FileDisk> {
         let disk = try openDisk(configuration.dataDirectory)
@@ -48,7 +84,9 @@ extension Server {
         }
         if present != nil || isEmpty { try checkCluster(of: present, against: configuration) }
         let directory = try reading(configuration) { () throws(StorageError) in
-            try DataDirectory.open(disk, newMember: MemberID(SystemRandom.uint128()), name: configuration.name)
+            try DataDirectory.open(
+                disk, newMember: MemberID(SystemRandom.uint128()), name: configuration.name,
+                payloadBytes: StorageLimits.startupPayloadBytes)
         }
         for note in directory.recovered.notes { log.warning("recovered", [("what", "\(note)")]) }
         return directory
@@ -81,11 +119,11 @@ extension Server {
         }
     }
 
-    static func restoredSnapshot(
-        _ directory: DataDirectory<FileDisk>, _ configuration: ServerConfiguration, log: Logger
+    private static func restoredSnapshot(
+        _ directory: DataDirectory<FileDisk>, _ configuration: ServerConfiguration, loaded: StateMachine?,
+        began: UInt64, log: Logger
     ) throws(StartFailure) -> RestoredSnapshot? {
         guard let newest = directory.snapshot else { return nil }
-        let began = SystemClock.monotonicMilliseconds()
         let older = directory.snapshots.kept.first { $0.identity.index < newest.identity.index }
         // A diverged state is never served and may not even decode, so do not load it.
         guard directory.snapshots.stateDivergence == nil else {
@@ -93,7 +131,7 @@ extension Server {
         }
         let disk = try openDisk(configuration.dataDirectory)
         do throws(RestoreError) {
-            let state = try StateMachine.restored(from: newest, on: disk)
+            let state = if let loaded { loaded } else { try StateMachine.restored(from: newest, on: disk) }
             log.info(
                 "snapshot_restored",
                 [

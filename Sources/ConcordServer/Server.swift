@@ -38,12 +38,15 @@ package enum Server {
             components.clients.limits.connectionsPerAddress = configuration.connectionsPerAddress
             components.clients.slowRequests = SlowRequestLog(
                 log: log, thresholdMilliseconds: configuration.slowRequestMilliseconds)
+            components.clients.threads = try system { () throws(SystemError) in
+                try IOThreads(count: configuration.ioThreads)
+            }
             try openAccess(configuration.access, for: &components)
             defer {
                 components.adminListener?.close()
                 components.clients.closeAuditLog()
             }
-            return try run(components, signals: signals)
+            return try run(&components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
             return error.exit
@@ -51,10 +54,10 @@ package enum Server {
     }
 
     private static func run(
-        _ components: ServerLoop.Components, signals: StopSignals
+        _ components: inout ServerLoop.Components, signals: StopSignals
     ) throws(StartFailure) -> ServerExit {
         do throws(SystemError) {
-            let loop = try ServerLoop(components, signals: signals, now: SystemClock.monotonicMilliseconds())
+            let loop = try ServerLoop(&components, signals: signals, now: SystemClock.monotonicMilliseconds())
             return try loop.run()
         } catch {
             throw StartFailure(
@@ -105,7 +108,7 @@ package enum Server {
         let poller = try system { () throws(SystemError) in try Poller() }
         let clientListener = try listener(configuration.listen, kind: .clientListener, flag: "--listen", poller)
         let peerListener = try listener(configuration.peerListen, kind: .peerListener, flag: "--peer-listen", poller)
-        let directory = try openDirectory(configuration, log: log)
+        let (directory, snapshot) = try load(configuration, log: log)
         let record = directory.member.record
         let addresses = Addresses(
             configuration, clientPort: clientListener.port, peerPort: peerListener.port,
@@ -120,7 +123,7 @@ package enum Server {
             ReplicaStart(
                 record: record, hardState: directory.recovered.hardState, released: directory.recovered.released,
                 entries: directory.recovered.entries,
-                snapshot: try restoredSnapshot(directory, configuration, log: log),
+                snapshot: snapshot,
                 snapshots: configuration.snapshots, stateDivergence: directory.snapshots.stateDivergence,
                 listed: listed, joins: joins, clusterID: configuration.clusterID, peerAddress: addresses.peer,
                 clientURL: addresses.clientURL,

@@ -32,6 +32,7 @@ package struct ServerConfiguration: Sendable {
     var dns: (address: Address, zone: DNSZone)?
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
+    var ioThreads = 0
     package var snapshots: SnapshotSettings
     /// A cap on the cluster's feature level. If `nil`, the level rises to the highest that all members support.
     package var featureLevelMax: UInt16?

@@ -100,4 +100,10 @@ package enum ServerLimits {
     package static let stopMilliseconds: UInt64 = 4500
     /// A second signal within this interval is ignored as a duplicate. A later one forces an immediate exit.
     package static let duplicateSignalMilliseconds: UInt64 = 500
+    /// The maximum of `--io-threads`. A batch of 512 ready connections has no work for more.
+    package static let ioThreadsMax = 64
+    /// A thread is woken for each this many connections of a batch. Waking it takes as long as serving a few.
+    static let connectionsPerIOThread = 8
+    /// How long the event loop spins for the I/O threads to finish before it sleeps.
+    static let ioSpinNanoseconds: UInt64 = 30_000
 }

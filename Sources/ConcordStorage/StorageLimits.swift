@@ -13,6 +13,12 @@ package enum StorageLimits {
     package static let segmentBytesMax = 1 << 30
     /// The maximum size of the member file. 64 members with the longest names and addresses take less than 70 KiB.
     package static let memberFileBytesMax = 1 << 20
+    /// How far a read of evicted entries goes beyond its first group. It fills one follower's window, and delays the
+    /// next log write by only milliseconds.
+    static let logReadBytes = RaftLimits.inflightBytesMax
+    /// The size of the entries after the snapshot that a server keeps from its scan at startup. The rest is read again
+    /// while these are applied.
+    package static let startupPayloadBytes = 16 << 20
     /// The size of each write when zeroing a segment.
     static let preparationBytes = 1 << 20
     /// The maximum length of a member's name.

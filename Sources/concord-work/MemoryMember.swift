@@ -54,9 +54,12 @@ final class MemoryMember {
             peer.inbox.append((identity.id, writer.bytes))
             peer.isDue = true
         }
-        isDue = !completions.isEmpty || replica.nextDeadline <= now
+        isDue = !completions.isEmpty || MemoryMember.nextDeadline(of: &replica) <= now
         return effects.replies
     }
+
+    /// Like the server, this accesses the replica in place instead of copying it.
+    @inline(never) private static func nextDeadline(of replica: inout Replica) -> UInt64 { replica.nextDeadline }
 
     private static func decode(_ bytes: [UInt8]) throws(WorkFailure) -> PeerMessage {
         do throws(ByteError) {

@@ -16,6 +16,9 @@ package struct Entry: Equatable, Sendable {
     /// never decreases along the log.
     package var clock: UInt64
     package var kind: EntryKind
+    /// The size of the payload while it is only on disk, and otherwise 0.
+    private var evictedBytes: UInt32 = 0
+    /// Empty while the entry is evicted.
     package var payload: [UInt8]
 
     package init(index: LogIndex, term: Term, clock: UInt64, kind: EntryKind, payload: [UInt8]) {
@@ -29,7 +32,19 @@ package struct Entry: Equatable, Sendable {
     /// The size of an encoded entry, excluding its payload.
     package static let overheadBytes = 8 + 8 + 8 + 1 + 4
 
+    /// The size of the encoded entry, whether or not it is evicted.
+    package var bytes: Int { Entry.overheadBytes + payload.count + Int(evictedBytes) }
+
+    package var isEvicted: Bool { evictedBytes > 0 }
+
+    /// Frees the payload of a durable entry. Configurations are kept, because Raft itself reads them.
+    package mutating func evict() {
+        guard kind == .commands, !isEvicted else { return }
+        (evictedBytes, payload) = (UInt32(payload.count), [])
+    }
+
     package func encode(into writer: inout ByteWriter) {
+        precondition(!isEvicted, "an entry would be sent or stored without its payload")
         writer.write(index.rawValue)
         writer.write(term.rawValue)
         writer.write(clock)

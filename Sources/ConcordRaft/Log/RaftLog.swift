@@ -2,6 +2,8 @@
 ///
 /// Entries before `firstIndex` were *released*, that is, compacted into a snapshot. They were committed, so they match
 /// every leader's log (dissertation §5.1). Only the position of the last one is kept.
+///
+/// An *evicted* entry is still in the log, but its payload is only on disk (docs/decisions/0041).
 package struct RaftLog: Sendable {
     /// A configuration and the index at which it takes effect.
     package struct IndexedConfiguration: Sendable {
@@ -15,6 +17,12 @@ package struct RaftLog: Sendable {
     /// The configurations in index order. The first is committed or is the initial one. It can never be rolled back, so
     /// older configurations are not kept.
     package private(set) var configurationHistory: [IndexedConfiguration]
+    /// The size of the payloads in memory.
+    package private(set) var cachedBytes = 0
+    /// Eviction has passed the entries up to here.
+    private var evictedThrough = LogIndex.zero
+    /// The entries that were read back from disk. Each range is evicted again once nobody is reading it.
+    private var reloaded: [ClosedRange<LogIndex>] = []
 
     package init(restored: RestoredLog) {
         released = restored.released
@@ -77,14 +85,14 @@ package struct RaftLog: Sendable {
     }
 
     /// Returns as many entries from `start` as fit in one message. An entry over the byte limit is sent alone. The
-    /// result is empty if `start` was compacted, in which case the follower needs a snapshot.
+    /// result is empty if `start` was compacted, in which case the follower needs a snapshot, or if it is evicted.
     package func batch(from start: LogIndex, entriesMax: Int = RaftLimits.appendEntriesMax) -> ArraySlice<Entry> {
         guard start >= firstIndex, start <= lastIndex else { return [] }
         let first = position(of: start)
         let bound = min(entries.count, first + entriesMax)
         var end = first
         var bytes = 0
-        while end < bound {
+        while end < bound, !entries[end].isEvicted {
             bytes += entries[end].payload.count
             if bytes > RaftLimits.appendBytesMax, end > first { break }
             end += 1
@@ -115,6 +123,7 @@ package struct RaftLog: Sendable {
         precondition(entry.term >= lastTerm, "terms must not decrease along the log")
         precondition(entry.clock >= lastClock, "the cluster clock must not decrease along the log")
         entries.append(entry)
+        cachedBytes += entry.payload.count
         guard entry.kind == .configuration, entry.index > configurationHistory[0].index else { return }
         guard let configuration = Configuration(payload: entry.payload) else {
             preconditionFailure("a configuration entry in the log cannot be read")
@@ -126,7 +135,11 @@ package struct RaftLog: Sendable {
     package mutating func truncate(from index: LogIndex) {
         precondition(index >= firstIndex, "released entries were committed and cannot be removed")
         guard index <= lastIndex else { return }
+        for entry in entries[position(of: index)...] { cachedBytes -= entry.payload.count }
         entries.removeSubrange(position(of: index)...)
+        evictedThrough = min(evictedThrough, index.previous)
+        // The entries that replace these are not durable yet.
+        reloaded = reloaded.filter { $0.lowerBound < index }.map { $0.lowerBound...min($0.upperBound, index.previous) }
         while configurationHistory.count > 1, configurationHistory[configurationHistory.count - 1].index >= index {
             configurationHistory.removeLast()
         }
@@ -138,6 +151,7 @@ package struct RaftLog: Sendable {
         guard let newReleased = position(at: index) else {
             preconditionFailure("cannot compact beyond the end of the log")
         }
+        for entry in entries[...position(of: index)] { cachedBytes -= entry.payload.count }
         entries.removeFirst(Int(index.rawValue - released.index.rawValue))
         released = newReleased
         let superseded = configurationHistory.prefix { $0.index <= index }.count - 1
@@ -146,6 +160,54 @@ package struct RaftLog: Sendable {
 
     private func position(of index: LogIndex) -> Int {
         Int(index.rawValue - firstIndex.rawValue)
+    }
+}
+
+// MARK: - Eviction
+
+extension RaftLog {
+    package func isEvicted(_ index: LogIndex) -> Bool {
+        index >= firstIndex && index <= lastIndex && entries[position(of: index)].isEvicted
+    }
+
+    /// Evicts the oldest entries, but none after `last`, until at most `bytes` are cached.
+    package mutating func evict(upTo last: LogIndex, keeping bytes: Int) {
+        evictedThrough = max(evictedThrough, released.index)
+        while cachedBytes > bytes, evictedThrough < last {
+            evictedThrough = evictedThrough.next
+            // A reader may be waiting for this entry.
+            if !reloaded.contains(where: { $0.contains(evictedThrough) }) { evict(at: position(of: evictedThrough)) }
+        }
+    }
+
+    private mutating func evict(at position: Int) {
+        cachedBytes -= entries[position].payload.count
+        entries[position].evict()
+        cachedBytes += entries[position].payload.count
+    }
+
+    /// Restores the payloads of evicted entries. Equal index and term imply an equal entry (dissertation §3.5), so
+    /// anything that was overwritten during the read is ignored.
+    package mutating func reload(_ read: [Entry]) {
+        var range: ClosedRange<LogIndex>?
+        for entry in read where isEvicted(entry.index) && term(at: entry.index) == entry.term {
+            entries[position(of: entry.index)] = entry
+            cachedBytes += entry.payload.count
+            range = (range?.lowerBound ?? entry.index)...entry.index
+        }
+        if let range { reloaded.append(range) }
+    }
+
+    var hasReloadedEntries: Bool { !reloaded.isEmpty }
+
+    /// Evicts the reloaded ranges that contain none of the indices at which readers will continue.
+    package mutating func evictReloaded(except readers: [LogIndex]) {
+        for range in reloaded where !readers.contains(where: range.contains) && range.upperBound >= firstIndex {
+            for position in position(of: max(range.lowerBound, firstIndex))...position(of: range.upperBound) {
+                evict(at: position)
+            }
+        }
+        reloaded.removeAll { !readers.contains(where: $0.contains) }
     }
 }
 

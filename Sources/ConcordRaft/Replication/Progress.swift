@@ -35,6 +35,8 @@ struct Progress: Sendable {
     private(set) var lastContactAt: UInt64
     /// When the last append was sent or `match` last advanced.
     private var lastProgressAt: UInt64
+    /// Since when the follower has answered heartbeats without a pause, but no append. Only appends wait for its disk.
+    private var onlyHeartbeatsSince: UInt64?
     private(set) var inflight: [Inflight] = []
     private var inflightBytes = 0
     /// The catch-up progress, if the peer is a learner.
@@ -66,7 +68,7 @@ struct Progress: Sendable {
             isProbeInFlight = true
         case .replicating:
             guard let last = entries.last else { return }
-            let bytes = entries.reduce(0) { $0 + $1.payload.count + Entry.overheadBytes }
+            let bytes = entries.reduce(0) { $0 + $1.bytes }
             inflight.append(Inflight(lastIndex: last.index, bytes: bytes))
             inflightBytes += bytes
             next = last.index.next
@@ -82,6 +84,20 @@ struct Progress: Sendable {
         lastContactAt = now
         confirmedRound = max(confirmedRound, round)
         if let began = roundBeganAt { confirmedRoundBeganAt = max(confirmedRoundBeganAt, began) }
+    }
+
+    /// Call this before `recordResponse`.
+    /// - Parameter silence: a pause this long means that the appends may have been lost.
+    mutating func answeredHeartbeat(now: UInt64, silence: UInt64) {
+        if onlyHeartbeatsSince == nil || now >= lastContactAt + silence { onlyHeartbeatsSince = now }
+    }
+
+    mutating func answeredAppend() { onlyHeartbeatsSince = nil }
+
+    /// Whether the follower is in contact, but has left the appends of `timeout` milliseconds unanswered.
+    func isDiskHung(timeout: UInt64) -> Bool {
+        guard let onlyHeartbeatsSince else { return false }
+        return lastContactAt >= onlyHeartbeatsSince + timeout
     }
 
     mutating func matched(_ index: LogIndex, now: UInt64) {

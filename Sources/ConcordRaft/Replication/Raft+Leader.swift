@@ -15,9 +15,7 @@ extension Raft {
 
     private var uncommittedBytes: Int {
         guard commitIndex < log.lastIndex else { return 0 }
-        return log.entries(in: commitIndex.next...log.lastIndex).reduce(0) {
-            $0 + $1.payload.count + Entry.overheadBytes
-        }
+        return log.entries(in: commitIndex.next...log.lastIndex).reduce(0) { $0 + $1.bytes }
     }
 
     mutating func appendAsLeader(_ payload: [UInt8], kind: EntryKind) -> LogIndex {
@@ -92,9 +90,7 @@ extension Raft {
             return leaderState.position(of: member).map { leaderState.peers[$0].match }
         }
         guard let reached, reached > commitIndex, log.term(at: reached) == term else { return }
-        let bytes = log.entries(in: commitIndex.next...reached).reduce(0) {
-            $0 + $1.payload.count + Entry.overheadBytes
-        }
+        let bytes = log.entries(in: commitIndex.next...reached).reduce(0) { $0 + $1.bytes }
         commitIndex = reached
         leaderState.committed(bytes: bytes)
     }

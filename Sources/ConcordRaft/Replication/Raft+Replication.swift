@@ -4,6 +4,7 @@ extension Raft {
     mutating func handleAppendResponse(from member: MemberID, _ response: Message.AppendResponse) {
         guard role == .leader else { return }
         guard let position = leaderState.recordResponse(from: member, round: response.round, now: now) else { return }
+        leaderState.peers[position].answeredAppend()
         switch response.result {
         case .matched(let index):
             guard index <= log.lastIndex else {
@@ -21,7 +22,8 @@ extension Raft {
     }
 
     mutating func handleHeartbeatResponse(from member: MemberID, _ response: Message.HeartbeatResponse) {
-        guard role == .leader else { return }
+        guard role == .leader, let position = leaderState.position(of: member) else { return }
+        leaderState.peers[position].answeredHeartbeat(now: now, silence: settings.electionTimeoutMilliseconds)
         guard leaderState.recordResponse(from: member, round: response.round, now: now) != nil else { return }
         answerConfirmedBarriers()
     }
@@ -82,7 +84,7 @@ extension Raft {
     private mutating func sendPipelined(_ position: Int, roundBegan: Bool) {
         var sentSome = false
         while leaderState.peers[position].hasInflightCapacity(messagesMax: settings.inflightMessagesMax),
-            leaderState.peers[position].next <= log.lastIndex
+            leaderState.peers[position].next <= log.lastIndex, ensureCached(leaderState.peers[position].next)
         {
             let next = leaderState.peers[position].next
             sendAppend(position, entries: log.batch(from: next, entriesMax: settings.appendEntriesMax))

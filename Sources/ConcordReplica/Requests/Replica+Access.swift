@@ -49,12 +49,13 @@ extension Replica {
     /// The cluster clock, extrapolated since the leader last reported it, so that tokens also expire on a member that
     /// is cut off.
     var accessClock: UInt64 {
-        let clock = max(state.clock, raft?.clusterClock ?? 0)
+        let clock = heardClusterClock
         return clock == lastClusterClock.value ? clock + (now - lastClusterClock.seenAt) : clock
     }
 
+    /// Also runs at the end of a turn, so that a pause before the next one counts.
     mutating func noteClusterClock() {
-        let clock = max(state.clock, raft?.clusterClock ?? 0)
+        let clock = heardClusterClock
         if clock != lastClusterClock.value { lastClusterClock = (clock, now) }
     }
 

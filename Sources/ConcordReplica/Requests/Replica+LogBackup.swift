@@ -9,6 +9,8 @@ struct LogBackup: Sendable {
     @Indirect var replay: LogReplay
     /// The requests waiting for this backup.
     var reads: [PendingRead]
+    /// Whether the next entry is being read from disk.
+    var awaitsDisk = false
 }
 
 extension PendingRead {
@@ -41,6 +43,8 @@ extension Replica {
             bytes < ReplicaLimits.appliedBytesPerTurn
         {
             let next = backup.replay.index.next
+            backup.awaitsDisk = self.raft?.ensureCached(next) == false
+            if backup.awaitsDisk { break }
             for entry in raft.entries(in: next...next) {
                 bytes += entry.payload.count
                 do throws(LogReplay.EntryError) {

@@ -15,6 +15,8 @@ struct SnapshotTracker: Sendable {
     private(set) var needsReplacement = false
     /// Bytes of entries applied since the newest snapshot.
     var logBytes: UInt64 = 0
+    /// The commands, or the nodes that they changed, since the newest snapshot was begun.
+    var changesCount: UInt64 = 0
     /// The log bytes covered by the snapshot in progress, added back to `logBytes` if it fails.
     private var takenBytes: UInt64 = 0
     /// The current backoff in milliseconds after running out of disk space.
@@ -49,12 +51,20 @@ struct SnapshotTracker: Sendable {
     }
 
     func isDue(_ settings: SnapshotSettings, now: UInt64) -> Bool {
-        !isCreating && now >= notBefore && logBytes >= max(settings.logBytes, newest?.identity.bytes ?? 0)
+        !isCreating && now >= notBefore && isLogLong(settings)
+    }
+
+    /// Whether the log is larger than a snapshot, or would take a restart much longer to apply.
+    private func isLogLong(_ settings: SnapshotSettings) -> Bool {
+        guard logBytes >= settings.logBytes else { return false }
+        let snapshotBytes = newest?.identity.bytes ?? 0
+        let replayBytes = logBytes + changesCount * ReplicaLimits.replayBytesPerChange
+        return logBytes >= snapshotBytes || replayBytes >= max(settings.replayBytes, snapshotBytes / 2)
     }
 
     mutating func begin() {
         isCreating = true
-        (takenBytes, logBytes) = (logBytes, 0)
+        (takenBytes, logBytes, changesCount) = (logBytes, 0, 0)
     }
 
     mutating func made() {
@@ -306,8 +316,8 @@ extension Replica {
         state = newState
         appliedIndex = base.position.index
         snapshots.logBytes = 0
-        backlog.removeAll()
-        backlogHead = 0
+        snapshots.changesCount = 0
+        backlog = ApplyBacklog()
         leaderOperationApplied()
         effects.notices.append(.snapshotInstalled(base.position.index))
         answerWritesFromState()

@@ -60,6 +60,9 @@ package enum SnapshotResult: Sendable {
 package struct SnapshotSettings: Equatable, Sendable {
     /// A snapshot is due when the log has grown by this many bytes or by the last snapshot's size, whichever is larger.
     package var logBytes: UInt64
+    /// Once the log has reached `logBytes`, a snapshot is also due when applying it would take as long as applying this
+    /// many bytes of large values, or half a snapshot's. The default is about a second's work.
+    package var replayBytes: UInt64 = 640 << 20
     /// The size of one snapshot chunk.
     package var chunkBytes: Int
     /// The maximum number of unacknowledged bytes per receiver.

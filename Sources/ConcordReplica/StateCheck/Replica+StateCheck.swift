@@ -355,7 +355,6 @@ extension Replica {
     }
 
     private mutating func dropBacklog() {
-        backlog.removeAll()
-        backlogHead = 0
+        backlog = ApplyBacklog()
     }
 }

@@ -68,6 +68,8 @@ final class ClientConnection {
     private var bodyBytes: UInt64 = 0
     private(set) var lastSent: UInt64
     private var isBlocked = false
+    /// The result of a read by an I/O thread, until `receive` returns it.
+    private var receivedAhead: Int??
 
     init(_ socket: consuming StreamSocket, key: UInt64, poller: Poller, now: UInt64) throws(SystemError) {
         token = Token(.client, key: key)
@@ -93,6 +95,7 @@ final class ClientConnection {
 
     /// - Returns: the number of bytes received, or `nil` on end of stream or error.
     func receive(scratch: borrowing ScratchBuffer, now: UInt64) -> Int? {
+        if let result = receivedAhead.take() { return result }
         switch socket.receive(into: &input, scratch: scratch) {
         case .moved(let count):
             bodyBytes += UInt64(count)
@@ -101,6 +104,13 @@ final class ClientConnection {
         case .blocked: return 0
         case .ended, .failed: return nil
         }
+    }
+
+    /// Whether `ClientConnections.handle` would read from the socket at once.
+    var mayReceiveAhead: Bool { interest == .readable && !isRunnable && !isReadPaused && !socket.isHandshaking }
+
+    func receiveAhead(scratch: borrowing ScratchBuffer, now: UInt64) {
+        receivedAhead = .some(receive(scratch: scratch, now: now))
     }
 
     /// Sends buffered output until the socket would block.

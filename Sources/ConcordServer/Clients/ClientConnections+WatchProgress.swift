@@ -68,7 +68,7 @@ extension ClientConnections {
         }
         // A connection with pending output needs no progress notification.
         let isDue = connection.output.isEmpty && now >= connection.lastSent + interval
-        guard isOutage ? isDue || !hasReportedOutage : isDue && connection.watches.behind == nil else {
+        guard isOutage ? isDue || !hasReportedOutage : isDue && !connection.watches.hasBehind else {
             return connection.lastSent + interval
         }
         var writer = ByteWriter()

@@ -28,9 +28,10 @@ struct WatchHub {
         return group
     }
 
-    mutating func leave(_ group: WatchGroup, _ connection: ClientConnection) {
-        group.remove(connection)
-        guard group.connections.isEmpty else { return }
+    mutating func leave(_ stream: WatchStream) {
+        let group = stream.group
+        group.remove(stream)
+        guard group.watchers.isEmpty else { return }
         let subject = group.watched.subject
         groups[subject]?.removeAll { $0 === group }
         if groups[subject]?.isEmpty == true { groups[subject] = nil }
@@ -52,8 +53,9 @@ extension ClientConnections {
         var streams: [WatchStream] = []
         for (watched, start) in zip(watched, starts) {
             let group = watches.group(of: watched)
-            group.append(connection)
-            streams.append(WatchStream(group, start))
+            let stream = WatchStream(group, start)
+            group.append(stream, of: connection)
+            streams.append(stream)
             watches.progress.expect(at: now + watched.progressMilliseconds)
             guard let offset = start.offset else { continue }
             // A subscriber needs its offset to resume, even if the stream breaks before the first message.
@@ -72,7 +74,7 @@ extension ClientConnections {
 
     func releaseWatches(of connection: ClientConnection) {
         guard !connection.watches.isEmpty else { return }
-        for stream in connection.watches.all { watches.leave(stream.group, connection) }
+        for stream in connection.watches.all { watches.leave(stream) }
         connection.watches = .none
         watches.count -= 1
     }
@@ -82,8 +84,8 @@ extension ClientConnections {
         watches.mustCaptureEvents = changes.mayBeEvicted
         func wake(_ groups: [WatchGroup]) {
             for group in groups {
-                for connection in group.connections {
-                    connection.watches.forEach { if $0.group === group { $0.wake(since: changes.since) } }
+                for (connection, stream) in group.watchers {
+                    stream.wake(since: changes.since)
                     markReady(connection)
                 }
             }
@@ -99,7 +101,7 @@ extension ClientConnections {
     /// Queues the connection if one of its watches lags. If its buffer is full, it is checked again after a flush.
     func markReady(_ connection: ClientConnection) {
         guard !connection.isReadyToWatch, connection.output.count < ServerLimits.streamOutputBytes,
-            connection.watches.behind != nil
+            connection.watches.hasBehind
         else { return }
         connection.isReadyToWatch = true
         watches.ready.append(connection)
@@ -117,48 +119,54 @@ extension ClientConnections {
         if watches.mustCaptureEvents { captureEvents(replica, now: now) }
         let waiting = watches.ready
         watches.ready.removeAll(keepingCapacity: true)
+        var steps = 0
+        func isOver() -> Bool {
+            if steps >= 16, SystemClock.monotonicNanoseconds() <= end { steps = 0 }
+            return steps >= 16 || exceedsResponseBytes
+        }
         for (position, connection) in waiting.enumerated() {
-            if exceedsResponseBytes || position % 16 == 15 && SystemClock.monotonicNanoseconds() > end {
+            if isOver() {
                 watches.ready.append(contentsOf: waiting[position...])
                 break
             }
             connection.isReadyToWatch = false
-            guard connections[connection.token.key] === connection, let stream = connection.watches.behind else {
-                continue
-            }
-            if let denial = replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) {
-                audit(endOfWatch: denial, on: connection)
-                self.end(stream, of: connection, .forbidden, now: now)
-                markReady(connection)
-                continue
-            }
-            if !stream.group.hasBatch { watches.cachingGroups.append(stream.group) }
-            switch stream.advance(replica) {
-            case .lines(let lines):
-                if !lines.isEmpty {
-                    connection.output.append(lines)
-                    markDirty(connection)
-                }
-            case .end(let reason): self.end(stream, of: connection, reason, now: now)
+            guard connections[connection.token.key] === connection else { continue }
+            // All watches of a connection share one send.
+            connection.watches.forEachBehind { stream in
+                advance(stream, of: connection, replica, now: now)
+                steps += 1
+                return connection.output.count < ServerLimits.streamOutputBytes && !isOver()
             }
             markReady(connection)
         }
-        if watches.ready.isEmpty || watches.cachingGroups.count > 2 * watches.count {
+        if watches.ready.isEmpty || watches.cachingGroups.count > 2 * max(watches.count, watches.groups.count) {
             for group in watches.cachingGroups { group.forgetBatch() }
             watches.cachingGroups.removeAll(keepingCapacity: true)
         }
         sendProgress(replica, now: now)
     }
 
+    private func advance(_ stream: WatchStream, of connection: ClientConnection, _ replica: Replica, now: UInt64) {
+        if let denial = replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) {
+            audit(endOfWatch: denial, on: connection)
+            return end(stream, of: connection, .forbidden, now: now)
+        }
+        if !stream.group.hasBatch { watches.cachingGroups.append(stream.group) }
+        switch stream.advance(replica) {
+        case .lines(let lines):
+            guard !lines.isEmpty else { return }
+            connection.output.append(lines)
+            markDirty(connection)
+        case .end(let reason): end(stream, of: connection, reason, now: now)
+        }
+    }
+
     /// Makes lagging watchers capture their pending events, even if their output buffers are full.
     private func captureEvents(_ replica: Replica, now: UInt64) {
         watches.mustCaptureEvents = false
         for group in watches.groups.values.joined() {
-            for connection in group.connections {
-                for stream in connection.watches.all where stream.group === group {
-                    if stream.captureEvents(replica, captureBudget) { continue }
-                    end(stream, of: connection, .compacted, now: now)
-                }
+            for (connection, stream) in group.watchers where !stream.captureEvents(replica, captureBudget) {
+                end(stream, of: connection, .compacted, now: now)
             }
             group.forgetBatch()
         }
@@ -180,7 +188,7 @@ extension ClientConnections {
         markDirty(connection)
         let others = connection.watches.all.filter { $0 !== stream }
         if others.isEmpty { return finishWatches(on: connection, now: now) }
-        watches.leave(stream.group, connection)
+        watches.leave(stream)
         connection.watches = .several(others)
     }
 

@@ -25,6 +25,7 @@ package final class ClientConnections {
     var watches = WatchHub()
     var access = MemberAccess()
     var tls: ServerTLS.Port?
+    var threads: IOThreads?
     var handshakes = HandshakeQueue()
     var tlsFailures = LogThrottle(intervalMilliseconds: 10_000)
     package var limits = OverloadLimits()
@@ -43,7 +44,7 @@ package final class ClientConnections {
     /// The connections accepted beyond a limit, oldest first. Each can serve one urgent request.
     private var reserve: [ClientConnection] = []
     private var lastRequest: UInt64 = 0
-    private var dirty: [ClientConnection] = []
+    private(set) var dirty: [ClientConnection] = []
     private var runnable: [ClientConnection] = []
     private var wheel: TimingWheel
 

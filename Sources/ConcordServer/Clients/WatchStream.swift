@@ -46,7 +46,7 @@ package final class CaptureBudget {
 /// The connections that watch the same subject with the same options.
 final class WatchGroup {
     let watched: WatchedSubject
-    private(set) var connections: [ClientConnection] = []
+    private(set) var watchers: [(connection: ClientConnection, stream: WatchStream)] = []
     /// The most recent batch, cached because most watchers are at the same revision.
     private var latest: WatchBatch?
     private var latestMessages: MessageBatch?
@@ -55,12 +55,12 @@ final class WatchGroup {
         self.watched = watched
     }
 
-    func append(_ connection: ClientConnection) { connections.append(connection) }
+    func append(_ stream: WatchStream, of connection: ClientConnection) { watchers.append((connection, stream)) }
 
-    func remove(_ connection: ClientConnection) {
-        guard let position = connections.lastIndex(where: { $0 === connection }) else { return }
-        connections.swapAt(position, connections.count - 1)
-        connections.removeLast()
+    func remove(_ stream: WatchStream) {
+        guard let position = watchers.lastIndex(where: { $0.stream === stream }) else { return }
+        watchers.swapAt(position, watchers.count - 1)
+        watchers.removeLast()
     }
 
     /// Returns the changes after `revision`.
@@ -251,12 +251,15 @@ enum WatchedStreams {
         }
     }
 
-    /// The watch that lags the most, so that a busy watch cannot starve the others on its connection.
-    var behind: WatchStream? {
+    var hasBehind: Bool { contains(where: \.isBehind) }
+
+    /// Visits the watches that lag, until `body` returns false. Those that lag the most come first, so that a busy
+    /// watch cannot starve the others on its connection.
+    func forEachBehind(_ body: (WatchStream) -> Bool) {
         switch self {
-        case .none: nil
-        case .one(let stream): stream.isBehind ? stream : nil
-        case .several(let streams): streams.lazy.filter(\.isBehind).min { $0.revision < $1.revision }
+        case .none: break
+        case .one(let stream): if stream.isBehind { _ = body(stream) }
+        case .several(let streams): _ = streams.filter(\.isBehind).sorted { $0.revision < $1.revision }.allSatisfy(body)
         }
     }
 

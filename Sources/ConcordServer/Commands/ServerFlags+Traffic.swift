@@ -2,7 +2,7 @@ internal import ConcordCommandLine
 internal import ConcordDNS
 internal import ConcordLinux
 
-// The flags for DNS, the slow-request log and the limit of connections per address.
+// The flags for DNS, the slow-request log, I/O threads and the limit of connections per address.
 
 extension ServerFlags {
     static let dnsListen = OptionalFlag(
@@ -19,6 +19,10 @@ extension ServerFlags {
         .integer(in: 1...ServerLimits.clientConnectionsMax),
         help: "the most client connections from one IP address; by default one address may use them all")
 
+    static let ioThreads = Flag(
+        "io-threads", environment: "CONCORD_IO_THREADS", .integer(in: 0...ServerLimits.ioThreadsMax), default: "0",
+        help: "threads that read, write and encrypt for clients beside the event loop; use them with spare cores")
+
     private static let zone = ValueParser<DNSZone>(
         placeholder: "DOMAIN",
         expectation: "a domain name of at most \(DNSLimits.domainBytesMax) characters, such as concord.internal"
@@ -29,6 +33,7 @@ extension ServerFlags {
     ) throws(UsageError) {
         configuration.slowRequestMilliseconds = UInt64(arguments[slowRequest].wholeMilliseconds)
         configuration.connectionsPerAddress = arguments[connectionsPerAddress]
+        configuration.ioThreads = arguments[ioThreads]
         guard let dns = arguments[dnsListen] else { return }
         guard let address = SocketAddress.literal(HostAndPort(host: dns.host, port: dns.port)) else {
             throw usageError("--dns-listen '\(dns)' is not an IP address: use one such as 127.0.0.1:8600")

@@ -86,7 +86,8 @@ package enum ServerFlags {
         flags: [
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
-            allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, adminSocket, auditLog,
+            allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads, adminSocket,
+            auditLog,
             joinTokenFile,
         ] + tlsFlags,
         examples: [

@@ -2,10 +2,84 @@ internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
 
-// Log messages about state divergence, state size and backups.
+// Log messages about the replica's notices, the state's size and backups.
 
 extension ServerLoop {
-    func reportState(_ notice: Notice) {
+    func report(_ notice: Notice) {
+        switch notice {
+        case .formed(let cluster): reportFormed(cluster)
+        case .raftStatus(let raftStatus):
+            log.info(
+                "standing",
+                [
+                    ("role", "\(raftStatus.role)"), ("term", .number(raftStatus.term.rawValue)),
+                    ("leader", .text(raftStatus.leader.map { name(of: $0) } ?? "")),
+                ])
+        case .transferAbandoned(let transfer):
+            log.warning(
+                "leadership_stays",
+                [("to", .text(name(of: transfer.target))), ("reason", "\(transfer.reason)")])
+        case .diskHangs(let milliseconds):
+            log.warning(
+                "disk_hangs",
+                [
+                    ("waiting_ms", .number(milliseconds)),
+                    ("advice", "this member has given up leadership until its disk responds: check the disk"),
+                ])
+        case .followerDisksHang(let members): reportHungDisks(of: members)
+        case .snapshotPostponed(let milliseconds):
+            log.warning(
+                "snapshot_postponed",
+                [
+                    ("retry_after_ms", .number(milliseconds)),
+                    ("reason", "the disk is full; the partial snapshot was removed"),
+                    ("advice", "free space on the disk of --data: without snapshots the log grows"),
+                ])
+        case .listDiffers(let peer):
+            guard throttle.admit("list \(peer)", now: now) != nil else { return }
+            log.warning(
+                "cluster_list_differs",
+                [
+                    ("peer", .text(name(of: peer))),
+                    ("advice", "give every member the same --cluster, with the same names and addresses"),
+                ])
+        case .snapshotInstalled(let index):
+            log.info("snapshot_installed", [("index", .number(index.rawValue))])
+        case .logLossResolved:
+            log.info("doubt_over", [("meaning", "the lost log entries were recovered from other members")])
+        case .logLossUnrecoverable:
+            log.error(
+                "entries_lost_everywhere",
+                [
+                    ("meaning", "the disk lost entries that may have been acknowledged, and no member has them"),
+                    ("advice", "bring back the disk of a member that has them, or restore a backup"),
+                ])
+        case .snapshotRefused(let identity):
+            log.warning(
+                "snapshot_refused",
+                [
+                    ("index", .number(identity.index.rawValue)),
+                    ("advice", "the snapshot from the leader is invalid and will be sent again"),
+                ])
+        case .stateDiverged, .statesDivided, .statesAgreeAgain, .snapshotUnusable: reportState(notice)
+        }
+    }
+
+    private func name(of member: MemberID) -> String {
+        if member == replica.record.id { return replica.record.name }
+        return replica.name(of: member) ?? "\(member)"
+    }
+
+    private func reportHungDisks(of members: [MemberID]) {
+        log.warning(
+            "follower_disk_hangs",
+            [
+                ("members", .text(members.map { name(of: $0) }.joined(separator: ","))),
+                ("advice", "this member has given up leadership: check those disks, and the members it cannot reach"),
+            ])
+    }
+
+    private func reportState(_ notice: Notice) {
         switch notice {
         case .stateDiverged(let index, let cause):
             log.error(
@@ -43,7 +117,7 @@ extension ServerLoop {
                     ("advice", "check this member's disk"),
                 ])
         case .formed, .raftStatus, .transferAbandoned, .listDiffers, .snapshotInstalled, .snapshotRefused,
-            .snapshotPostponed, .diskHangs, .logLossResolved, .logLossUnrecoverable:
+            .snapshotPostponed, .diskHangs, .followerDisksHang, .logLossResolved, .logLossUnrecoverable:
             break
         }
     }

@@ -33,7 +33,7 @@ final class ServerLoop {
     /// The index of the first unhandled event in `ready`. Events carry over when a turn exceeds its time budget.
     private var nextReady = 0
     var turns = TurnTimes()
-    private var throttle = LogThrottle(intervalMilliseconds: 10_000)
+    var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private var stop = GracefulShutdown()
     var exit: ServerExit?
     private var wasReady = false
@@ -53,11 +53,12 @@ final class ServerLoop {
         var clientListener: Listener
         var peerListener: Listener
         var join: JoinThread?
-        var replica: Replica
+        /// The loop takes it out. A second copy would keep the state and log of the start in memory.
+        var replica: Replica?
         var adminListener: Listener?
     }
 
-    init(_ components: Components, signals: StopSignals, now: UInt64) throws(SystemError) {
+    init(_ components: inout Components, signals: StopSignals, now: UInt64) throws(SystemError) {
         poller = components.poller
         log = components.log
         tls = components.tls
@@ -70,7 +71,8 @@ final class ServerLoop {
         adminListener = components.adminListener
         peerListener = components.peerListener
         join = components.join
-        replica = components.replica
+        guard let replica = components.replica.take() else { preconditionFailure("two loops share a replica") }
+        self.replica = replica
         self.now = now
         try components.poller.loop.watch(
             signals.source.descriptor.number, token: Token(.signals).rawValue, interest: .readable)
@@ -79,7 +81,7 @@ final class ServerLoop {
         peers.credentials.tls = tls.peers
         signals.loopDidStart()
         clients.renderMetrics = { [unowned self] in
-            Array(MetricsPage(clients, replica, certificates: tls.expiries).text.utf8)
+            Array(MetricsPage(clients, self.replica, certificates: tls.expiries).text.utf8)
         }
         awaitClusterToJoin()
     }
@@ -98,7 +100,8 @@ final class ServerLoop {
     }
 
     private func turn() throws(SystemError) {
-        if nextReady == ready.count {
+        let polls = nextReady == ready.count
+        if polls {
             try poller.loop.wait(until: clients.hasWork ? 0 : nextDeadline, into: &ready)
             nextReady = 0
         }
@@ -110,6 +113,7 @@ final class ServerLoop {
         replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
         takeCompletions()
         takeTimers()
+        if polls { clients.receiveInParallel(ready, scratch: scratch, now: now) }
         let budget = clients.inputNanoseconds
         clients.runWaiting(scratch: scratch, now: now, untilNanoseconds: start + budget)
         // New events have a budget of their own, or pipelining clients could starve all others.
@@ -128,6 +132,7 @@ final class ServerLoop {
         perform(replica.takeEffects())
         withReplica { clients.serveWatches(from: $0, now: now, untilNanoseconds: end + ServerLimits.turnNanoseconds) }
         peers.flush(now: now)
+        clients.sendInParallel(scratch: scratch, now: now)
         clients.flush(now: now)
         dns?.flush()
         for backup in clients.finishedBackups { report(backup) }
@@ -156,6 +161,7 @@ final class ServerLoop {
             case .logDurable(let sequence, let nanoseconds):
                 clients.metrics.logSyncs.record(nanoseconds: nanoseconds)
                 replica.step(.logDurable(sequence))
+            case .logRead(let first, let entries): replica.step(.logRead(from: first, entries))
             case .memberRecordDurable:
                 replica.step(.memberRecordDurable)
                 peers.credentials.identity.clusterID = replica.record.clusterID
@@ -231,6 +237,7 @@ final class ServerLoop {
 
     private func perform(_ effects: ReplicaEffects) {
         if !effects.logWrites.isEmpty { storage.write(effects.logWrites) }
+        for index in effects.logReads { storage.read(from: index) }
         if let record = effects.memberRecord { storage.write(record) }
         if let index = effects.releasedLog { storage.release(upTo: index) }
         for job in effects.snapshotJobs { add(job) }
@@ -273,70 +280,6 @@ final class ServerLoop {
                 ("milliseconds", .number(milliseconds)),
                 ("advice", "check that a majority of the voters is running and that their peer ports are reachable"),
             ])
-    }
-
-    private func report(_ notice: Notice) {
-        switch notice {
-        case .formed(let cluster): reportFormed(cluster)
-        case .raftStatus(let raftStatus):
-            log.info(
-                "standing",
-                [
-                    ("role", "\(raftStatus.role)"), ("term", .number(raftStatus.term.rawValue)),
-                    ("leader", .text(raftStatus.leader.map { name(of: $0) } ?? "")),
-                ])
-        case .transferAbandoned(let transfer):
-            log.warning(
-                "leadership_stays",
-                [("to", .text(name(of: transfer.target))), ("reason", "\(transfer.reason)")])
-        case .diskHangs(let milliseconds):
-            log.warning(
-                "disk_hangs",
-                [
-                    ("waiting_ms", .number(milliseconds)),
-                    ("advice", "this member has given up leadership until its disk responds: check the disk"),
-                ])
-        case .snapshotPostponed(let milliseconds):
-            log.warning(
-                "snapshot_postponed",
-                [
-                    ("retry_after_ms", .number(milliseconds)),
-                    ("reason", "the disk is full; the partial snapshot was removed"),
-                    ("advice", "free space on the disk of --data: without snapshots the log grows"),
-                ])
-        case .listDiffers(let peer):
-            guard throttle.admit("list \(peer)", now: now) != nil else { return }
-            log.warning(
-                "cluster_list_differs",
-                [
-                    ("peer", .text(name(of: peer))),
-                    ("advice", "give every member the same --cluster, with the same names and addresses"),
-                ])
-        case .snapshotInstalled(let index):
-            log.info("snapshot_installed", [("index", .number(index.rawValue))])
-        case .logLossResolved:
-            log.info("doubt_over", [("meaning", "the lost log entries were recovered from other members")])
-        case .logLossUnrecoverable:
-            log.error(
-                "entries_lost_everywhere",
-                [
-                    ("meaning", "the disk lost entries that may have been acknowledged, and no member has them"),
-                    ("advice", "bring back the disk of a member that has them, or restore a backup"),
-                ])
-        case .snapshotRefused(let identity):
-            log.warning(
-                "snapshot_refused",
-                [
-                    ("index", .number(identity.index.rawValue)),
-                    ("advice", "the snapshot from the leader is invalid and will be sent again"),
-                ])
-        case .stateDiverged, .statesDivided, .statesAgreeAgain, .snapshotUnusable: reportState(notice)
-        }
-    }
-
-    private func name(of member: MemberID) -> String {
-        if member == replica.record.id { return replica.record.name }
-        return replica.name(of: member) ?? "\(member)"
     }
 
     private func warnAboutSlowTurn(milliseconds: UInt64) {

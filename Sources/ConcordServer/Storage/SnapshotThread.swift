@@ -17,6 +17,8 @@ final class SnapshotThread: Sendable {
         self.jobs = jobs
         self.results = results
         _ = try Thread.start(name: "snapshots") {
+            // Where processors are scarce, requests and heartbeats go first.
+            Thread.lowerPriority()
             var worker = SnapshotWorker(store, on: disk)
             while true {
                 for job in worker.isBusy ? jobs.takeAll() : jobs.waitAndTakeAll() { worker.add(job) }

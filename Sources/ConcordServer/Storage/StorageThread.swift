@@ -10,6 +10,7 @@ internal import ConcordStorage
 final class StorageThread: Sendable {
     enum Completion: Sendable {
         case logDurable(WriteSequence, nanoseconds: UInt64)
+        case logRead(from: LogIndex, [Entry])
         case memberRecordDurable
         /// Reports whether the disk is too full to preallocate the next log segment.
         case diskSpace(isFull: Bool)
@@ -17,6 +18,7 @@ final class StorageThread: Sendable {
 
     private enum Job: Sendable {
         case log([LogWrite])
+        case read(from: LogIndex)
         case memberRecord(MemberRecord)
         case prepared(SegmentPreparation)
         case release(LogIndex)
@@ -69,6 +71,10 @@ final class StorageThread: Sendable {
 
     func write(_ record: MemberRecord) {
         jobs.post(.memberRecord(record))
+    }
+
+    func read(from index: LogIndex) {
+        jobs.post(.read(from: index))
     }
 
     /// Allows the log to be discarded up to this index.
@@ -125,8 +131,11 @@ final class StorageThread: Sendable {
         }
 
         mutating func run(_ jobs: [Job]) {
+            var reads: [LogIndex] = []
             for job in jobs {
                 switch job {
+                case .read(let index):
+                    reads.append(index)
                 case .log(let writes):
                     pending.append(contentsOf: writes)
                 case .memberRecord(let record):
@@ -141,6 +150,11 @@ final class StorageThread: Sendable {
             }
             writePending()
             prepareNext()
+            for index in reads {
+                StorageThread.exitOnFailure(log) { () throws(StorageError) in
+                    completions.post(.logRead(from: index, try directory.log.entries(from: index)))
+                }
+            }
         }
 
         private mutating func writePending() {

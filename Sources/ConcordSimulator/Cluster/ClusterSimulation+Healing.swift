@@ -169,7 +169,7 @@ extension ClusterSimulation {
 
     private func isolateOthers() {
         guard let healing else { return }
-        if healing.writes == 0, !isLeaderUpheldByHungFollower(outside: healing.quorum) {
+        if healing.writes == 0 {
             return problem("no write was committed within ten election timeouts of healing a quorum: \(raftStatuses)")
         }
         self.healing?.stage = .restCutOff
@@ -180,21 +180,6 @@ extension ClusterSimulation {
             }
         }
         events.schedule(.stage(.failedTransfer), at: now + ClusterSimulation.promiseMicroseconds)
-    }
-
-    /// The known issue in which a leader keeps its quorum only through a follower that answers heartbeats but cannot
-    /// write. The healed quorum must still serve once those two are isolated.
-    private func isLeaderUpheldByHungFollower(outside quorum: Set<Int>) -> Bool {
-        let others = members.filter { $0.isUp && !$0.isPaused && !quorum.contains($0.position) }
-        let hung = others.filter { member in
-            guard let oldest = member.unfinishedWrites.first else { return false }
-            return member.clock.milliseconds(now) >= oldest.milliseconds + plan.raft.diskHangTimeoutMilliseconds
-        }.map(\.position)
-        return others.contains { leader in
-            leader.running?.replica.isLeader == true && !hung.contains(leader.position)
-                && hung.contains { network.isConnected(leader.position, $0) }
-                && !quorum.allSatisfy { network.isConnected(leader.position, $0) }
-        }
     }
 
     private func reconnectAll() {

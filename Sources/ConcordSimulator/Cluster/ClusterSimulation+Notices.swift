@@ -16,6 +16,7 @@ extension ClusterSimulation {
             wipedMembers.remove(member.position)
         case .listDiffers, .transferAbandoned, .snapshotPostponed, .statesAgreeAgain, .snapshotUnusable: break
         case .diskHangs: coverage.reached(.hungLeaderSteppedDown)
+        case .followerDisksHang: traceEvent("\(member.name) steps down, because its quorum cannot write")
         case .logLossResolved, .logLossUnrecoverable: observeLogLoss(notice, of: member)
         case .stateDiverged(_, let cause): handleDivergedState(member, cause)
         case .statesDivided: handleDividedStates(member)

@@ -26,7 +26,8 @@ extension ClusterSimulation {
         let id = MemberID(UInt128(member.random.next()) << 64 | UInt128(member.random.next()))
         do throws(StorageError) {
             let data = try DataDirectory.open(
-                member.disk, newMember: id, name: member.name, segmentBytes: plan.segmentBytes)
+                member.disk, newMember: id, name: member.name, segmentBytes: plan.segmentBytes,
+                payloadBytes: plan.raft.cachedLogBytes < RaftLimits.cachedLogBytes ? plan.raft.cachedLogBytes : nil)
             try start(member, data)
         } catch {
             handleOpenFailure(member, error)
@@ -41,7 +42,7 @@ extension ClusterSimulation {
         member.wasWritingItsLog = false
         invariants.recordStart(
             member.position, hardState: data.recovered.hardState, snapshot: data.snapshot?.header.base.position,
-            released: data.recovered.released, entries: data.recovered.entries)
+            released: data.recovered.released, entries: try wholeLog(in: data))
         checkNoTemporaryFiles(of: member)
         if let index = data.snapshot?.identity.index, index == data.recovered.released.index {
             member.rot.recordLogGap(upTo: index)
@@ -78,6 +79,19 @@ extension ClusterSimulation {
         for other in members where other !== member {
             events.schedule(.connect(member, other), at: now + 100 + member.random.below(2000))
         }
+    }
+
+    /// Returns the recovered entries, with the evicted ones read back from disk.
+    private func wholeLog(in data: DataDirectory<SimulatedDisk>) throws(StorageError) -> [Entry] {
+        var (log, read) = (data.log, ArraySlice<Entry>())
+        var entries = data.recovered.entries
+        for (position, entry) in entries.enumerated() where entry.isEvicted {
+            read = read.drop { $0.index < entry.index }
+            if read.isEmpty { read = try log.entries(from: entry.index)[...] }
+            entries[position] = read.first ?? entry
+        }
+        if entries.contains(where: \.isEvicted) { problem("a recovered entry cannot be read back from disk") }
+        return entries
     }
 
     /// Checks that recovery reports an unfinished group or data loss only after an interrupted write or bit rot.
@@ -248,7 +262,7 @@ extension ClusterSimulation {
     func beginDiskWork(of member: SimulatedMember) {
         guard !member.diskIsBusy, member.isUp else { return }
         guard
-            member.recordQueued != nil || member.releaseQueued != nil
+            member.recordQueued != nil || member.releaseQueued != nil || !member.readsQueued.isEmpty
                 || (!member.writesQueued.isEmpty && canWrite(member))
         else { return }
         member.diskIsBusy = true
@@ -292,6 +306,11 @@ extension ClusterSimulation {
                 member.releaseQueued = nil
                 try member.data?.log.release(upTo: index)
             }
+            for index in member.readsQueued {
+                coverage.reached(.logReadBack)
+                step(member, .logRead(from: index, try member.data?.log.entries(from: index) ?? []))
+            }
+            member.readsQueued = []
         } catch {
             return handleStorageError(member, error)
         }

@@ -246,6 +246,7 @@ package final class ClusterSimulation {
     }
 
     private func sendTime(to member: SimulatedMember) {
+        member.heardClock.now = max(member.heardClock.now, member.clock.milliseconds(now))
         member.running?.replica.step(
             .tick(now: member.clock.milliseconds(now), wallMilliseconds: member.clock.wallMilliseconds(now)))
     }
@@ -281,6 +282,8 @@ package final class ClusterSimulation {
             }
             if !invariants.configurations.unchecked.isEmpty { appendedConfiguration(member) }
         }
+        member.readsQueued += effects.logReads
+        if plan.hasTenants { noteClusterClock(of: member) }
         if let record = effects.memberRecord { member.recordQueued = record }
         beginDiskWork(of: member)
         for notice in effects.notices { observe(notice, of: member) }

@@ -74,6 +74,7 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case configurationTruncated = "an uncommitted configuration was truncated"
     case formerMemberNotified = "a former member learned of its removal"
     case hungLeaderSteppedDown = "a leader stepped down because its disk hung"
+    case logReadBack = "evicted entries were read back from disk"
     case levelRaised = "the feature level rose in the middle of a run"
     case memberMoved = "a member was started at another address"
     case oldBuildRefused = "a build below the cluster's feature level was refused"

@@ -55,6 +55,7 @@ final class SimulatedMember {
     var snapshotStepIsScheduled = false
     /// Log writes that the disk has not started yet.
     var writesQueued: [LogWrite] = []
+    var readsQueued: [LogIndex] = []
     var recordQueued: MemberRecord?
     var diskIsBusy = false
     /// The batch that the disk is writing. Writes issued meanwhile wait for the next batch.
@@ -91,6 +92,7 @@ final class SimulatedMember {
     var grantablePreVotes: [PreVoteKey: Int] = [:]
     /// The leadership transfer last seen in progress on this member.
     var handover: Handover?
+    var heardClock = HeardClock()
     /// The process generation. Events addressed to an earlier generation are dropped.
     var process: UInt64 = 0
 
@@ -177,7 +179,9 @@ final class SimulatedMember {
         snapshotStepIsScheduled = false
         releaseQueued = nil
         writesQueued = []
+        readsQueued = []
         recordQueued = nil
+        heardClock = HeardClock()
         writesInFlight = []
         recordInFlight = nil
         unfinishedWrites = []

@@ -21,7 +21,8 @@ package struct SimulationPlan: Sendable {
     package var segmentBytes: Int
     /// Whether healthy operations take constant time, so that only randomized timers keep members out of lockstep.
     package let hasFixedLatency: Bool
-    /// Limits on append size and appends in flight. Low limits make the followers' logs differ.
+    /// Limits on append size and appends in flight. Low limits make the followers' logs differ. With a small
+    /// cache, members read their logs back from disk.
     package var raft: RaftSettings
     /// A low limit makes the applied index lag behind the commit index.
     package let appliedCommandsPerTurn: Int
@@ -64,6 +65,8 @@ package struct SimulationPlan: Sendable {
         raft = RaftSettings(
             appendEntriesMax: [1, 2, 5, RaftLimits.appendEntriesMax][Int(random.below(4))],
             inflightMessagesMax: [1, 2, 8, RaftLimits.inflightMessagesMax][Int(random.below(4))])
+        var cache = SeededRandom(seed: seed ^ 0x4341_4348)
+        if cache.chance(percent: 25) { raft.cachedLogBytes = cache.draw(from: [0, 300, 5000]) }
         var turns = SeededRandom(seed: seed ^ 0x5455_524E)
         appliedCommandsPerTurn =
             turns.chance(percent: 70) ? ReplicaLimits.appliedCommandsPerTurn : 1 + Int(turns.below(5))

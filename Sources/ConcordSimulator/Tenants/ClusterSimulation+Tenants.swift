@@ -73,6 +73,16 @@ extension ClusterSimulation {
         } ?? 0...UInt64.max
     }
 
+    func noteClusterClock(of member: SimulatedMember) {
+        member.heardClock.hear(member.running?.withReplica { $0.heardClusterClock } ?? 0)
+    }
+
+    /// Bounds on the clock by which the member decides in this turn. The lower one does not come from the member.
+    private func presentClock(of member: SimulatedMember) -> ClosedRange<UInt64> {
+        let least = member.heardClock.estimate(having: member.running?.withReplica { $0.heardClusterClock } ?? 0)
+        return least...max(least, clusterClock(of: member).upperBound)
+    }
+
     func loseTenantRequest(_ id: RequestID) {
         guard let number = tenants.all.firstIndex(where: { $0.pending?.attempt?.id == id }) else { return }
         tenants.all[number].pending?.attempt = nil
@@ -104,6 +114,7 @@ extension ClusterSimulation {
         case (.failed, _): return loseTenantRequest(reply.id)
         case (.answer(let result), _):
             observation.answer = .result(result)
+            observation.clock = presentClock(of: member)
             if case .read(_, .local, _) = pending.body { observation.revisionMin = .zero }
         case (.watch(let starts), .watch(let watches)):
             tenants.all[number].stream = Tenant.Stream(
@@ -159,7 +170,7 @@ extension ClusterSimulation {
         tenants.observations.append(
             TenantObservation(
                 body: .watch([stream.watch]), principal: stream.principal, answer: answer,
-                revision: running.withReplica { $0.revision }, clock: clusterClock(of: member)))
+                revision: running.withReplica { $0.revision }, clock: presentClock(of: member)))
     }
 
     // MARK: Checks

@@ -16,9 +16,11 @@ package struct DataDirectory<Storage: Disk> {
     /// Opens a directory and increments its boot counter, or initialises it if it has no member record.
     /// - Parameter id: 128 random bits, used only for a new member.
     /// - Parameter name: used only for a new member. An existing member keeps its recorded name.
+    /// - Parameter payloadBytes: if set, the recovered entries are evicted, except for this many bytes of those after
+    ///   the snapshot. `LogStore.entries(from:)` reads them back.
     package static func open(
         _ disk: Storage, newMember id: MemberID, name: String,
-        segmentBytes: Int = StorageLimits.segmentBytesDefault
+        segmentBytes: Int = StorageLimits.segmentBytesDefault, payloadBytes: Int? = nil
     ) throws(StorageError) -> DataDirectory {
         guard var member = try MemberStore.open(disk) else {
             let (log, recovered) = try LogStore.open(disk, snapshot: nil, segmentBytes: segmentBytes)
@@ -31,7 +33,8 @@ package struct DataDirectory<Storage: Disk> {
         let snapshot = snapshots.kept.first
         var (log, recovered) = try LogStore.open(
             disk, snapshot: snapshot?.header.base, unusable: snapshots.newestUnusable,
-            initial: member.record.initialConfiguration, own: member.record.id, segmentBytes: segmentBytes)
+            initial: member.record.initialConfiguration, own: member.record.id, segmentBytes: segmentBytes,
+            payloadBytes: payloadBytes)
         recovered.notes = notes + recovered.notes
         try snapshots.removeLeftovers()
         try member.incrementBoot()

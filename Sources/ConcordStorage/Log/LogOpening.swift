@@ -19,9 +19,10 @@ extension LogStore {
     ///   snapshot, so opening fails unless the log contains the last entry of `snapshot`.
     /// - Parameter initial: the configuration at the start of the log, if any.
     /// - Parameter id: this member's id, or `nil` if the directory has no member record yet.
+    /// - Parameter payloadBytes: see `DataDirectory.open`.
     static func open(
         _ disk: Storage, snapshot: SnapshotMetadata?, unusable: String?, initial: Configuration?, own id: MemberID?,
-        segmentBytes: Int
+        segmentBytes: Int, payloadBytes: Int? = nil
     ) throws(StorageError) -> (LogStore, RecoveredLog) {
         precondition(
             segmentBytes >= StorageLimits.segmentBytesMin && segmentBytes <= StorageLimits.segmentBytesMax / 2,
@@ -34,7 +35,8 @@ extension LogStore {
             try initialize(&disk, names: names, segmentBytes: segmentBytes)
         }
         return try openExisting(
-            disk, snapshot: snapshot, unusable: unusable, initial: initial, own: id, segmentBytes: segmentBytes)
+            disk, snapshot: snapshot, unusable: unusable, initial: initial, own: id, segmentBytes: segmentBytes,
+            payloadBytes: payloadBytes)
     }
 
     /// Creates the vote file and first segment, replacing any left by an interrupted attempt. Throws without changing
@@ -66,7 +68,7 @@ extension LogStore {
 
     static func openExisting(
         _ disk: Storage, snapshot: SnapshotMetadata?, unusable: String?, initial: Configuration?, own id: MemberID?,
-        segmentBytes: Int
+        segmentBytes: Int, payloadBytes: Int? = nil
     ) throws(StorageError) -> (LogStore, RecoveredLog) {
         var disk = disk
         let names = try onDisk { () throws(DiskError) in
@@ -77,7 +79,8 @@ extension LogStore {
             throw .damaged(file: VoteFile.name, offset: 0, what: "the file is missing")
         }
         let sequences = try segments(of: names, mayBeReleased: snapshot != nil)
-        let (scan, segments) = try scan(&disk, sequences, snapshotIndex: snapshot?.position.index ?? .zero)
+        let (scan, segments) = try scan(
+            &disk, sequences, snapshotIndex: snapshot?.position.index ?? .zero, payloadBytes: payloadBytes)
         let found = try ReconciledLog(scan, snapshot: snapshot?.position)
         if found.isSuperseded, let unusable {
             throw .damaged(
@@ -160,9 +163,9 @@ extension LogStore {
     }
 
     static func scan(
-        _ disk: inout Storage, _ segments: ClosedRange<UInt64>, snapshotIndex: LogIndex
+        _ disk: inout Storage, _ segments: ClosedRange<UInt64>, snapshotIndex: LogIndex, payloadBytes: Int? = nil
     ) throws(StorageError) -> (LogScan, [ScannedSegment]) {
-        var scan = LogScan(firstSegment: segments.lowerBound, snapshotIndex: snapshotIndex)
+        var scan = LogScan(firstSegment: segments.lowerBound, snapshotIndex: snapshotIndex, payloadBytes: payloadBytes)
         var scanned: [ScannedSegment] = []
         for sequence in segments {
             let name = SegmentName.of(sequence)

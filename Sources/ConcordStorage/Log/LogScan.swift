@@ -39,7 +39,8 @@ struct LogScan {
         var checksum: UInt32 = 0
     }
 
-    private(set) var log = ScannedLog()
+    private(set) var log: ScannedLog
+    private(set) var groups = GroupIndex()
     private(set) var retained: RetainedSegments
     private(set) var tail = Tail()
     /// The last valid group. The next group is chained to it, because everything after it is zeroed.
@@ -87,7 +88,9 @@ struct LogScan {
 
     /// - Parameter firstSegment: the lowest segment number. If it is above 1, earlier segments were compacted.
     /// - Parameter snapshotIndex: the last index that a durable snapshot covers, or zero without a snapshot.
-    init(firstSegment: UInt64, snapshotIndex: LogIndex) {
+    /// - Parameter payloadBytes: see `ScannedLog.init`.
+    init(firstSegment: UInt64, snapshotIndex: LogIndex, payloadBytes: Int?) {
+        log = ScannedLog(snapshotIndex: snapshotIndex, payloadBytes: payloadBytes)
         self.snapshotIndex = snapshotIndex
         retained = RetainedSegments(first: firstSegment)
         end = SegmentPosition(segment: firstSegment, offset: 0)
@@ -270,6 +273,7 @@ struct LogScan {
                     throw .damaged(file: file, offset: place.offset, what: "the group leaves a hole before it")
                 }
                 take(entries, from: header.firstIndex)
+                groups.add(from: header.firstIndex, segment: place.segment, offset: place.offset, bytes: bytesOnDisk)
                 retained.recordGroup(upTo: header.lastIndex, in: place.segment, isBase: false)
             }
             if !isEnd { lastDurable = header.claim }

@@ -5,7 +5,7 @@ package import ConcordRaft
 ///
 /// Entries are written to pre-zeroed segment files in *groups*, with one write and one fdatasync per group
 /// (docs/formats.md, "Log segments"). The hard state has its own file ("Vote slots"). The store keeps no entries in
-/// memory: `open` returns them. Old segments can be released once a snapshot covers them.
+/// memory: `open` and `entries(from:)` return them. Old segments can be released once a snapshot covers them.
 package struct LogStore<Storage: Disk> {
     private var disk: Storage
     private var votes: VoteFile
@@ -15,6 +15,7 @@ package struct LogStore<Storage: Disk> {
     /// Entries up to this index are covered by a snapshot and are never overwritten.
     private var floor: LogIndex
     private var retained: RetainedSegments
+    private var groups: GroupIndex
     private let segmentBytes: Int
     /// The highest segment number on disk: either the active segment or the preallocated next one.
     private var lastSegment: UInt64
@@ -48,6 +49,7 @@ package struct LogStore<Storage: Disk> {
         lastIndex = scan.log.lastIndex
         self.floor = floor
         retained = scan.retained
+        groups = scan.groups
         self.segmentBytes = segmentBytes
         self.lastSegment = lastSegment
     }
@@ -164,6 +166,9 @@ package struct LogStore<Storage: Disk> {
             try disk.write(blocks, to: segment.file, at: segment.offset)
             try disk.synchronize(segment.file)
         }
+        if case .entries = content {
+            groups.add(from: first, segment: segment.sequence, offset: segment.offset, bytes: groupBytes)
+        }
         segment.offset += groupBytes
         tail = LogScan.Tail(number: header.number, firstIndex: first, checksum: checksum)
         lastIndex = last
@@ -185,6 +190,7 @@ package struct LogStore<Storage: Disk> {
             }
             retained.removeFirst()
         }
+        groups.removeGroups(before: retained.first)
         isUsable = true
     }
 
@@ -195,6 +201,30 @@ package struct LogStore<Storage: Disk> {
     }
 
     var hardState: HardState { votes.value }
+
+    // MARK: Reading
+
+    /// Reads consecutive entries from `index` on, at least to the end of its group. Every checksum is verified.
+    /// - Returns: no entries if `index` is not in the log.
+    package mutating func entries(from index: LogIndex) throws(StorageError) -> [Entry] {
+        precondition(isUsable, "a log was used after a failed write")
+        let (run, replaced) = groups.run(from: index, bytes: StorageLimits.logReadBytes)
+        guard index > floor, index <= lastIndex, let first = run.first, let last = run.last else { return [] }
+        let start = Int(first.offset)
+        let bytes = try onDisk { () throws(DiskError) in
+            let isActive = first.segment == segment.sequence
+            let file = isActive ? segment.file : try disk.open(SegmentName.of(first.segment), creating: false)
+            defer { if !isActive { disk.close(file) } }
+            return try disk.read(file, at: start, count: last.end - start)
+        }
+        var entries: [Entry] = []
+        for position in run.indices {
+            let next = position + 1 < run.endIndex ? run[position + 1].firstIndex : replaced ?? lastIndex.next
+            let wanted = index..<min(next, lastIndex.next)
+            entries += try run[position].entries(in: bytes, readAt: start).filter { wanted.contains($0.index) }
+        }
+        return entries
+    }
 
     // MARK: Segments
 

@@ -7,6 +7,15 @@ struct ScannedLog: Equatable, Sendable {
     /// The index of the first entry, or of the next entry if there are none.
     private(set) var firstIndex = LogIndex(1)
     private(set) var entries: [Entry] = []
+    private let snapshotIndex: LogIndex
+    private var payloadBytesLeft: Int?
+
+    /// - Parameter payloadBytes: if set, only this many bytes of the entries after the snapshot keep their payloads.
+    ///   All others are evicted.
+    init(snapshotIndex: LogIndex, payloadBytes: Int?) {
+        self.snapshotIndex = snapshotIndex
+        payloadBytesLeft = payloadBytes
+    }
 
     var lastIndex: LogIndex { LogIndex(firstIndex.rawValue + UInt64(entries.count) - 1) }
 
@@ -24,7 +33,13 @@ struct ScannedLog: Equatable, Sendable {
         precondition(first > base.index && first <= lastIndex.next, "a group leaves a gap in the log")
         if first < firstIndex { begin(at: first) }
         truncate(from: first)
-        entries.append(contentsOf: new)
+        for var entry in new {
+            if let left = payloadBytesLeft {
+                if entry.index <= snapshotIndex || left <= 0 { entry.evict() }
+                payloadBytesLeft = left - entry.payload.count
+            }
+            entries.append(entry)
+        }
     }
 
     /// Discards the entries from `index` on.

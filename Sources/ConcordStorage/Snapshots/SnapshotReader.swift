@@ -71,10 +71,12 @@ struct SnapshotPartReader<Storage: Disk> {
 
     /// Reads and verifies an entire file.
     /// - Throws: `.damaged` if the file is not a snapshot, or is truncated or corrupt.
-    static func verify(_ name: String, on disk: Storage) throws(StorageError) -> StoredSnapshot {
+    static func verify(
+        _ name: String, on disk: Storage, _ take: ([UInt8]) -> Void = { _ in }
+    ) throws(StorageError) -> StoredSnapshot {
         var parts = try SnapshotPartReader(name, on: disk)
         defer { parts.close() }
-        while try parts.next() != nil {}
+        while let piece = try parts.next() { take(piece) }
         let position = parts.header.base.position
         let identity = SnapshotIdentity(
             index: position.index, term: position.term, bytes: UInt64(parts.bytes), checksum: parts.checksum)

@@ -57,6 +57,14 @@ package struct SnapshotStore<Storage: Disk> {
         return (store, notes)
     }
 
+    /// Reads the verified pieces of the newest snapshot file, without opening the directory or changing it.
+    /// - Returns: `nil` if there is no such file, or if it is unreadable.
+    package static func readNewestFile(on disk: Storage, _ take: ([UInt8]) -> Void) -> StoredSnapshot? {
+        var disk = disk
+        guard let name = try? disk.list().last(where: { SnapshotName.position(of: $0) != nil }) else { return nil }
+        return try? SnapshotPartReader<Storage>.verify(name, on: disk, take)
+    }
+
     private init(disk: Storage, leftovers: [String]) {
         kept = []
         unusable = []

@@ -107,7 +107,7 @@ final class MemberServer {
     // MARK: Disk
 
     private func queueDiskWork(_ effects: ReplicaEffects) {
-        let hasLogWork = !effects.logWrites.isEmpty || effects.releasedLog != nil
+        let hasLogWork = !effects.logWrites.isEmpty || !effects.logReads.isEmpty || effects.releasedLog != nil
         guard hasLogWork || effects.memberRecord != nil || !effects.snapshotJobs.isEmpty else { return }
         diskQueue.append(effects)
         guard diskQueue.count == 1 else { return }
@@ -136,6 +136,7 @@ final class MemberServer {
             writes = try data.log.write(writes).map { [$0.rest] } ?? []
         }
         if let last = effects.logWrites.last { completions.append(.logDurable(last.sequence)) }
+        for index in effects.logReads { completions.append(.logRead(from: index, try data.log.entries(from: index))) }
         if let index = effects.releasedLog { try data.log.release(upTo: index) }
         for job in effects.snapshotJobs { snapshots.add(job) }
         while snapshots.isBusy { completions += try snapshots.step().map { .snapshot($0) } }

@@ -29,6 +29,7 @@ import Testing
         let upper = lower + Int(random.below(UInt64(bytes.count - lower + 1)))
         let part = CRC32C.checksum(bytes, in: lower..<upper, seed: start)
         #expect(part == bitByBit(bytes[lower..<upper], seed: start), "seed \(seed)")
+        #expect(CRC32C.portableChecksum(bytes, in: lower..<upper, seed: start) == part, "seed \(seed)")
     }
 
     @Test func `chained checksums equal the checksum of the whole input`() {

@@ -1,7 +1,7 @@
 import ConcordRaft
 import Testing
 
-/// Tests a leader that keeps sending heartbeats while its disk hangs.
+/// Tests a leader that keeps its quorum while its own disk, or a follower's, hangs.
 struct DiskWatchdogTests {
     /// Returns a leader of term 1 whose disk hangs on the write of entry 2.
     private static func hungLeader(of members: Int = 3) -> TestNode {
@@ -93,6 +93,46 @@ struct DiskWatchdogTests {
         _ = node.finishWrites()
         node.passDeadline()
         #expect(node.role == .preCandidate)
+    }
+
+    /// Returns a leader of term 1 with a working disk and an uncommitted entry.
+    private static func leader(of members: Int) -> TestNode {
+        var node = hungLeader(of: members)
+        node.diskIsHeld = false
+        node.turn()
+        return node
+    }
+
+    @Test func `a leader that has a quorum only with a hung follower steps down`() {
+        var node = Self.leader(of: 5)
+        let start = node.now
+        Self.runRounds(&node, until: start + 2000, answering: [2, 3], persisting: [2])
+        #expect(node.role == .leader && node.raft.commitIndex == .zero)
+        let left = Self.runRounds(&node, until: start + 2150, answering: [2, 3], persisting: [2])
+        #expect(node.role == .follower && node.hungFollowers == [MemberID(3)])
+        #expect(left.contains(message(1, 2, 1, .leaderResigned)), "member 2 is free to vote for 4 or 5")
+    }
+
+    @Test(
+        arguments: [
+            (5, [2, 3, 4], [2, 4], "it commits without the hung follower"),
+            (3, [2], [], "it holds no follower that could vote for another"),
+            (5, [2, 3, 4, 5], [2], "too few disks work for any leader"),
+        ] as [(Int, [UInt128], [UInt128], String)])
+    func `a leader stays with a hung follower if stepping down cannot help`(
+        members: Int, answering: [UInt128], persisting: [UInt128], reason: String
+    ) {
+        var node = Self.leader(of: members)
+        Self.runRounds(&node, until: node.now + 6000, answering: answering, persisting: persisting)
+        #expect(node.role == .leader, "\(reason)")
+    }
+
+    @Test func `the time for which a follower was silent does not count as a hung disk`() {
+        var node = Self.leader(of: 5)
+        Self.runRounds(&node, until: node.now + 100, answering: [2, 3, 4], persisting: [2, 4])
+        Self.runRounds(&node, until: node.now + 3000, answering: [2, 4], persisting: [2, 4])
+        Self.runRounds(&node, until: node.now + 1500, answering: [2, 3], persisting: [2])
+        #expect(node.role == .leader)
     }
 
     @Test func `the disk watchdog waits four election timeouts, and at least two seconds`() {

@@ -25,4 +25,11 @@ import Testing
         let text = try member.read(try member.watch("/busy", "/quiet"), until: "newest")
         #expect(text.contains("early"))
     }
+
+    @Test func `the watches of a stream do not wait a turn each`() throws {
+        let member = try WatchDriver()
+        for name in "abcdefgh" { member.put("/\(name)", "changed") }
+        let client = try member.watch("/a", "/b", "/c", "/d", "/e", "/f", "/g", "/h")
+        #expect(try member.driver.response(on: client).ranges(of: "changed").count == 8)
+    }
 }

@@ -39,6 +39,29 @@ private struct Entry: IndexedRecord, Equatable {
         #expect(index.count == 0 && index.record(at: index.start) == nil)
     }
 
+    @Test(arguments: 0..<UInt64(4))
+    func `appending and removing ranges match a sorted array`(seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        let inOrder = seed % 2 == 0
+        var keys = Set((0..<9000).map { _ in randomKey(&random, inOrder: inOrder) })
+            .sorted { $0.lexicographicallyPrecedes($1) }
+        var index = OrderedIndex<Entry>()
+        for key in keys { index.append(Entry(keyBytes: key)) }
+        for longest: UInt64 in [1, 3, 70, 70, 300, 2000, 2000, 9000] where !keys.isEmpty {
+            compare(index, Dictionary(uniqueKeysWithValues: keys.map { ($0, 0) }), &random, seed)
+            let first = Int(random.below(UInt64(keys.count)))
+            let range = first...min(keys.count - 1, first + Int(random.below(longest)))
+            // No key ends with two zeros, so this bound lies between two records.
+            let upper = keys[range.upperBound] + (inOrder ? [0, 0] : [])
+            var removed: [[UInt8]] = []
+            index.remove(from: keys[first], through: upper) { removed.append($0.keyBytes) }
+            #expect(removed == Array(keys[range]), "seed \(seed)")
+            keys.removeSubrange(range)
+        }
+        index.remove(from: [], through: [0xFF]) { _ in }
+        #expect(index.count == 0 && index.record(at: index.start) == nil)
+    }
+
     private func randomKey(_ random: inout SeededRandom, inOrder: Bool) -> [UInt8] {
         let number = random.below(6000)
         if inOrder { return Array("/queue/item-\(100_000 + number)".utf8) }

@@ -19,16 +19,18 @@ struct TestNode {
     private(set) var abandoned: [AbandonedTransfer] = []
     /// For each step-down by the disk watchdog, the age of the hung write in milliseconds.
     private(set) var hungWrites: [UInt64] = []
+    private(set) var hungFollowers: [MemberID] = []
 
     init(
         _ number: UInt128, of members: Int = 3, term: UInt64 = 0, votedFor: UInt128? = nil, log: [Entry] = [],
-        configuration: Configuration? = nil, seed: UInt64 = 1, now: UInt64 = 0
+        configuration: Configuration? = nil, settings: RaftSettings = RaftSettings(), seed: UInt64 = 1,
+        now: UInt64 = 0
     ) {
         self.now = now
         let restored = RestoredLog(
             hardState: HardState(term: Term(term), votedFor: votedFor.map { MemberID($0) }),
             initialConfiguration: configuration ?? voters(members), entries: log)
-        raft = Raft(id: MemberID(number), settings: RaftSettings(), restored: restored, seed: seed, now: now)
+        raft = Raft(id: MemberID(number), settings: settings, restored: restored, seed: seed, now: now)
     }
 
     init(_ number: UInt128, restored: RestoredLog, seed: UInt64 = 1, now: UInt64 = 0) {
@@ -65,6 +67,7 @@ struct TestNode {
         if let raftStatus = output.raftStatus { raftStatuses.append(raftStatus) }
         if let transfer = output.abandonedTransfer { abandoned.append(transfer) }
         if let milliseconds = output.hungWriteMilliseconds { hungWrites.append(milliseconds) }
+        hungFollowers += output.hungFollowers
         return release()
     }
 

@@ -15,6 +15,7 @@ struct MemberHarness {
     var halts: [Int: HaltReason] = [:]
 
     var notices: [Notice] = []
+    private(set) var logReadsCount = 0
     /// Intercepts each peer message. It may modify the message, or return `nil` to drop it.
     var intercept: (_ from: Int, _ to: Int, PeerMessage) -> PeerMessage? = { $2 }
 
@@ -132,7 +133,8 @@ struct MemberHarness {
     }
 
     /// Restarts a member from its disk.
-    mutating func restart(_ member: Int) {
+    /// - Parameter isEvicted: whether it starts without the payloads of its log.
+    mutating func restart(_ member: Int, isEvicted: Bool = false) {
         var record = replicas[member].record
         record.boot += 1
         let store = MemberHarness.opened(snapshotDisks[member])
@@ -149,10 +151,12 @@ struct MemberHarness {
         if let base = restored?.snapshot.header.base.position, disks[member].lastIndex < base.index {
             disks[member] = LogDisk(hardState: disks[member].hardState, released: base)
         }
+        var entries = disks[member].entries
+        for position in entries.indices where isEvicted { entries[position].evict() }
         replicas[member] = Replica(
             ReplicaStart(
                 record: record, hardState: disks[member].hardState, released: disks[member].released,
-                entries: disks[member].entries, snapshot: restored, snapshots: snapshots,
+                entries: entries, snapshot: restored, snapshots: snapshots,
                 stateDivergence: store.stateDivergence, stateChecks: stateChecks, listed: [],
                 peerAddress: addresses[member], clientURL: "http://m\(member + 1)", build: "test",
                 featureLevel: levels[member + 1] ?? 1, raft: raft, seed: UInt64(member), now: now)
@@ -237,6 +241,12 @@ struct MemberHarness {
                     isBusy = true
                 }
                 for write in effects.logWrites { disks[member].write(write) }
+                for index in effects.logReads {
+                    let read = disks[member].entries.drop { $0.index < index }.prefix(3)
+                    replicas[member].step(.logRead(from: index, Array(read)))
+                    logReadsCount += 1
+                    isBusy = true
+                }
                 if let index = effects.releasedLog { disks[member].release(upTo: index) }
                 if workOnSnapshots(of: member, effects.snapshotJobs) { isBusy = true }
                 if let last = effects.logWrites.last {

@@ -63,6 +63,24 @@ enum TransportKind: String, CaseIterable, Sendable {
         #expect(Set(member.seen.map(\.connection)) == [0])
     }
 
+    @Test func `replies that outlast the caller's own wait, or need several reads, still arrive`() async throws {
+        let member = try FakeMember { seen, _ in
+            if seen.target.hasSuffix("3") { _ = try? Wakeup().wait(milliseconds: 5) }
+            return .reply(
+                status: 200, headers: [],
+                body: String(repeating: seen.target, count: seen.target.hasSuffix("7") ? 50_000 : 1))
+        }
+        defer { member.stop() }
+        let transport = try SocketTransport()
+        for number in 0..<100 {
+            let request = TransportRequest(method: "GET", target: "/\(number)")
+            let reply = try await transport.send(request, to: endpoint(member), timeout: .seconds(10))
+            #expect(reply.body.starts(with: request.target.utf8))
+            #expect(reply.body.count == request.target.count * (number % 10 == 7 ? 50_000 : 1))
+        }
+        #expect(Set(member.seen.map(\.connection)) == [0])
+    }
+
     @Test func `a connection that the member closes is not reused`() async throws {
         let member = try FakeMember { _, _ in .lastReply(status: 200, body: "{}") }
         defer { member.stop() }

@@ -1,5 +1,3 @@
-package import ConcordAPI
-
 /// Reads a node document in exactly the form that members write, at a fraction of the cost of `JSONDecoder`.
 /// Anything else, such as white space, a new member, base64 or a `\u` escape, is left to `JSONDecoder`.
 package struct NodeReader {

@@ -1,6 +1,5 @@
 import ConcordAPI
 import ConcordBytes
-import ConcordClient
 import ConcordModel
 import Foundation
 import Testing

@@ -1,0 +1,32 @@
+import ConcordLinux
+import Testing
+
+@Suite(.serialized) struct IOThreadTests {
+    /// The member is paused while the requests are sent, so that one turn finds enough of them for every thread.
+    @Test(arguments: [1, 3, 64])
+    func `every client gets its own responses in order, with any number of I/O threads`(threads: Int) throws {
+        let cluster = try ServerCluster(1, adding: ["--io-threads", "\(threads)"])
+        try cluster.waitUntilReady()
+        let process = try #require(cluster.processes[0]).process
+        var clients = try (0..<200).map { _ in try cluster.client(0) }
+        for round in 0..<5 {
+            // Every tenth value needs several reads.
+            let values = clients.indices.map { String(repeating: "\(round)-\($0) ", count: $0 % 10 == 0 ? 11_000 : 3) }
+            process.send(.stop)
+            for (number, client) in clients.enumerated() {
+                let path = "/v1/kv/n\(number)"
+                try client.send(
+                    RawClient.text("PUT", path, body: values[number]) + RawClient.text("GET", path + "?raw"))
+            }
+            // These disconnect with their requests unanswered.
+            clients.removeLast(5)
+            process.send(.resume)
+            for (number, client) in clients.enumerated() {
+                #expect(try client.answer().status == (round == 0 ? 201 : 200))
+                #expect(try client.answer().body == values[number], "client \(number), round \(round)")
+            }
+        }
+        process.send(.terminate)
+        try cluster.processes[0]?.expectPlannedStop()
+    }
+}

@@ -27,14 +27,6 @@ extension Replica {
         reportLogLossChange()
     }
 
-    /// Evicts old entries, and asks the disk for those that are needed again.
-    mutating func manageLogCache() {
-        // Reading is faster than applying, so it waits until the backlog is short.
-        if backlog.bytes < RaftLimits.inflightBytesMax, !isStateDiverged { raft?.readUndeliveredEntries() }
-        raft?.evictEntries(except: logBackup?.replay.index.next)
-        effects.logReads = raft?.takeLogReads() ?? []
-    }
-
     /// Queues a message until its log write is durable, keeping the queue sorted by write sequence.
     mutating func holdUntilDurable(_ outbound: OutboundMessage) {
         var position = messagesAwaitingDisk.count

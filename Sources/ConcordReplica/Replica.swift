@@ -89,6 +89,8 @@ package struct Replica: Sendable {
     var incoming: IncomingSnapshot?
     /// Bytes of entries applied since the log was last compacted.
     var heldLogBytes: UInt64 = 0
+    /// The applied index when the disk last failed to deliver an entry, until a snapshot covers it.
+    var unreadableThrough: LogIndex?
 
     // Messages that wait for the disk.
     var messagesAwaitingDisk: [OutboundMessage] = []
@@ -155,9 +157,8 @@ package struct Replica: Sendable {
         case .peerMessage(let sender, let message): receive(message, from: sender)
         case .peerLost(let peer): raft?.leaderConnectionLost(peer)
         case .logDurable(let sequence): logDurable(sequence)
-        case .logRead(let first, let entries):
-            raft?.entriesRead(from: first, entries)
-            logBackup?.awaitsDisk = false
+        case .logRead(let first, let entries): logRead(from: first, entries)
+        case .logUnreadable(let first): logUnreadable(from: first)
         case .memberRecordDurable: memberRecordDurable()
         case .joins(let cluster): expectedCluster = cluster
         case .snapshot(let result): handle(result)
@@ -215,7 +216,7 @@ package struct Replica: Sendable {
         deadline = min(
             deadline, snapshotTransfers.nextDeadline, transfers.nextAsk(after: now) ?? UInt64.max)
         deadline = min(deadline, space.nextDeadline, snapshots.nextDeadline(after: now))
-        if waitingCount + nonMemberPeers.count > 0 { deadline = min(deadline, nextRequestCheck) }
+        if waitingCount + nonMemberPeers.count > 0 || logBackup != nil { deadline = min(deadline, nextRequestCheck) }
         return deadline
     }
 

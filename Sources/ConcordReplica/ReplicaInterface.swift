@@ -167,6 +167,8 @@ package enum ReplicaInput: Sendable {
     case logDurable(WriteSequence)
     /// The answer to one of `ReplicaEffects.logReads`.
     case logRead(from: LogIndex, [Entry])
+    /// One of `ReplicaEffects.logReads` has failed.
+    case logUnreadable(from: LogIndex)
     /// The member record from the latest `ReplicaEffects.memberRecord` is durable.
     case memberRecordDurable
     /// Restricts this member to joining the given cluster.
@@ -224,6 +226,8 @@ package enum HaltReason: Equatable, Sendable {
     case buildTooOld(featureLevel: UInt16)
     /// A committed entry that this build cannot read.
     case unreadableEntry(LogIndex)
+    /// The disk cannot deliver an entry that this member has yet to apply.
+    case unreadableLog(LogIndex)
     /// This member was removed from the cluster at or before this index.
     case removed(LogIndex)
     /// The in-memory state is corrupt and there is no other voter to copy from. A restart rebuilds it from disk.

@@ -96,21 +96,49 @@ struct DiskWatchdogTests {
     }
 
     /// Returns a leader of term 1 with a working disk and an uncommitted entry.
-    private static func leader(of members: Int) -> TestNode {
-        var node = hungLeader(of: members)
-        node.diskIsHeld = false
-        node.turn()
+    private static func leader(of members: UInt128) -> TestNode {
+        var node = TestNode(1, of: Int(members))
+        node.passDeadline()
+        for voter in 2...members { node.receive(message(voter, 1, 0, preVoteResponse(1, true))) }
+        for voter in 2...members { node.receive(message(voter, 1, 1, voteResponse(1, true))) }
         return node
     }
 
-    @Test func `a leader that has a quorum only with a hung follower steps down`() {
+    /// Like `runRounds`, while member 2 keeps reporting that others campaign.
+    private static func runContested(
+        _ node: inout TestNode, for milliseconds: UInt64, answering: [UInt128], persisting: [UInt128]
+    ) {
+        for _ in 0..<milliseconds / 50 where node.role == .leader {
+            node.receive(message(2, 1, 2, preVoteRequest(1, 1)))
+            runRounds(&node, until: node.now + 50, answering: answering, persisting: persisting)
+        }
+    }
+
+    @Test func `a leader that has a quorum only with a hung follower steps down while others campaign`() {
         var node = Self.leader(of: 5)
-        let start = node.now
-        Self.runRounds(&node, until: start + 2000, answering: [2, 3], persisting: [2])
+        Self.runContested(&node, for: 2000, answering: [2, 3], persisting: [2])
         #expect(node.role == .leader && node.raft.commitIndex == .zero)
-        let left = Self.runRounds(&node, until: start + 2150, answering: [2, 3], persisting: [2])
+        Self.runContested(&node, for: 150, answering: [2, 3], persisting: [2])
         #expect(node.role == .follower && node.hungFollowers == [MemberID(3)])
-        #expect(left.contains(message(1, 2, 1, .leaderResigned)), "member 2 is free to vote for 4 or 5")
+    }
+
+    @Test func `a leader with a hung follower goes on serving reads if the other voters are down`() {
+        var node = Self.leader(of: 5)
+        Self.runRounds(&node, until: node.now + 6000, answering: [2, 3], persisting: [2])
+        #expect(node.role == .leader)
+    }
+
+    @Test(arguments: [(249, false), (250, true)] as [(UInt64, Bool)])
+    func `a follower reports a campaign to a leader that has committed nothing for an election timeout`(
+        clock: UInt64, reports: Bool
+    ) {
+        var node = TestNode(2, of: 5)
+        node.receive(message(1, 2, 1, append(after: 0, 0, [1])), message(1, 2, 1, heartbeat(clock: clock)))
+        let sent = node.receive(message(4, 2, 2, preVoteRequest(1, 1)))
+        #expect(sent.to(4) == [message(2, 4, 1, preVoteResponse(2, false))])
+        #expect(sent.to(1) == (reports ? [message(2, 1, 2, preVoteRequest(1, 1))] : []))
+        node.receive(message(1, 2, 1, preVoteResponse(2, false)))
+        #expect(node.role == .follower && node.leader == 1 && node.term == 1)
     }
 
     @Test(
@@ -118,20 +146,20 @@ struct DiskWatchdogTests {
             (5, [2, 3, 4], [2, 4], "it commits without the hung follower"),
             (3, [2], [], "it holds no follower that could vote for another"),
             (5, [2, 3, 4, 5], [2], "too few disks work for any leader"),
-        ] as [(Int, [UInt128], [UInt128], String)])
+        ] as [(UInt128, [UInt128], [UInt128], String)])
     func `a leader stays with a hung follower if stepping down cannot help`(
-        members: Int, answering: [UInt128], persisting: [UInt128], reason: String
+        members: UInt128, answering: [UInt128], persisting: [UInt128], reason: String
     ) {
         var node = Self.leader(of: members)
-        Self.runRounds(&node, until: node.now + 6000, answering: answering, persisting: persisting)
+        Self.runContested(&node, for: 6000, answering: answering, persisting: persisting)
         #expect(node.role == .leader, "\(reason)")
     }
 
     @Test func `the time for which a follower was silent does not count as a hung disk`() {
         var node = Self.leader(of: 5)
-        Self.runRounds(&node, until: node.now + 100, answering: [2, 3, 4], persisting: [2, 4])
-        Self.runRounds(&node, until: node.now + 3000, answering: [2, 4], persisting: [2, 4])
-        Self.runRounds(&node, until: node.now + 1500, answering: [2, 3], persisting: [2])
+        Self.runContested(&node, for: 100, answering: [2, 3, 4], persisting: [2, 4])
+        Self.runContested(&node, for: 3000, answering: [2, 4], persisting: [2, 4])
+        Self.runContested(&node, for: 1500, answering: [2, 3], persisting: [2])
         #expect(node.role == .leader)
     }
 

@@ -80,4 +80,14 @@ struct EvictionTests {
         node.passDeadline()
         #expect(node.role == .preCandidate)
     }
+
+    @Test func `a leader stays if the voter that waits for a hung read has gone`() {
+        var node = leaderWithEvictedLog().node
+        node.receive(message(3, 1, 1, matched(1)))
+        for _ in 0..<100 {
+            let round = node.turn(at: node.now + 50).to(2).newestRound
+            node.receive(message(2, 1, 1, matched(4, round: round)))
+        }
+        #expect(node.role == .leader)
+    }
 }

@@ -50,6 +50,37 @@ import Testing
         #expect(source.state.nodesCount == 10)
     }
 
+    @Test func `a local backup times out if the disk hangs`() {
+        var harness = harness
+        let leader = harness.elect()
+        write(10, to: &harness, at: leader)
+        (harness.unreachable, harness.logReads) = ([leader], .hang)
+        harness.restart(leader, isEvicted: true)
+        harness.request(1, at: leader, timeout: 7000, .backup(.local, minimum: .zero))
+        harness.pass(milliseconds: 7100)
+        #expect(harness.reply(to: 1)?.failure != nil)
+    }
+
+    @Test func `a leader that cannot read applied entries sends a snapshot, and a member that needs them halts`() {
+        var harness = harness
+        let leader = harness.elect()
+        let follower = (leader + 1) % 3
+        (harness.unreachable, harness.logReads) = ([follower], .fail)
+        write(10, to: &harness, at: leader)
+        harness.unreachable = []
+        harness.pass(milliseconds: 3000)
+        #expect(harness.replicas[follower].state.nodesCount == 10 && harness.replicas[leader].isLeader)
+        #expect(harness.logReadsCount == 1 && harness.halts.isEmpty)
+        #expect(harness.disks[leader].released == .start, "one snapshot does not justify deleting the log")
+        let other = (leader + 2) % 3
+        harness.restart(other, isEvicted: true)
+        harness.pass(milliseconds: 200)
+        guard case .unreadableLog = harness.halts[other] else {
+            Issue.record("\(harness.halts)")
+            return
+        }
+    }
+
     @Test(arguments: [(50_000, true), (.max, false)] as [(UInt64, Bool)])
     func `many small commands make a snapshot due before the log is as large as the state`(
         replayBytes: UInt64, isDue: Bool

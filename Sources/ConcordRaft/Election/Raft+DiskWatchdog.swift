@@ -38,30 +38,44 @@ extension Raft {
         giveUpLeadership()
     }
 
-    /// Steps down if a voter waits for entries that the disk does not deliver. Such a voter cannot get ahead.
+    /// Steps down if a live voter waits for entries that the disk does not deliver. Such a voter cannot get ahead.
     mutating func giveUpIfReadHangs() {
-        guard role == .leader, let age = hungReadMilliseconds, !awaitsQuorumAfterStall,
-            leaderState.peers.contains(where: { log.isEvicted($0.next) && log.configuration.isVoter($0.id) })
+        guard role == .leader, !pendingReads.isEmpty, !awaitsQuorumAfterStall,
+            let read = pendingReads.first(where: { read in
+                isHung(read) && votersInContact.contains { $0.next == read.first }
+            })
         else { return }
-        output.hungWriteMilliseconds = age
+        output.hungWriteMilliseconds = now - read.issuedAt
         giveUpLeadership()
     }
 
-    private var hungReadMilliseconds: UInt64? {
-        guard let oldest = pendingReads.first, now >= oldest.issuedAt + settings.diskHangTimeoutMilliseconds else {
-            return nil
-        }
-        return now - oldest.issuedAt
+    private func isHung(_ read: PendingLogRead) -> Bool {
+        !read.hasFailed && now >= read.issuedAt + settings.diskHangTimeoutMilliseconds
     }
 
-    /// Steps down if this leader has a quorum only with followers that cannot write, while the others might elect a
-    /// leader that can commit. They would need the votes of the followers that this leader holds (docs/decisions/0021).
-    mutating func giveUpIfQuorumHangs() {
-        let timeout = settings.diskHangTimeoutMilliseconds
-        guard role == .leader, leaderState.peers.contains(where: { $0.isDiskHung(timeout: timeout) }) else { return }
-        let inContact = leaderState.peers.filter {
+    private var votersInContact: [Progress] {
+        leaderState.peers.filter {
             log.configuration.isVoter($0.id) && now < $0.lastContactAt + settings.electionTimeoutMilliseconds
         }
+    }
+
+    /// Tells the leader that another voter is campaigning, if the leader has committed nothing for an election timeout.
+    /// The message is a pre-vote request of this member's own, which every build refuses without further effect.
+    mutating func reportCampaign(of candidate: MemberID) {
+        guard role == .follower, hasActiveLeader, let leader, leader != candidate, commitIndex < durableIndex,
+            log.configuration.isVoter(candidate), let oldest = log.position(at: commitIndex.next),
+            latestClusterClock >= oldest.clock + settings.electionTimeoutMilliseconds
+        else { return }
+        let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
+        post(Message(from: id, to: leader, term: term.next, body: .preVoteRequest(request)), after: .zero)
+    }
+
+    /// Steps down if this leader has a quorum only with followers that cannot write, while voters that it cannot reach
+    /// are campaigning. They need the votes of the followers that this leader holds (docs/decisions/0021).
+    mutating func giveUpIfQuorumHangs() {
+        let timeout = settings.diskHangTimeoutMilliseconds
+        guard role == .leader, let campaign = leaderState.lastCampaignAt, now < campaign + timeout else { return }
+        let inContact = votersInContact
         let hung = inContact.filter { $0.isDiskHung(timeout: timeout) }.map(\.id)
         let working = inContact.map(\.id).filter { !hung.contains($0) }
         guard !hung.isEmpty, !working.isEmpty, !awaitsQuorumAfterStall,
@@ -75,7 +89,7 @@ extension Raft {
     /// Whether the write that made this member step down is still pending, or a read hangs. If so, the member does not
     /// campaign: its vote for itself would queue behind them, and its pre-votes would delay other candidates.
     var isDiskHung: Bool {
-        if hungReadMilliseconds != nil { return true }
+        if pendingReads.contains(where: isHung) { return true }
         guard let hungWrite else { return false }
         return persistence.finished < hungWrite
     }

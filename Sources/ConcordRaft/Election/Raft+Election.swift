@@ -101,6 +101,8 @@ extension Raft {
         let granted = message.term > term && !hasActiveLeader && isUpToDate(request)
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)
+        if role == .leader { leaderState.lastCampaignAt = now }
+        reportCampaign(of: message.from)
     }
 
     /// Avoids split votes in a fast election, where all members start within milliseconds. A follower lets the

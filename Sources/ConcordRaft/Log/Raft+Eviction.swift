@@ -5,6 +5,8 @@ struct PendingLogRead: Sendable {
     var issuedAt: UInt64
     /// Whether `takeLogReads` has returned it.
     var isTaken = false
+    /// A failed read stays pending, so that it is not repeated, until its entry is compacted.
+    var hasFailed = false
 }
 
 extension Raft {
@@ -41,9 +43,19 @@ extension Raft {
         log.reload(entries)
     }
 
+    /// Records that the disk cannot deliver these entries. Followers that need them wait until they are compacted.
+    package mutating func entriesUnreadable(from first: LogIndex) {
+        guard let position = pendingReads.firstIndex(where: { $0.first == first }) else { return }
+        pendingReads[position].hasFailed = true
+    }
+
     /// Frees the entries that are durable and that nobody is about to use. Call it at the end of a turn.
     /// - Parameter reader: the next entry that the caller will take from the log itself, if any.
     package mutating func evictEntries(except reader: LogIndex? = nil) {
+        if !pendingReads.isEmpty {
+            let first = log.firstIndex
+            pendingReads.removeAll { $0.hasFailed && $0.first < first }
+        }
         if log.hasReloadedEntries {
             log.evictReloaded(except: leaderState.peers.map(\.next) + [deliveredIndex.next, reader ?? .zero])
         }

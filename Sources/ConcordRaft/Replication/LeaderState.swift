@@ -13,6 +13,8 @@ struct LeaderState: Sendable {
     var transfer: LeadershipTransfer?
     /// When this leader last resumed from a stall; 0 if it has not stalled.
     var resumedAt: UInt64 = 0
+    /// When a pre-vote request last arrived, which shows that some voter is alive and does not hear this leader.
+    var lastCampaignAt: UInt64?
     private var roundClock = RoundClock()
     private var clockAtStart: UInt64 = 0
     private var startedAt: UInt64 = 0

@@ -58,6 +58,13 @@ extension Replica {
         if backup.replay.index == raft.lastIndex { answer(backup) } else { logBackup = backup }
     }
 
+    /// A replay always ends by itself, unless the disk hangs.
+    mutating func endOverdueLogBackups() {
+        guard logBackup?.awaitsDisk == true, let waiting = logBackup?.reads else { return }
+        for read in waiting where read.deadline <= now { reply(read.request, .failed(timeoutFailure)) }
+        logBackup?.reads = waiting.filter { $0.deadline > now }
+    }
+
     private mutating func answer(_ backup: LogBackup) {
         let (state, index) = (backup.replay.state, backup.replay.index)
         for read in backup.reads {

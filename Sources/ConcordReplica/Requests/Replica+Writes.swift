@@ -224,6 +224,7 @@ extension Replica {
         endOverdueTransfers()
         endOverdueLockWaits(until: now)
         endPolls()
+        endOverdueLogBackups()
         for read in reads.remove(where: { $0.deadline <= now }) { fail(read, timeoutFailure) }
         for request in keepAlives.remove(where: { $0.deadline <= now }) { reply(request, .failed(timeoutFailure)) }
         for (id, asked) in positionReads.sorted(by: { $0.key < $1.key }) where asked.read.deadline <= now {

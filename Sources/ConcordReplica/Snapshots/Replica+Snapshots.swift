@@ -17,8 +17,8 @@ struct SnapshotTracker: Sendable {
     var logBytes: UInt64 = 0
     /// The commands, or the nodes that they changed, since the newest snapshot was begun.
     var changesCount: UInt64 = 0
-    /// The log bytes covered by the snapshot in progress, added back to `logBytes` if it fails.
-    private var takenBytes: UInt64 = 0
+    /// What the snapshot in progress covers, which is added back if it fails.
+    private var taken: (bytes: UInt64, changes: UInt64) = (0, 0)
     /// The current backoff in milliseconds after running out of disk space.
     private var pause: UInt64 = 0
     private var notBefore: UInt64 = 0
@@ -64,7 +64,7 @@ struct SnapshotTracker: Sendable {
 
     mutating func begin() {
         isCreating = true
-        (takenBytes, logBytes, changesCount) = (logBytes, 0, 0)
+        (taken, logBytes, changesCount) = ((logBytes, changesCount), 0, 0)
     }
 
     mutating func made() {
@@ -79,7 +79,8 @@ struct SnapshotTracker: Sendable {
     mutating func creationFailed() {
         guard isCreating else { return }
         isCreating = false
-        logBytes += takenBytes
+        logBytes += taken.bytes
+        changesCount += taken.changes
     }
 
     /// Backs off after writing or receiving a snapshot ran out of disk space. Other work in progress continues.
@@ -113,7 +114,7 @@ extension Replica {
 
     mutating func makeSnapshotIfDue() {
         let mayBegin = !snapshots.isCreating && !snapshots.isPostponed(now: now)
-        let isWanted = isSnapshotWanted || snapshots.needsReplacement
+        let isWanted = isSnapshotWanted || snapshots.needsReplacement || unreadableThrough != nil
         let isDue = snapshots.isDue(start.snapshots, now: now)
         guard mayShareState, mayBegin && isWanted || isDue, let cluster = record.clusterID,
             let base = raft?.base(at: appliedIndex), appliedIndex > snapshots.newest?.identity.index ?? .zero

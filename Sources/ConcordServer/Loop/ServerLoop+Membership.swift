@@ -115,6 +115,9 @@ extension ServerLoop {
                     ("advice", .text(FeatureLevelAdvice.advice)),
                 ])
             exit = .configuration
+        case .unreadableLog(let index):
+            log.error("storage_failed", [("reason", "the log cannot be read from entry \(index.rawValue) on")])
+            exit = .storageFailed
         case .unreadableEntry(let index):
             log.error(
                 "unreadable_entry",

@@ -176,6 +176,15 @@ extension ServerLoop {
             ])
     }
 
+    func reportUnreadableLog(from index: LogIndex, _ error: StorageError) {
+        log.warning(
+            "log_unreadable",
+            [
+                ("index", .number(index.rawValue)), ("reason", "\(error)"),
+                ("advice", "check this member's disk; members that need these entries get a snapshot instead"),
+            ])
+    }
+
     func reportSpace(isFull: Bool) {
         guard isFull else { return log.info("disk_has_space", []) }
         log.error(

@@ -162,6 +162,9 @@ final class ServerLoop {
                 clients.metrics.logSyncs.record(nanoseconds: nanoseconds)
                 replica.step(.logDurable(sequence))
             case .logRead(let first, let entries): replica.step(.logRead(from: first, entries))
+            case .logUnreadable(let first, let error):
+                reportUnreadableLog(from: first, error)
+                replica.step(.logUnreadable(from: first))
             case .memberRecordDurable:
                 replica.step(.memberRecordDurable)
                 peers.credentials.identity.clusterID = replica.record.clusterID

@@ -11,6 +11,7 @@ final class StorageThread: Sendable {
     enum Completion: Sendable {
         case logDurable(WriteSequence, nanoseconds: UInt64)
         case logRead(from: LogIndex, [Entry])
+        case logUnreadable(from: LogIndex, StorageError)
         case memberRecordDurable
         /// Reports whether the disk is too full to preallocate the next log segment.
         case diskSpace(isFull: Bool)
@@ -151,8 +152,10 @@ final class StorageThread: Sendable {
             writePending()
             prepareNext()
             for index in reads {
-                StorageThread.exitOnFailure(log) { () throws(StorageError) in
+                do throws(StorageError) {
                     completions.post(.logRead(from: index, try directory.log.entries(from: index)))
+                } catch {
+                    completions.post(.logUnreadable(from: index, error))
                 }
             }
         }

@@ -58,10 +58,12 @@ package struct SnapshotStore<Storage: Disk> {
     }
 
     /// Reads the verified pieces of the newest snapshot file, without opening the directory or changing it.
-    /// - Returns: `nil` if there is no such file, or if it is unreadable.
+    /// - Returns: `nil` if there is no such file, if it is unreadable, or if the state is marked as diverged.
     package static func readNewestFile(on disk: Storage, _ take: ([UInt8]) -> Void) -> StoredSnapshot? {
         var disk = disk
-        guard let name = try? disk.list().last(where: { SnapshotName.position(of: $0) != nil }) else { return nil }
+        guard let names = try? disk.list(), !names.contains(StateDivergedMark.fileName),
+            let name = names.last(where: { SnapshotName.position(of: $0) != nil })
+        else { return nil }
         return try? SnapshotPartReader<Storage>.verify(name, on: disk, take)
     }
 

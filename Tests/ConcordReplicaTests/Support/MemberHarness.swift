@@ -15,6 +15,8 @@ struct MemberHarness {
     var halts: [Int: HaltReason] = [:]
 
     var notices: [Notice] = []
+    enum LogReads { case succeed, fail, hang }
+    var logReads = LogReads.succeed
     private(set) var logReadsCount = 0
     /// Intercepts each peer message. It may modify the message, or return `nil` to drop it.
     var intercept: (_ from: Int, _ to: Int, PeerMessage) -> PeerMessage? = { $2 }
@@ -241,9 +243,10 @@ struct MemberHarness {
                     isBusy = true
                 }
                 for write in effects.logWrites { disks[member].write(write) }
-                for index in effects.logReads {
+                for index in effects.logReads where logReads != .hang {
                     let read = disks[member].entries.drop { $0.index < index }.prefix(3)
-                    replicas[member].step(.logRead(from: index, Array(read)))
+                    replicas[member].step(
+                        logReads == .fail ? .logUnreadable(from: index) : .logRead(from: index, Array(read)))
                     logReadsCount += 1
                     isBusy = true
                 }

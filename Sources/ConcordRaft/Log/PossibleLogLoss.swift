@@ -41,16 +41,16 @@ package struct LastEntry: Comparable, Hashable, Sendable {
 
 /// The last-entry responses that a member with possible log loss has collected since it started.
 struct LogLossInquiry: Sendable {
-    private(set) var answers: [(member: MemberID, answer: Message.LastEntryResponse)] = []
+    private(set) var answers: [(member: MemberID, term: Term, answer: Message.LastEntryResponse)] = []
     private(set) var askAgainAt: UInt64 = 0
 
     mutating func asked(now: UInt64, again pause: UInt64) {
         askAgainAt = now + pause
     }
 
-    mutating func recordResponse(_ answer: Message.LastEntryResponse, from member: MemberID) {
+    mutating func recordResponse(_ answer: Message.LastEntryResponse, from member: MemberID, in term: Term) {
         answers.removeAll { $0.member == member }
-        answers.append((member, answer))
+        answers.append((member, term, answer))
     }
 
     /// Returns the highest last entry among members with intact logs, and the members with possible log loss. Returns
@@ -102,7 +102,9 @@ extension Raft {
             let summary = logLossInquiry.summary(
                 of: voters.filter { $0 != id }, configuration: log.configuration.digest)
         else { return false }
-        let mayBeLost = log.configuration.hasQuorumOfEither { $0 == id || summary.withLogLoss.contains($0) }
+        // A member that reported a loss in an earlier term may have recovered before another one suffered its own.
+        let affected = logLossInquiry.answers.filter { $0.term == term && $0.answer.hasPossibleLogLoss }.map(\.member)
+        let mayBeLost = log.configuration.hasQuorumOfEither { $0 == id || affected.contains($0) }
         return mayBeLost && (possibleLogLoss.claim.map { summary.best < $0 } ?? true)
     }
 
@@ -131,7 +133,7 @@ extension Raft {
     }
 
     mutating func handleLastEntryResponse(from member: MemberID, _ answer: Message.LastEntryResponse) {
-        if hasPossibleLogLoss { logLossInquiry.recordResponse(answer, from: member) }
+        if hasPossibleLogLoss { logLossInquiry.recordResponse(answer, from: member, in: term) }
     }
 }
 

@@ -23,6 +23,14 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 19_341)).problems.isEmpty)
     }
 
+    @Test func `losses of the log at different times are not reported as one loss of a quorum`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 1_000_003_758)).problems == [])
+    }
+
+    @Test func `resending writes on each new connection is no message storm`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 1_000_019_747)).problems == [])
+    }
+
     @Test(arguments: Array(7_001...7_006) + [SimulationPlan.tenantSeeds.lowerBound])
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)

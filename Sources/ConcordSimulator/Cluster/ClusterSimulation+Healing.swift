@@ -262,6 +262,17 @@ extension ClusterSimulation {
         }
     }
 
+    /// Whether a forwarded write was last sent to this member on a connection that has closed since. It must then be sent
+    /// again, however often that happens.
+    func isResentAfterReconnect(_ message: PeerMessage, from sender: SimulatedMember, to target: SimulatedMember?)
+        -> Bool
+    {
+        guard case .forward(let command) = message, let origin = command.origin, let target else { return false }
+        let connection = network.connection(from: sender.position, to: target.position)
+        let last = sender.forwards.updateValue((target.position, connection), forKey: origin.sequence)
+        return last?.member == target.position && last?.connection != connection
+    }
+
     /// Checks for message storms, which are bugs even if the run succeeds. The budget covers heartbeats and a few
     /// messages per request. Appends get more, because reordered ones are rejected and resent.
     private func checkMessages() {

@@ -314,8 +314,12 @@ package final class ClusterSimulation {
     }
 
     func send(_ message: PeerMessage, from sender: SimulatedMember, _ id: MemberID, to receiver: MemberID) {
-        if message.isReplication { replicationCount += 1 } else { otherMessagesCount += 1 }
         let target = members.first { $0.id == receiver }
+        if message.isReplication {
+            replicationCount += 1
+        } else if !isResentAfterReconnect(message, from: sender, to: target) {
+            otherMessagesCount += 1
+        }
         if case .raft(let inner) = message {
             invariants.checkMessage(inner, from: sender.position, to: target?.position)
             checkLeaderStickiness(of: sender, inner)

@@ -92,6 +92,8 @@ final class SimulatedMember {
     var grantablePreVotes: [PreVoteKey: Int] = [:]
     /// The leadership transfer last seen in progress on this member.
     var handover: Handover?
+    /// Where each write was last forwarded, by its sequence.
+    var forwards: [UInt64: (member: Int, connection: UInt64)] = [:]
     var heardClock = HeardClock()
     /// The process generation. Events addressed to an earlier generation are dropped.
     var process: UInt64 = 0
@@ -182,6 +184,7 @@ final class SimulatedMember {
         readsQueued = []
         recordQueued = nil
         heardClock = HeardClock()
+        forwards = [:]
         writesInFlight = []
         recordInFlight = nil
         unfinishedWrites = []

@@ -32,7 +32,14 @@ final class ClientConnection {
     /// The backup being streamed to the client.
     var backup: BackupTransfer?
     /// The active watches on this connection.
-    var watches = WatchedStreams.none
+    var watches = WatchedStreams.none {
+        didSet {
+            progressMilliseconds = EndpointLimits.progressMilliseconds
+            watches.forEach { progressMilliseconds = min(progressMilliseconds, $0.group.watched.progressMilliseconds) }
+        }
+    }
+    /// The shortest interval that a watch asks for. It is stored because every connection is checked ten times a second.
+    private(set) var progressMilliseconds = EndpointLimits.progressMilliseconds
     /// Whether the watches have ended. Their last lines may still be in `output`.
     var hasEndedWatches = false
     /// Whether the client has closed its sending side.

@@ -60,12 +60,8 @@ extension ClientConnections {
     private func sendProgress(
         on connection: ClientConnection, _ replica: Replica, isOutage: Bool, now: UInt64
     ) -> UInt64 {
-        var interval = EndpointLimits.progressMilliseconds
-        var hasReportedOutage = true
-        connection.watches.forEach { stream in
-            interval = min(interval, stream.group.watched.progressMilliseconds)
-            hasReportedOutage = hasReportedOutage && stream.hasReportedOutage
-        }
+        let interval = connection.progressMilliseconds
+        let hasReportedOutage = isOutage && !connection.watches.contains { !$0.hasReportedOutage }
         // A connection with pending output needs no progress notification.
         let isDue = connection.output.isEmpty && now >= connection.lastSent + interval
         guard isOutage ? isDue || !hasReportedOutage : isDue && !connection.watches.hasBehind else {

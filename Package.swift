@@ -88,6 +88,7 @@ let package = Package(
             ["ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordDNS", ["ConcordAPI"]),
+        module("ConcordZooKeeper", ["ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
         module(
@@ -98,7 +99,7 @@ let package = Package(
             [
                 "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup", "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-                "ConcordCommandLine", "ConcordDNS",
+                "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper",
             ]),
         module(
             "ConcordClient",

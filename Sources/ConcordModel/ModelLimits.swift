@@ -17,6 +17,8 @@ package enum ModelLimits {
     package static let settingsPerCommandMax = 256
     /// A TTL longer than a day would be useless as a liveness signal.
     package static let leaseTTLMillisecondsMax: UInt64 = 86_400_000
+    /// The longest TTL of a node, about 35 years, which is also ZooKeeper's.
+    package static let nodeTTLMillisecondsMax: UInt64 = 1 << 40 - 1
     /// A client can wait longer than this by repeating its lock request.
     package static let lockWaitMillisecondsMax: UInt64 = 3_600_000
     /// The maximum number of leases, or of lock waits, that one command expires.

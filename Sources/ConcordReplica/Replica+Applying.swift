@@ -87,6 +87,7 @@ extension Replica {
             if case .transaction = command.operation { work += outcome.readWork }
             if command.operation.isLeaderOnly { leaderOperationApplied() }
             if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
+            if case .zooKeeper(let operation) = command.operation { sessionsChanged(operation, outcome) }
             if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
         }
         settleClaims()

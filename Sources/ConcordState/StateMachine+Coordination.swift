@@ -10,7 +10,7 @@ extension StateMachine {
     func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
         ChangeContext(
             revision: revision.rawValue + 1, wallMilliseconds: wallMilliseconds, cause: cause,
-            stateBytes: stateBytes)
+            stateBytes: stateBytes, clock: clock)
     }
 
     /// Checks that a write presents the required fencing tokens. Leader operations are exempt, so lease expiry deletes
@@ -27,8 +27,7 @@ extension StateMachine {
             needed = guards.locks(guarding: key, andBelow: false)
         case .pathGuard(let change): needed = guards.locks(guarding: change.path, andBelow: true)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
-            .lock,
-            .service, .transaction, .topic:
+            .lock, .service, .transaction, .topic, .expireNodes, .zooKeeper:
             break
         }
         try guards.check(command.tokens, against: locks, needed: needed)
@@ -114,7 +113,7 @@ extension StateMachine {
         return outcome(.guardChanged, number: nil)
     }
 
-    private func outcome(_ status: OperationResult.Status, number: UInt64?) -> Outcome {
+    func outcome(_ status: OperationResult.Status, number: UInt64?) -> Outcome {
         let result = OperationResult(status: status, key: .root, node: nil, number: number.map { Int64(clamping: $0) })
         return Outcome(revision: revision, verdict: .applied([result]))
     }

@@ -83,6 +83,7 @@ extension StateMachine {
     /// outcome is stored under the command's origin, including refusals, so that a refused write cannot succeed when it
     /// is resent.
     package mutating func apply(_ command: Command) -> Outcome {
+        defer { removeEmptiedContainers(after: command) }
         switch execute(command) {
         case .outcome(let outcome): return outcome
         case .nodeWrite(let done):
@@ -96,7 +97,15 @@ extension StateMachine {
     /// Like `apply`, for a command that no request on this member waits for.
     /// - Returns: the outcome, unless the command is a plain write to a node, whose outcome is then never built.
     package mutating func applyUnanswered(_ command: Command) -> Outcome? {
-        if case .outcome(let outcome) = execute(command) { outcome } else { nil }
+        defer { removeEmptiedContainers(after: command) }
+        guard case .outcome(let outcome) = execute(command) else { return nil }
+        return outcome
+    }
+
+    /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.
+    private mutating func removeEmptiedContainers(after command: Command) {
+        guard nextNodeDeadline == 0 else { return }
+        enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: command.wallMilliseconds))
     }
 
     private enum Execution {
@@ -213,6 +222,10 @@ extension StateMachine {
             case .transaction(let transaction): return .outcome(perform(transaction, of: command))
             case .topic(let topic): return .outcome(try perform(topic, change))
             case .access(let change): return .outcome(try perform(change))
+            case .zooKeeper(let operation): return .outcome(try perform(operation, of: command))
+            case .expireNodes:
+                let count = removeNodes(dueAt: clock, wallMilliseconds: command.wallMilliseconds)
+                return .outcome(outcome(.nodesExpired, number: count))
             case .service(let service): done = try tree.perform(service, settings, change)
             }
             revision = Revision(change.revision)

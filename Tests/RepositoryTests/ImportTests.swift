@@ -16,6 +16,7 @@ import Testing
         ],
         "ConcordHTTP": ["ConcordBytes"],
         "ConcordDNS": ["ConcordAPI"],
+        "ConcordZooKeeper": ["ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"],
         "ConcordLinux": ["CConcordLinux", "ConcordBytes"],
         "ConcordConsole": [],
         "ConcordEndpoints": [
@@ -24,7 +25,7 @@ import Testing
         "ConcordServer": [
             "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS",
+            "ConcordDNS", "ConcordZooKeeper",
         ],
         // HTTP, Linux and Bytes are used only with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],

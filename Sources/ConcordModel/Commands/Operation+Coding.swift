@@ -46,6 +46,10 @@ extension Operation {
         case 40...42: self = .service(try ServiceOperation(kind: kind, decoding: &reader))
         case 43: self = .transaction(try Transaction(decoding: &reader))
         case 44...47: self = .topic(try TopicOperation(kind: kind, decoding: &reader))
+        case 48:
+            _ = try Operation.readFlags(&reader, known: 0)
+            self = .expireNodes
+        case 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
         case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
@@ -70,6 +74,8 @@ extension Operation {
         case .access(let access): access.kindByte
         case .transaction: 43
         case .topic(let topic): topic.kindByte
+        case .expireNodes: 48
+        case .zooKeeper(let operation): operation.kindByte
         }
     }
 
@@ -94,7 +100,7 @@ extension Operation {
         case .changeMembers(let change):
             writer.write(UInt16(0))
             change.encode(into: &writer)
-        case .cancelMemberChange: writer.write(UInt16(0))
+        case .cancelMemberChange, .expireNodes: writer.write(UInt16(0))
         case .memberInfo(let info):
             writer.write(UInt16(0))
             info.encode(into: &writer)
@@ -105,6 +111,7 @@ extension Operation {
         case .access(let access): access.encodeBody(into: &writer)
         case .transaction(let transaction): transaction.encodeBody(into: &writer)
         case .topic(let topic): topic.encodeBody(into: &writer)
+        case .zooKeeper(let operation): operation.encodeBody(into: &writer)
         }
     }
 
@@ -133,8 +140,7 @@ extension PutOperation {
         if createsParents { flags |= 2 }
         if !needsParent { flags |= 4 }
         if condition != .none { flags |= 8 }
-        if owner != .unspecified { flags |= 16 }
-        writer.write(flags)
+        writer.write(flags | owner.flags << 4)
         writer.write(key: key)
         if let value { writer.write(value: value) }
         if condition != .none { condition.encode(into: &writer) }
@@ -142,11 +148,11 @@ extension PutOperation {
     }
 
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: 31)
+        let flags = try Operation.readFlags(&reader, known: 63)
         let key = try reader.readKey()
         let value = flags & 1 == 0 ? nil : try reader.readBytes(limit: ModelLimits.valueBytesMax)
         let condition = flags & 8 == 0 ? Condition.none : try Condition(decoding: &reader)
-        let owner = flags & 16 == 0 ? NodeOwner.unspecified : try NodeOwner(decoding: &reader)
+        let owner = try NodeOwner(flags: flags >> 4, decoding: &reader)
         self.init(
             key: key, value: value, condition: condition, createsParents: flags & 2 != 0, needsParent: flags & 4 == 0,
             owner: owner)
@@ -158,7 +164,7 @@ extension CreateSequentialOperation {
         precondition(
             CreateSequentialOperation.widths.contains(width) && prefix.count <= ModelLimits.keyBytesMax,
             "a sequential name's width or prefix is out of range")
-        writer.write(UInt16((value == nil ? 0 : 1) | (createsParents ? 2 : 0) | (owner == .unspecified ? 0 : 4)))
+        writer.write(UInt16((value == nil ? 0 : 1) | (createsParents ? 2 : 0)) | owner.flags << 2)
         writer.write(key: parent)
         writer.writeBytes(prefix)
         if let value { writer.write(value: value) }
@@ -167,13 +173,13 @@ extension CreateSequentialOperation {
     }
 
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: 7)
+        let flags = try Operation.readFlags(&reader, known: 15)
         let parent = try reader.readKey()
         let prefix = try reader.readBytes(limit: ModelLimits.keyBytesMax)
         let value = flags & 1 == 0 ? nil : try reader.readBytes(limit: ModelLimits.valueBytesMax)
         let width = try reader.readUInt8()
         guard CreateSequentialOperation.widths.contains(width) else { throw .invalid }
-        let owner = flags & 4 == 0 ? NodeOwner.unspecified : try NodeOwner(decoding: &reader)
+        let owner = try NodeOwner(flags: flags >> 2, decoding: &reader)
         self.init(
             parent: parent, prefix: prefix, value: value, width: width, createsParents: flags & 2 != 0, owner: owner)
     }

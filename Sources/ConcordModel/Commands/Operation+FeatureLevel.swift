@@ -9,17 +9,18 @@ extension Operation {
         case .changeSettings(let values): values.map(\.setting.featureLevel).max() ?? 1
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
         case .memberInfo: 2
-        case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access: 3
+        case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper: 3
         }
     }
 
     /// Whether only the leader may propose this operation. It is never forwarded, and clients cannot request it.
     package var isLeaderOnly: Bool {
         switch self {
-        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire):
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire),
+            .expireNodes:
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
-            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access:
+            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper:
             false
         }
     }
@@ -29,7 +30,8 @@ extension Operation {
         switch self {
         case .delete(let delete): delete.recursive
         case .transaction(let transaction): transaction.stepsCount > 1 || transaction.containsWrite(where: \.isBulk)
-        case .lease(.expire), .lease(.revoke): true
+        case .lease(.expire), .lease(.revoke), .expireNodes, .zooKeeper(.closeSession): true
+        case .zooKeeper(let operation): operation.stepsCount > 1
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
             .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access:
             false
@@ -40,7 +42,7 @@ extension Operation {
         switch self {
         case .changeMembers, .cancelMemberChange: true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .transaction, .topic, .access:
+            .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper:
             false
         }
     }
@@ -50,11 +52,12 @@ extension Operation {
     package var needsDiskSpace: Bool {
         switch self {
         case .transaction(let transaction): transaction.containsWrite(where: \.needsDiskSpace)
+        case .zooKeeper(let operation): operation.needsDiskSpace
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard(.set),
             .service(.register), .topic(.publish):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .topic, .access:
+            .lock, .pathGuard, .service, .topic, .access, .expireNodes:
             false
         }
     }

@@ -108,4 +108,7 @@ package enum Operation: Equatable, Sendable {
     case transaction(Transaction)
     case topic(TopicOperation)
     indirect case access(AccessOperation)
+    /// Removes containers and TTL nodes whose time is up. Never proposed by a client.
+    case expireNodes
+    indirect case zooKeeper(ZooKeeperOperation)
 }

@@ -41,6 +41,14 @@ package struct OperationResult: Equatable, Sendable {
         case topicDeleted = 24
         /// A token or role was changed.
         case accessChanged = 25
+        /// `number` is that of the session's new attachment.
+        case sessionResumed = 26
+        /// The requests of a session have run, with the results in `Outcome.znodeResults`.
+        case sessionWritten = 27
+        /// `number` is the count of nodes.
+        case nodesImported = 28
+        /// `number` is the count of nodes.
+        case nodesExpired = 29
     }
 
     package var status: Status
@@ -123,6 +131,8 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case tooMuchWork = 34
     /// The message alone exceeds the bytes that its topic retains, which are in `number`.
     case messageTooLarge = 35
+    /// The session has been resumed on another connection.
+    case sessionMoved = 36
     /// The caller has no valid token. This outcome and the next are not stored under the client's idempotency token.
     case unauthenticated = 43
     case forbidden = 44
@@ -175,6 +185,8 @@ package struct Outcome: Equatable, Sendable {
     package var replayed: Bool
     /// Whether this is a replay whose nodes have been compacted out of the history.
     package var valuesOmitted: Bool
+    /// One result for each request of a `SessionWrite`. They are not stored, so a replay has none.
+    package var znodeResults: [ZNodeResult] = []
 
     package init(revision: Revision, verdict: Verdict, replayed: Bool = false, valuesOmitted: Bool = false) {
         self.revision = revision

@@ -164,12 +164,29 @@ extension NodeOwner {
         case .unspecified: break
         case .permanent: writer.write(UInt64(0))
         case .lease(let lease): writer.write(lease.rawValue)
+        case .lifetime(let lifetime): NodeLifetime.encode(lifetime, into: &writer)
         }
     }
 
-    init(decoding reader: inout ByteReader) throws(ByteError) {
-        let number = try reader.readUInt64()
-        self = number == 0 ? .permanent : .lease(LeaseID(number))
+    /// Two adjacent bits of an operation's flags, which tell what `encode` writes.
+    var flags: UInt16 {
+        switch self {
+        case .unspecified: 0
+        case .permanent, .lease: 1
+        case .lifetime: 2
+        }
+    }
+
+    init(flags: UInt16, decoding reader: inout ByteReader) throws(ByteError) {
+        switch flags {
+        case 0: self = .unspecified
+        case 1:
+            let number = try reader.readUInt64()
+            self = number == 0 ? .permanent : .lease(LeaseID(number))
+        default:
+            guard flags == 2, let lifetime = try NodeLifetime.decode(&reader) else { throw .invalid }
+            self = .lifetime(lifetime)
+        }
     }
 }
 

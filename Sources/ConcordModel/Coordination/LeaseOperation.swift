@@ -11,9 +11,13 @@ package enum LeaseOperation: Equatable, Sendable {
 
 /// The owner of a node after a write.
 package enum NodeOwner: Equatable, Sendable {
-    /// The request names no owner. A permanent node stays permanent, and a write to an ephemeral node is rejected.
+    /// The request names no owner. The node keeps its kind, except that a write to an ephemeral node is rejected.
     case unspecified
     /// No lease owns the node, so it remains until it is deleted.
     case permanent
     case lease(LeaseID)
+    /// No lease owns the node, which is a container or has a TTL.
+    case lifetime(NodeLifetime)
+
+    package var lifetime: NodeLifetime? { if case .lifetime(let lifetime) = self { lifetime } else { nil } }
 }

@@ -32,6 +32,8 @@ package struct Node: Equatable, Sendable {
     /// The number of times the set of children has changed.
     package var childVersion: UInt64
     package var childrenCount: UInt64
+    /// For a container or a TTL node, the time of its `NodeLifetime`; otherwise 0.
+    package var ttlMilliseconds: UInt64 = 0
 
     package init(
         key: Key, value: [UInt8]?, kind: NodeKind, createRevision: Revision, modifyRevision: Revision,

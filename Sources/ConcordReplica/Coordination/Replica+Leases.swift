@@ -89,6 +89,14 @@ extension Replica {
         }
     }
 
+    mutating func sessionsChanged(_ operation: ZooKeeperOperation, _ outcome: Outcome) {
+        switch operation {
+        case .openSession(let ttlMilliseconds, _): leasesChanged(.grant(ttlMilliseconds: ttlMilliseconds), outcome)
+        case .closeSession(let attachment): leasesChanged(.revoke(attachment.session), outcome)
+        case .resumeSession, .write, .importNodes: break
+        }
+    }
+
     /// Answers a keep-alive whose read barrier has completed.
     /// - Returns: false if the answer must wait because an expiry of one of its leases is proposed but not applied.
     mutating func answerKeepAlive(id: UInt64, _ keepAlive: KeepAlive, from member: MemberID?) -> Bool {
@@ -127,8 +135,8 @@ extension Replica {
 
     // MARK: Expiry
 
-    /// Proposes the expiry of overdue leases, lock waits and messages, with at most one such entry in flight. This
-    /// runs before client writes are proposed, so that heavy load cannot starve expiry.
+    /// Proposes the expiry of overdue leases, lock waits, messages and nodes, with at most one such entry in flight.
+    /// This runs before client writes are proposed, so that heavy load cannot starve expiry.
     mutating func proposeExpiries() {
         guard tracksLeases, mayShareState, raft?.transferTarget == nil,
             lastExpiry.term != raftStatus.term || appliedIndex >= lastExpiry.index
@@ -139,6 +147,7 @@ extension Replica {
         let waits = state.overdueWaits(clock: raft?.clusterClock ?? 0, limit: ReplicaLimits.expiredChangesPerEntry)
         if !waits.isEmpty { operations.append(.lock(.expireWaits(waits))) }
         if let due = state.nextMessageDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.topic(.expire)) }
+        if let due = state.nextNodeDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.expireNodes) }
         if isTokenExpiryDue { operations.append(.access(.expire)) }
         guard !operations.isEmpty else { return }
         var batch = CommandBatch()
@@ -175,7 +184,7 @@ extension Replica {
         return leases
     }
 
-    /// The earliest time at which a lease, a lock wait or a message may expire.
+    /// The earliest time at which a lease, a lock wait, a message or a node may expire.
     var nextExpiryDeadline: UInt64 {
         guard tracksLeases else { return .max }
         var deadline = leaseDeadlines.untilNext.map { now + max($0, 1) } ?? .max
@@ -183,6 +192,9 @@ extension Replica {
             deadline = min(deadline, now + max(wait - min(wait, clock), 1))
         }
         if let due = state.nextMessageDeadline, let clock = raft?.clusterClock {
+            deadline = min(deadline, now + max(due - min(due, clock), 1))
+        }
+        if let due = state.nextNodeDeadline, let clock = raft?.clusterClock {
             deadline = min(deadline, now + max(due - min(due, clock), 1))
         }
         return deadline

@@ -10,6 +10,9 @@ extension LogDump {
         case .unspecified: break
         case .permanent: writeText("lease", [UInt8]("none".utf8), into: &writer)
         case .lease(let lease): write(lease, into: &writer)
+        case .lifetime(let lifetime):
+            writeText("kind", [UInt8](lifetime.nodeKind.name.utf8), into: &writer)
+            writeNumber("ttl_ms", lifetime.milliseconds, into: &writer)
         }
     }
 

@@ -152,6 +152,8 @@ enum LogDump {
         case .service(let service): write(service, into: &writer)
         case .transaction(let transaction): write(transaction, into: &writer)
         case .topic(let topic): write(topic, into: &writer)
+        case .expireNodes: writer.writeRaw(",\"operation\":\"expire_nodes\"")
+        case .zooKeeper(let operation): write(operation, into: &writer)
         }
     }
 

@@ -63,7 +63,14 @@ extension StateMachine {
         case .increment(let increment): missing(Right(.write, node: increment.key), caller)
         case .delete(let delete): missing(Right(.write, node: delete.key), caller)
         case .transaction(let transaction): missing(for: transaction, caller)
-        case .lease(.grant): missing(Right(.leases, .write), caller)
+        case .lease(.grant), .zooKeeper(.openSession): missing(Right(.leases, .write), caller)
+        case .zooKeeper(.resumeSession(let session, _)): missing(toUse: session, caller)
+        // Only the session's connection knows its attachment. Each request of a write is checked when it runs.
+        case .zooKeeper(.closeSession), .zooKeeper(.write): nil
+        case .zooKeeper(.importNodes(let nodes, _)):
+            nodes.isEmpty
+                ? missing(Right(.kv, .admin), caller)
+                : nodes.lazy.map { Right(.admin, node: $0.key) }.first { !accessTable.allows(caller, $0) }
         case .lease(.revoke(let lease)):
             missing(toUse: lease, caller) ?? missing(.write, onContentsOf: lease, caller)
         case .lock(.acquire(let claim)):
@@ -82,7 +89,7 @@ extension StateMachine {
         case .changeSettings, .changeMembers, .cancelMemberChange: missing(Right(.cluster, .admin), caller)
         case .access: missing(Right(.auth, .admin), caller)
         // No role lets a client send what only the leader may propose.
-        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire):
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .expireNodes:
             Right(.cluster, .admin)
         }
     }

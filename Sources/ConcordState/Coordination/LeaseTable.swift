@@ -11,6 +11,9 @@ struct LeaseRecord: IndexedRecord {
     var changeRevision: UInt64
     /// The id of the token that was granted the lease; empty if there was none.
     var owner: [UInt8] = []
+    /// For a ZooKeeper session, the digest of its password and the number of its latest attachment.
+    var passwordDigest: [UInt8] = []
+    var attachment: UInt64 = 0
     /// The number of owned nodes, service instances and lock claims. Derived, so neither hashed nor serialized.
     var ownedCount: UInt64 = 0
     var digest: UInt128 = 0
@@ -124,7 +127,7 @@ struct LeaseTable: Sendable {
         update(lease) { $0.changeRevision = revision }
     }
 
-    private mutating func update(_ lease: LeaseID, _ change: (inout LeaseRecord) -> Void) {
+    mutating func update(_ lease: LeaseID, _ change: (inout LeaseRecord) -> Void) {
         guard let location = records.find(lease.recordKey) else { return }
         let (old, new) = records.update(location) { record in
             let old = record.digest

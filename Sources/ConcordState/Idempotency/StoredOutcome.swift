@@ -91,6 +91,9 @@ extension Operation {
 
     /// Returns the key reported in a refusal, which for a transaction is that of the refused step.
     fileprivate func namedKey(refusal code: RefusalCode, step: UInt16?) -> Key? {
+        if let step, case .zooKeeper(.importNodes(let nodes, _)) = self, step < nodes.count {
+            return Operation.put(PutOperation(key: nodes[Int(step)].key, value: nil)).namedKey(refusal: code)
+        }
         guard let step, case .transaction(let transaction) = self else { return namedKey(refusal: code) }
         switch transaction.step(at: step) {
         case .write(let operation, _): return operation.namedKey(refusal: code)
@@ -113,7 +116,7 @@ extension Operation {
         case .service(let change): change.instance.key
         case .topic(let change): change.topic
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
-            .lock(.expireWaits), .transaction:
+            .lock(.expireWaits), .transaction, .expireNodes, .zooKeeper:
             nil
         }
     }
@@ -128,7 +131,7 @@ extension OperationResult.Status {
             .leaseEnded, .lockGranted, .lockHeldAlready, .lockQueued, .lockReleased, .guardChanged, .accessChanged,
             .comparisonsHeld,
             .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
-            .topicDeleted:
+            .topicDeleted, .sessionResumed, .sessionWritten, .nodesImported, .nodesExpired:
             true
         }
     }

@@ -9,18 +9,25 @@ extension LeaseRecord {
         writer.write(id.rawValue)
         writer.write(ttlMilliseconds)
         writer.write(changeRevision)
-        writer.write(UInt8((isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2)))
+        writer.write(UInt8((isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2) | (passwordDigest.isEmpty ? 0 : 4)))
         if !owner.isEmpty { writer.writeBytes(owner) }
+        guard !passwordDigest.isEmpty else { return }
+        writer.write(attachment)
+        writer.writeRaw(passwordDigest)
     }
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         let id = LeaseID(try reader.readNumber())
         let (ttl, revision) = (try reader.readNumber(), try reader.readNumber())
-        let flags = try reader.readFlags(3)
+        let flags = try reader.readFlags(7)
         self.init(key: id.recordKey, ttlMilliseconds: ttl, isRenewable: flags & 1 != 0, changeRevision: revision)
-        guard flags & 2 != 0 else { return }
-        owner = try reader.readBytes(limit: AccessLimits.nameBytesMax)
-        guard !owner.isEmpty else { throw .invalid }
+        if flags & 2 != 0 {
+            owner = try reader.readBytes(limit: AccessLimits.nameBytesMax)
+            guard !owner.isEmpty else { throw .invalid }
+        }
+        guard flags & 4 != 0 else { return }
+        attachment = try reader.readNumber()
+        passwordDigest = try reader.readBytes(count: ZNodeLimits.passwordDigestBytes)
     }
 }
 

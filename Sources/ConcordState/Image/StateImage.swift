@@ -34,6 +34,7 @@ package enum StateImage {
         case pathGuard = 11
         case topic = 12
         case message = 13
+        case deadline = 14
         case role = 16
         case token = 17
 
@@ -50,7 +51,8 @@ package enum StateImage {
         static let hasValue: UInt8 = 1
         static let isCounted: UInt8 = 2
         static let hasLease: UInt8 = 4
-        static let all: UInt8 = 7
+        static let hasAttributes: UInt8 = 8
+        static let all: UInt8 = 15
     }
 
     enum EventFlag {
@@ -60,7 +62,8 @@ package enum StateImage {
         static let changesChildren: UInt8 = 8
         static let hadValue: UInt8 = 16
         static let hadLease: UInt8 = 32
-        static let all: UInt8 = 63
+        static let hadAttributes: UInt8 = 64
+        static let all: UInt8 = 127
     }
 
     enum OutcomeFlag {

@@ -77,6 +77,7 @@ package struct StateImageReader: Sendable {
                 state.guards.restore(pathGuard)
             case .topic(let topic): try take(topic)
             case .message(let message): try take(message)
+            case .deadline(let deadline): try take(deadline)
             case .role(let role): try take(role)
             case .token(let token): try take(token)
             }
@@ -147,6 +148,9 @@ package struct StateImageReader: Sendable {
         if let last = lastNode, ByteOrder.compare(last.keyBytes, last.keyCount, node.keyBytes, node.keyCount) >= 0 {
             throw .inconsistent("keys out of order")
         }
+        guard !node.body.hasAttributes || state.featureLevel >= ZNodeLimits.featureLevel else {
+            throw .inconsistent("a node that needs a higher feature level")
+        }
         try state.tree.restore(node, after: lastNode, revision: state.revision)
         lastNode = node
     }
@@ -161,6 +165,12 @@ package struct StateImageReader: Sendable {
         try enter(.message)
         try checkAscending(to: message.key)
         try state.topics.restore(message, revision: state.revision.rawValue)
+    }
+
+    private mutating func take(_ deadline: DeadlineRecord) throws(StateImageError) {
+        try enter(.deadline)
+        try checkAscending(to: deadline.key)
+        try state.tree.restore(deadline)
     }
 
     private mutating func take(_ role: AccessRole) throws(StateImageError) {

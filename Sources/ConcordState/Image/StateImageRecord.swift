@@ -33,6 +33,7 @@ enum StateImageRecord {
     case pathGuard(GuardRecord)
     case topic(TopicRecord)
     case message(MessageRecord)
+    case deadline(DeadlineRecord)
     case role(AccessRole)
     case token(AccessToken)
 
@@ -55,6 +56,9 @@ enum StateImageRecord {
         case .pathGuard: self = .pathGuard(try GuardRecord(decoding: &reader))
         case .topic: self = .topic(try TopicRecord(decoding: &reader))
         case .message: self = .message(try MessageRecord(decoding: &reader))
+        case .deadline:
+            let deadline = try reader.readUInt64()
+            self = .deadline(DeadlineRecord(key: try reader.readKey(), deadline: deadline))
         case .role: self = .role(try AccessRole(decoding: &reader))
         case .token: self = .token(try AccessToken(decoding: &reader))
         }
@@ -134,7 +138,8 @@ extension NodeRecord {
         writer.write(StateImage.Kind.node.rawValue)
         writer.write(
             (body.hasValue ? StateImage.NodeFlag.hasValue : 0) | (isCounted ? StateImage.NodeFlag.isCounted : 0)
-                | (body.hasLease ? StateImage.NodeFlag.hasLease : 0))
+                | (body.hasLease ? StateImage.NodeFlag.hasLease : 0)
+                | (body.hasAttributes ? StateImage.NodeFlag.hasAttributes : 0))
         writer.write(createRevision)
         writer.write(modifyRevision)
         writer.write(version)
@@ -146,7 +151,8 @@ extension NodeRecord {
         let (create, modify, version) = (try reader.readNumber(), try reader.readNumber(), try reader.readNumber())
         let body = try Body(
             decoding: &reader, hasValue: flags & StateImage.NodeFlag.hasValue != 0,
-            hasLease: flags & StateImage.NodeFlag.hasLease != 0)
+            hasLease: flags & StateImage.NodeFlag.hasLease != 0,
+            hasAttributes: flags & StateImage.NodeFlag.hasAttributes != 0)
         self.init(
             body: body, isCounted: flags & StateImage.NodeFlag.isCounted != 0,
             createRevision: create, modifyRevision: modify, version: version, lastEvent: 0)
@@ -197,6 +203,7 @@ extension HistoryEvent {
         if changesChildren { flags |= Flag.changesChildren }
         if before?.hasValue == true { flags |= Flag.hadValue }
         if before?.hasLease == true { flags |= Flag.hadLease }
+        if before?.hasAttributes == true { flags |= Flag.hadAttributes }
         writer.write(flags)
         writer.write(cause.rawValue)
         writer.write(revision)
@@ -215,7 +222,7 @@ extension HistoryEvent {
         let flags = try reader.readFlags(Flag.all)
         func has(_ flag: UInt8) -> Bool { flags & flag != 0 }
         guard let cause = EventCause(rawValue: try reader.readUInt8()),
-            !has(Flag.isCreation) || !has(Flag.isDeletion) && !has(Flag.hadValue) && !has(Flag.hadLease)
+            !has(Flag.isCreation) || !has(Flag.isDeletion | Flag.hadValue | Flag.hadLease | Flag.hadAttributes)
         else { throw .invalid }
         let revision = try reader.readNumber()
         let wallMilliseconds = try reader.readUInt64()
@@ -223,7 +230,9 @@ extension HistoryEvent {
         let parentBefore = has(Flag.changesChildren) ? try ChildCounters(decoding: &reader) : .none
         let ownBefore = has(Flag.isDeletion) ? try ChildCounters(decoding: &reader) : .none
         guard ownBefore.childrenCount == 0 else { throw .invalid }
-        let body = try Body(decoding: &reader, hasValue: has(Flag.hadValue), hasLease: has(Flag.hadLease))
+        let body = try Body(
+            decoding: &reader, hasValue: has(Flag.hadValue), hasLease: has(Flag.hadLease),
+            hasAttributes: has(Flag.hadAttributes))
         self.init(
             revision: revision, wallMilliseconds: wallMilliseconds,
             after: has(Flag.isDeletion) ? nil : body,

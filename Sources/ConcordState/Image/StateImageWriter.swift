@@ -20,6 +20,7 @@ package struct StateImageWriter: Sendable {
     private var pathGuard: OrderedIndex<GuardRecord>.Cursor
     private var topic: OrderedIndex<TopicRecord>.Cursor
     private var message: OrderedIndex<MessageRecord>.Cursor
+    private var deadline: OrderedIndex<DeadlineRecord>.Cursor
     private var access: AccessCursor
 
     package init(_ state: StateMachine) {
@@ -37,6 +38,7 @@ package struct StateImageWriter: Sendable {
         pathGuard = state.guards.records.start
         topic = state.topics.records.start
         message = state.topics.messages.start
+        deadline = state.tree.deadlines.records.start
         access = AccessCursor(state.access)
     }
 
@@ -103,7 +105,7 @@ package struct StateImageWriter: Sendable {
             guard let record = access.next() else { return false }
             writer.writeRaw(record.bytes)
             sum &+= record.digest
-        case .lease, .lock, .waiter, .pathGuard, .topic, .message:
+        case .lease, .lock, .waiter, .pathGuard, .topic, .message, .deadline:
             return writeCoordinationRecord(of: kind, into: &writer)
         }
         return true
@@ -143,6 +145,11 @@ extension StateImageWriter {
             record.encode(into: &writer)
             sum &+= StateHash.digest(of: record)
             state.topics.messages.advance(&message)
+        case .deadline:
+            guard let record = state.tree.deadlines.records.record(at: deadline) else { return false }
+            record.encode(into: &writer)
+            sum &+= StateHash.digest(of: record)
+            state.tree.deadlines.records.advance(&deadline)
         case .globals, .node, .directory, .event, .origin, .client, .outcome, .role, .token:
             preconditionFailure("the record kind is not a coordination record")
         }

@@ -23,6 +23,7 @@ enum StateHash {
         static let pathGuard: UInt64 = 12
         static let topic: UInt64 = 13
         static let message: UInt64 = 14
+        static let deadline: UInt64 = 15
     }
 
     static func digest(of node: NodeRecord) -> UInt128 {
@@ -44,6 +45,10 @@ enum StateHash {
         stream.add(version)
         stream.add(body.bytes, from: 0, count: body.keyCount)
         stream.add(body.bytes, from: body.keyCount, count: body.valueCount)
+        if body.hasAttributes {
+            let start = body.attributesRange.lowerBound
+            stream.add(body.bytes, from: start, count: body.attributesRange.count)
+        }
         return stream.finish()
     }
 
@@ -140,6 +145,18 @@ enum StateHash {
         stream.add(lease.ttlMilliseconds)
         stream.add(lease.changeRevision)
         if !lease.owner.isEmpty { stream.add(lease.owner, from: 0, count: lease.owner.count) }
+        if !lease.passwordDigest.isEmpty {
+            stream.add(lease.attachment)
+            stream.add(lease.passwordDigest, from: 0, count: lease.passwordDigest.count)
+        }
+        return stream.finish()
+    }
+
+    static func digest(of record: DeadlineRecord) -> UInt128 {
+        var stream = SipHashStream()
+        stream.add(Tag.deadline)
+        stream.add(record.deadline)
+        stream.add(record.key, from: 0, count: record.key.count)
         return stream.finish()
     }
 
@@ -207,6 +224,7 @@ extension StateMachine {
     package var stateHash: UInt128 {
         tree.digest &+ tree.history.digest &+ idempotency.digest &+ membership.digest &+ globalsDigest
             &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessTable.digest
+            &+ tree.deadlines.digest
     }
 
     /// Recomputes the state hash from every record. A result that differs from `stateHash` indicates memory corruption.
@@ -229,6 +247,7 @@ extension StateMachine {
         var accessCursor = AccessCursor(access)
         while let record = accessCursor.next() { sum &+= record.digest }
         return sum &+ idempotency.recomputedDigest() &+ recomputedCoordinationDigest()
+            &+ tree.deadlines.records.sum(StateHash.digest)
     }
 
     private func recomputedCoordinationDigest() -> UInt128 {

@@ -4,7 +4,7 @@
 package struct StateScrub: Sendable {
     private enum Section: CaseIterable {
         case nodes, directories, events, outcomes, origins, clients, leases, locks, waiters, guards, topics, messages
-        case access
+        case deadlines, access
     }
 
     private let state: StateMachine
@@ -25,6 +25,7 @@ package struct StateScrub: Sendable {
     private var pathGuard: OrderedIndex<GuardRecord>.Cursor
     private var topic: OrderedIndex<TopicRecord>.Cursor
     private var message: OrderedIndex<MessageRecord>.Cursor
+    private var deadline: OrderedIndex<DeadlineRecord>.Cursor
     private var access: AccessCursor
 
     package init(_ state: StateMachine) {
@@ -43,6 +44,7 @@ package struct StateScrub: Sendable {
         pathGuard = state.guards.records.start
         topic = state.topics.records.start
         message = state.topics.messages.start
+        deadline = state.tree.deadlines.records.start
         access = AccessCursor(state.access)
     }
 
@@ -84,6 +86,7 @@ package struct StateScrub: Sendable {
         case .guards: state.guards.records.count
         case .topics: state.topics.records.count
         case .messages: state.topics.messages.count
+        case .deadlines: state.tree.deadlines.records.count
         case .access: state.access.roles.count + state.access.tokens.count
         }
     }
@@ -131,6 +134,10 @@ package struct StateScrub: Sendable {
         case .guards:
             guard let record = state.guards.records.record(at: pathGuard) else { return nil }
             state.guards.records.advance(&pathGuard)
+            return (StateHash.digest(of: record), record.key.count)
+        case .deadlines:
+            guard let record = state.tree.deadlines.records.record(at: deadline) else { return nil }
+            state.tree.deadlines.records.advance(&deadline)
             return (StateHash.digest(of: record), record.key.count)
         case .access: return access.next().map { ($0.digest, $0.bytes.count) }
         case .topics:

@@ -16,10 +16,11 @@ extension Tree {
         }
         for key in keys {
             guard let node = target.nodes.record(key.bytes) else { continue }
+            let (value, lease, attributes) = (node.body.value, node.body.lease, node.body.attributes)
             if let location = nodes.find(key.bytes) {
-                replace(location, key, value: node.body.value, lease: node.body.lease, change)
+                replace(location, key, value: value, lease: lease, attributes: attributes, change)
             } else {
-                create(key, value: node.body.value, lease: node.body.lease, isCounted: node.isCounted, change)
+                create(key, value: value, lease: lease, attributes: attributes, isCounted: node.isCounted, change)
             }
         }
         for key in keys + keys.compactMap(\.parent) where sequence(of: key) != target.sequence(of: key) {

@@ -54,7 +54,9 @@ struct HistoryEvent: Blankable {
 
     /// The bytes this event counts towards `historyBytesMax`.
     var countedBytes: UInt64 {
-        UInt64(body.keyCount) + UInt64(before?.valueCount ?? 0) + StateLimits.eventBytes
+        guard let before else { return UInt64(body.keyCount) + StateLimits.eventBytes }
+        let attributes = before.hasAttributes ? before.attributesRange.count : 0
+        return UInt64(before.keyCount + before.valueCount + attributes) + StateLimits.eventBytes
     }
 
     static let blank = HistoryEvent(

@@ -1,13 +1,14 @@
 import ConcordBytes
 import ConcordModel
 
-/// The key, value and optional lease id of one node version, in a single buffer shared by the node and its history
-/// events.
+/// One node version in a single buffer, shared by the node and its history events: the key, the value, the attributes
+/// and their length (2 bytes), and the lease id. All but the key are optional.
 struct Body: Sendable {
     private(set) var bytes: [UInt8]
     let keyCount16: UInt16
     let hasValue: Bool
     let hasLease: Bool
+    private(set) var hasAttributes = false
 
     static let empty = Body(bytes: [], keyCount16: 0, hasValue: false, hasLease: false)
     private static let leaseBytes = 8
@@ -19,49 +20,81 @@ struct Body: Sendable {
         self.hasLease = hasLease
     }
 
-    init(key: [UInt8], value: [UInt8]?, lease: LeaseID? = nil) {
+    init(key: [UInt8], value: [UInt8]?, lease: LeaseID? = nil, attributes: NodeAttributes? = nil) {
         precondition(key.count <= Int(UInt16.max), "the key length does not fit in 16 bits")
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(key.count + (value?.count ?? 0) + (lease == nil ? 0 : Body.leaseBytes))
+        bytes.reserveCapacity(key.count + (value?.count ?? 0) + Body.size(lease: lease, attributes: attributes))
         bytes.append(contentsOf: key)
         if let value { bytes.append(contentsOf: value) }
-        if let lease { bytes.append(contentsOf: lease.recordKey) }
-        self.init(bytes: bytes, keyCount16: UInt16(key.count), hasValue: value != nil, hasLease: lease != nil)
+        self.init(bytes: consume bytes, keyCount16: UInt16(key.count), hasValue: value != nil, hasLease: lease != nil)
+        if let attributes { append(attributes) }
+        if let lease { self.bytes.append(contentsOf: lease.recordKey) }
     }
 
-    /// Reads a key, a value and a lease from an image, without intermediate copies.
-    init(decoding reader: inout ByteReader, hasValue: Bool, hasLease: Bool) throws(ByteError) {
+    /// Reads a key and the given parts from an image, without intermediate copies.
+    init(decoding reader: inout ByteReader, hasValue: Bool, hasLease: Bool, hasAttributes: Bool) throws(ByteError) {
         let key = try reader.skipBytes(limit: ModelLimits.keyBytesMax)
         let value = hasValue ? try reader.skipBytes(limit: ModelLimits.valueBytesMax) : 0..<0
         let lease = hasLease ? LeaseID(try reader.readNumber()) : nil
+        let attributes = hasAttributes ? try NodeAttributes(decoding: &reader) : nil
         guard let keyCount = UInt16(exactly: key.count) else { throw .tooLong }
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(key.count + value.count + (hasLease ? Body.leaseBytes : 0))
+        bytes.reserveCapacity(key.count + value.count + Body.size(lease: lease, attributes: attributes))
         bytes.append(contentsOf: reader.bytes[key])
         bytes.append(contentsOf: reader.bytes[value])
-        if let lease { bytes.append(contentsOf: lease.recordKey) }
-        self.init(bytes: bytes, keyCount16: keyCount, hasValue: hasValue, hasLease: hasLease)
+        self.init(bytes: consume bytes, keyCount16: keyCount, hasValue: hasValue, hasLease: hasLease)
+        if let attributes { append(attributes) }
+        if let lease { self.bytes.append(contentsOf: lease.recordKey) }
     }
 
-    /// Writes the key for an image, followed by the value and lease of `contents`, if any.
+    private mutating func append(_ attributes: NodeAttributes) {
+        var writer = ByteWriter()
+        swap(&writer.bytes, &bytes)
+        attributes.encode(into: &writer)
+        writer.write(UInt16(attributes.encodedCount))
+        swap(&writer.bytes, &bytes)
+        hasAttributes = true
+    }
+
+    /// Writes the key for an image, followed by the value, lease and attributes of `contents`, if any.
     func encode(contents: Body?, into writer: inout ByteWriter) {
         writer.writeBytes(slice: bytes[..<keyCount])
-        if let value = contents?.valueSlice { writer.writeBytes(slice: value) }
-        if let lease = contents?.lease { writer.write(lease.rawValue) }
+        guard let contents else { return }
+        if let value = contents.valueSlice { writer.writeBytes(slice: value) }
+        if let lease = contents.lease { writer.write(lease.rawValue) }
+        if contents.hasAttributes { writer.writeRaw(contents.bytes[contents.attributesRange]) }
     }
 
     /// Returns the size of the buffer that these parts would need.
-    static func size(key: Key, value: [UInt8]?, lease: LeaseID?) -> Int {
-        key.bytes.count + (value?.count ?? 0) + (lease == nil ? 0 : leaseBytes)
+    static func size(key: Key, value: [UInt8]?, lease: LeaseID?, attributes: NodeAttributes?) -> Int {
+        key.bytes.count + (value?.count ?? 0) + size(lease: lease, attributes: attributes)
+    }
+
+    @inline(__always) private static func size(lease: LeaseID?, attributes: NodeAttributes?) -> Int {
+        (lease == nil ? 0 : leaseBytes) + (attributes.map { $0.encodedCount + 2 } ?? 0)
     }
 
     var keyCount: Int { Int(keyCount16) }
-    var valueCount: Int { bytes.count - keyCount - (hasLease ? Body.leaseBytes : 0) }
+    var valueCount: Int { (hasAttributes ? attributesRange.lowerBound : leaseOffset) - keyCount }
     var key: Key { Key(Array(bytes[..<keyCount])) }
     var value: [UInt8]? { hasValue ? Array(bytes[keyCount..<keyCount + valueCount]) : nil }
     var valueSlice: ArraySlice<UInt8>? { hasValue ? bytes[keyCount..<keyCount + valueCount] : nil }
     /// The owning lease; `nil` for a persistent node.
-    var lease: LeaseID? { hasLease ? LeaseID(recordKey: bytes[(bytes.count - Body.leaseBytes)...]) : nil }
+    var lease: LeaseID? { hasLease ? LeaseID(recordKey: bytes[leaseOffset...]) : nil }
+
+    var attributes: NodeAttributes? {
+        guard hasAttributes else { return nil }
+        var reader = ByteReader(bytes, in: attributesRange)
+        return try? NodeAttributes(decoding: &reader)
+    }
+
+    /// Valid if `hasAttributes` is set. It stays within the buffer even if memory is corrupt, so that a scrub can report.
+    var attributesRange: Range<Int> {
+        let end = leaseOffset - 2
+        return Swift.max(end - (Int(bytes[end]) | Int(bytes[end + 1]) << 8), keyCount)..<end
+    }
+
+    private var leaseOffset: Int { bytes.count - (hasLease ? Body.leaseBytes : 0) }
 
     mutating func flipBit(ofByte offset: Int) {
         bytes[offset] ^= 1
@@ -73,6 +106,9 @@ struct ChildCounters: Equatable, Sendable {
     var childRevision: UInt64
     var childVersion: UInt64
     var childrenCount: UInt64
+
+    /// The number of children ever created, because each creation and each deletion counts towards the version.
+    var createdCount: UInt64 { (childVersion + childrenCount) / 2 }
 
     static let none = ChildCounters(childRevision: 0, childVersion: 0, childrenCount: 0)
 }
@@ -137,10 +173,14 @@ struct NodeVersion: Sendable {
 
     /// Builds the `Node` with a key the caller already has, which avoids copying it.
     func node(key: Key, withValue: Bool) -> Node {
-        Node(
+        var node = Node(
             key: key, value: withValue ? body.value : nil, kind: body.hasLease ? .ephemeral : .persistent,
             createRevision: Revision(createRevision), modifyRevision: Revision(modifyRevision), version: version,
             lease: body.lease, childRevision: Revision(children.childRevision), childVersion: children.childVersion,
             childrenCount: children.childrenCount)
+        if body.hasAttributes, let lifetime = body.attributes?.lifetime {
+            (node.kind, node.ttlMilliseconds) = (lifetime.nodeKind, lifetime.milliseconds)
+        }
+        return node
     }
 }

@@ -55,8 +55,8 @@ extension Tree {
         switch query.scope {
         case .children:
             // The counter omits uncounted nodes, and there is no cheap way to know whether a past revision had any.
-            // Service instances are uncounted too, but they are outside the tree.
-            return !isPast && (uncountedNodes == 0 || uncountedNodes == instancesCount)
+            // Service instances and the root's attributes are uncounted too, but they are outside the tree.
+            return !isPast && (uncountedNodes == 0 || uncountedNodes == instancesCount + (rootRecord == nil ? 0 : 1))
                 ? listed.children.childrenCount : nil
         case .subtree:
             guard !isPast else { return nil }

@@ -10,7 +10,9 @@ extension Tree {
         var bytes = 0
         while history.events.contains(number) {
             var event = history.events[number]
-            guard page.events.count < query.limit, bytes < query.bytesMax else {
+            // A ZooKeeper multi may change a node several times in one revision, which no cursor could split.
+            let isSameRevision = page.events.last?.revision.rawValue == event.revision
+            guard isSameRevision || page.events.count < query.limit && bytes < query.bytesMax else {
                 page.next = Revision(event.revision)
                 break
             }

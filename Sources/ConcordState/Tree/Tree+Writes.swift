@@ -37,20 +37,26 @@ extension Tree {
         let location = nodes.find(put.key.bytes)
         try checkCondition(put.condition, location)
         if let location {
-            let lease = try newOwner(of: nodes[location], put, change)
+            let old = nodes[location]
+            let lease = try newOwner(of: old, put, change)
+            let attributes = NodeAttributes.forReplacing(old, owner: put.owner, change)
             try checkCapacity(
-                nodes: 0, bytesAdded: Body.size(key: put.key, value: put.value, lease: lease),
-                bytesRemoved: nodes[location].body.bytes.count, settings, change)
+                nodes: 0, bytesAdded: Body.size(key: put.key, value: put.value, lease: lease, attributes: attributes),
+                bytesRemoved: old.body.bytes.count, settings, change)
             return NodeWriteResult(
-                status: .replaced, node: replace(location, put.key, value: put.value, lease: lease, change))
+                status: .replaced,
+                node: replace(location, put.key, value: put.value, lease: lease, attributes: attributes, change))
         }
         let missing = put.needsParent ? try missingParents(of: put.key, create: put.createsParents) : []
         let lease = try leases.owner(put.owner, change)
-        try checkCapacity(creating: put.key, value: put.value, lease: lease, parents: missing, settings, change)
+        let attributes = NodeAttributes.forCreating(owner: put.owner, change)
+        let size = Body.size(key: put.key, value: put.value, lease: lease, attributes: attributes)
+        try checkCapacity(creating: size, parents: missing, settings, change)
         for parent in missing { create(parent, value: nil, isCounted: true, change) }
         return NodeWriteResult(
             status: .created,
-            node: create(put.key, value: put.value, lease: lease, isCounted: put.needsParent, change))
+            node: create(
+                put.key, value: put.value, lease: lease, attributes: attributes, isCounted: put.needsParent, change))
     }
 
     /// Returns the lease that owns a node after an overwrite.
@@ -133,9 +139,11 @@ extension Tree {
         }
         let lease = try leases.owner(create.owner, change)
         let (number, key) = try nextSequential(create)
-        try checkCapacity(creating: key, value: create.value, lease: lease, parents: missing, settings, change)
+        let attributes = NodeAttributes.forCreating(owner: create.owner, change)
+        let size = Body.size(key: key, value: create.value, lease: lease, attributes: attributes)
+        try checkCapacity(creating: size, parents: missing, settings, change)
         for parent in missing { self.create(parent, value: nil, isCounted: true, change) }
-        let node = self.create(key, value: create.value, lease: lease, isCounted: true, change)
+        let node = self.create(key, value: create.value, lease: lease, attributes: attributes, isCounted: true, change)
         setSequence(number, of: create.parent)
         return NodeWriteResult(status: .created, node: node, number: Int64(number))
     }
@@ -184,7 +192,7 @@ extension Tree {
             _ = try missingParents(of: increment.key, create: false)
             let value = Array(String(increment.amount).utf8)
             try checkKeyAndValue(increment.key, valueCount: value.count, settings)
-            try checkCapacity(creating: increment.key, value: value, lease: nil, parents: [], settings, change)
+            try checkCapacity(creating: increment.key.bytes.count + value.count, parents: [], settings, change)
             return NodeWriteResult(
                 status: .created, node: create(increment.key, value: value, isCounted: true, change),
                 number: increment.amount)
@@ -195,12 +203,11 @@ extension Tree {
         if overflow { throw RefusalError(.conflict) }
         let digits = Array(String(sum).utf8)
         try checkKeyAndValue(increment.key, valueCount: digits.count, settings)
-        try checkCapacity(
-            nodes: 0, bytesAdded: Body.size(key: increment.key, value: digits, lease: body.lease),
-            bytesRemoved: body.bytes.count, settings, change)
-        return NodeWriteResult(
-            status: .replaced, node: replace(location, increment.key, value: digits, lease: body.lease, change),
-            number: sum)
+        let attributes = NodeAttributes.forReplacing(nodes[location], owner: .unspecified, change)
+        let size = Body.size(key: increment.key, value: digits, lease: body.lease, attributes: attributes)
+        try checkCapacity(nodes: 0, bytesAdded: size, bytesRemoved: body.bytes.count, settings, change)
+        let node = replace(location, increment.key, value: digits, lease: body.lease, attributes: attributes, change)
+        return NodeWriteResult(status: .replaced, node: node, number: sum)
     }
 
     /// Parses an `Int64` in canonical decimal form, with no plus sign and no leading zeros.
@@ -244,21 +251,18 @@ extension Tree {
     }
 
     private func checkCapacity(
-        creating key: Key, value: [UInt8]?, lease: LeaseID?, parents: [Key], _ settings: ReplicatedSettings,
-        _ change: ChangeContext
+        creating size: Int, parents: [Key], _ settings: ReplicatedSettings, _ change: ChangeContext
     ) throws(RefusalError) {
         let created = UInt64(parents.count) + 1
         if created > settings[.nodesChangedMax] {
             throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)
         }
         let parentBytes = parents.reduce(0) { $0 + $1.bytes.count }
-        try checkCapacity(
-            nodes: created, bytesAdded: parentBytes + Body.size(key: key, value: value, lease: lease), bytesRemoved: 0,
-            settings, change)
+        try checkCapacity(nodes: created, bytesAdded: parentBytes + size, bytesRemoved: 0, settings, change)
     }
 
     /// Refuses a change that would exceed the state's limits. A change that does not grow the state is always allowed.
-    private func checkCapacity(
+    func checkCapacity(
         nodes created: UInt64, bytesAdded: Int, bytesRemoved: Int, _ settings: ReplicatedSettings,
         _ change: ChangeContext
     ) throws(RefusalError) {

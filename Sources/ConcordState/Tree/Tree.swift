@@ -11,6 +11,7 @@ struct Tree: Sendable {
     var history = History()
     /// The leases, with the nodes, service instances and lock claims they own.
     var leases = LeaseTable()
+    @Indirect var deadlines = NodeDeadlines()
     /// The sum of `countedBytes` over all live nodes except the root.
     var bytes: UInt64 = 0
     /// The number of nodes that are not included in a parent's child counters.
@@ -52,6 +53,8 @@ struct ChangeContext {
     let cause: EventCause
     /// The bytes counted towards `stateBytesMax` across all tables, before the change.
     let stateBytes: UInt64
+    /// The cluster clock.
+    let clock: UInt64
 }
 
 // MARK: - Create, replace and remove
@@ -60,9 +63,10 @@ extension Tree {
     /// Creates and returns a node. The key must not exist yet.
     @discardableResult
     mutating func create(
-        _ key: Key, value: [UInt8]?, lease: LeaseID? = nil, isCounted: Bool, _ change: ChangeContext
+        _ key: Key, value: [UInt8]?, lease: LeaseID? = nil, attributes: NodeAttributes? = nil, isCounted: Bool,
+        _ change: ChangeContext
     ) -> NodeVersion {
-        let body = Body(key: key.bytes, value: value, lease: lease)
+        let body = Body(key: key.bytes, value: value, lease: lease, attributes: attributes)
         if let lease { leases.attach(.node, key, to: lease, revision: change.revision) }
         let number = history.next
         var record = NodeRecord(
@@ -77,6 +81,8 @@ extension Tree {
         bytes += record.countedBytes
         if !isCounted { uncountedNodes += 1 }
         nodes.insert(record)
+        if attributes?.lifetime != nil { updateDeadline(of: key, change) }
+        if isCounted, membership?.before.childrenCount == 0 { updateDeadline(ofParentOf: key, change) }
 
         var event = HistoryEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: body, before: nil,
@@ -94,12 +100,12 @@ extension Tree {
     @discardableResult
     mutating func replace(
         _ location: OrderedIndex<NodeRecord>.Location, _ key: Key, value: [UInt8]?, lease: LeaseID?,
-        _ change: ChangeContext
+        attributes: NodeAttributes?, _ change: ChangeContext
     ) -> NodeVersion {
         let old = nodes[location]
         let number = history.next
         var new = old
-        new.body = Body(key: key.bytes, value: value, lease: lease)
+        new.body = Body(key: key.bytes, value: value, lease: lease, attributes: attributes)
         if old.body.hasLease || lease != nil { leases.moveNode(old.body, to: lease, revision: change.revision) }
         new.modifyRevision = change.revision
         new.version = old.version + 1
@@ -108,6 +114,7 @@ extension Tree {
         digest = digest &- old.digest &+ new.digest
         bytes = bytes - old.countedBytes + new.countedBytes
         nodes.update(location) { $0 = new }
+        if old.body.hasAttributes || attributes != nil { updateDeadline(of: key, change) }
 
         var event = HistoryEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: new.body, before: old.body,
@@ -134,6 +141,8 @@ extension Tree {
         bytes -= old.countedBytes
         if !old.isCounted { uncountedNodes -= 1 }
         tombstones.insert(TombstoneRecord(body: old.body, lastEvent: number))
+        if old.body.hasAttributes { deadlines.remove(key) }
+        if old.isCounted, membership?.before.childrenCount == 1 { updateDeadline(ofParentOf: key, change) }
 
         var event = HistoryEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: nil, before: old.body,

@@ -1,0 +1,12 @@
+package enum ZNodeLimits {
+    /// The feature level that introduces sessions, ACLs, containers and TTL nodes.
+    package static let featureLevel: UInt16 = 3
+    /// The encoded size of an ACL, which every version of its node carries. It holds about 80 digest entries.
+    package static let aclBytesMax = 4096
+    /// The identities of one client, which accompany each of its writes in the log.
+    package static let identitiesMax = 32
+    /// The size of the SHA-256 digest that stands for a session's password.
+    package static let passwordDigestBytes = 32
+    /// ZooKeeper's counters have 32 bits.
+    package static let importedSequenceMax = UInt64(UInt32.max)
+}

@@ -1,0 +1,93 @@
+import ConcordBytes
+package import ConcordModel
+
+// ZooKeeper sessions and imports. See docs/decisions/0043.
+
+extension StateMachine {
+    mutating func perform(_ operation: ZooKeeperOperation, of command: Command) throws(RefusalError) -> Outcome {
+        switch operation {
+        case .openSession(let ttlMilliseconds, let digest):
+            let outcome = try perform(.grant(ttlMilliseconds: ttlMilliseconds), of: command)
+            tree.leases.update(LeaseID(revision.rawValue)) { ($0.passwordDigest, $0.attachment) = (digest, 1) }
+            return outcome
+        case .resumeSession(let session, let digest):
+            guard sessionTimeout(of: session, passwordDigest: digest) != nil else { throw RefusalError(.leaseExpired) }
+            tree.leases.update(session) { $0.attachment += 1 }
+            return outcome(.sessionResumed, number: tree.leases.record(session)?.attachment)
+        case .closeSession(let attachment):
+            try checkAttached(attachment)
+            return try perform(.revoke(attachment.session), of: command)
+        case .write(let write):
+            try checkAttached(write.attachment)
+            let caller = self.caller(Principal(bytes: command.principal), write.identities, clock: clock)
+            var results: [ZNodeResult] = []
+            for steps in write.requests {
+                results.append(run(steps, in: write.attachment.session, as: caller, at: command.wallMilliseconds))
+            }
+            var outcome = outcome(.sessionWritten, number: nil)
+            outcome.znodeResults = results
+            return outcome
+        case .importNodes(let nodes, let overwrites): return perform(importOf: nodes, overwrites, command)
+        }
+    }
+
+    /// Returns a session's timeout in milliseconds, or `nil` if it has ended or has another password.
+    package func sessionTimeout(of session: LeaseID, passwordDigest: [UInt8]) -> UInt64? {
+        guard let lease = tree.leases.record(session), lease.isRenewable, !lease.passwordDigest.isEmpty,
+            lease.passwordDigest[...].equalsInConstantTime(passwordDigest)
+        else { return nil }
+        return lease.ttlMilliseconds
+    }
+
+    /// Returns why a connection may no longer use its session, or `nil` if it may.
+    package func refusal(of attachment: SessionAttachment) -> ZooKeeperError? {
+        guard let lease = tree.leases.record(attachment.session), lease.isRenewable, !lease.passwordDigest.isEmpty
+        else { return .sessionExpired }
+        return lease.attachment == attachment.number ? nil : .sessionMoved
+    }
+
+    private func checkAttached(_ attachment: SessionAttachment) throws(RefusalError) {
+        guard let error = refusal(of: attachment) else { return }
+        throw RefusalError(error == .sessionMoved ? .sessionMoved : .leaseExpired)
+    }
+
+    // MARK: Imports
+
+    private mutating func perform(importOf nodes: [ImportedNode], _ overwrites: Bool, _ command: Command) -> Outcome {
+        let original = tree
+        for (position, node) in nodes.enumerated() {
+            do throws(RefusalError) {
+                guard position < settings[.nodesChangedMax] else {
+                    throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)
+                }
+                try guards.check(
+                    command.tokens, against: locks, needed: guards.locks(guarding: node.key, andBelow: false))
+                try write(node, overwrites: overwrites, change(.client, wallMilliseconds: command.wallMilliseconds))
+            } catch {
+                tree = original
+                return outcome(error, of: command.operation, step: UInt16(position))
+            }
+        }
+        if !nodes.isEmpty { revision = revision.next }
+        return outcome(.nodesImported, number: UInt64(nodes.count))
+    }
+
+    private mutating func write(_ node: ImportedNode, overwrites: Bool, _ change: ChangeContext) throws(RefusalError) {
+        var attributes = NodeAttributes(lifetime: node.key.isRoot ? nil : node.lifetime, change)
+        attributes.sequenceBase = node.nextSequence
+        if let old = tree.nodes.record(node.key.bytes), node.key.isRoot || node.key.bytes[0] == Key.separator {
+            guard overwrites else { throw RefusalError(.alreadyExists) }
+            if let lease = old.body.lease { throw RefusalError(.ownerNotSpecified, number: lease.rawValue) }
+            attributes.sequenceBase -= min(node.nextSequence, tree.childCounters(of: old).createdCount)
+        } else {
+            guard node.key.bytes.first == Key.separator, let key = node.key.parent else {
+                throw RefusalError(.invalidRequest)
+            }
+            guard let parent = tree.nodes.record(key.bytes) else { throw RefusalError(.parentNotFound) }
+            guard !parent.body.hasLease else { throw RefusalError(.parentIsEphemeral) }
+        }
+        (attributes.createdAt, attributes.modifiedAt, attributes.acl) = (node.createdAt, node.modifiedAt, node.acl)
+        (attributes.valueVersion, attributes.aclVersion) = (node.version, node.aclVersion)
+        try tree.store(node.key, value: node.value, lease: nil, attributes, settings, change)
+    }
+}

@@ -1,0 +1,88 @@
+import ConcordBytes
+package import ConcordModel
+
+// Reads and changes for ZooKeeper clients. They need both Concord's right on the path and the permission in the ACL.
+
+/// A ZooKeeper client, verified against one state.
+package struct ZNodeCaller: Sendable {
+    /// `nil` if the client's token is not valid.
+    fileprivate let identity: Identity?
+    fileprivate let identities: [ACLIdentity]
+}
+
+/// A change that fires ZooKeeper's watches.
+package struct ZNodeChange: Equatable, Sendable {
+    package enum Kind: Sendable {
+        case created, deleted, valueChanged
+    }
+
+    package var kind: Kind
+    package var key: Key
+    package var revision: Revision
+    /// The node's ACL at the time.
+    package var acl: ACL
+}
+
+extension StateMachine {
+    /// - Parameter clock: a time on the cluster clock, at which the principal's token must be valid.
+    package func caller(_ principal: Principal, _ identities: [ACLIdentity], clock: UInt64) -> ZNodeCaller {
+        ZNodeCaller(
+            identity: isAccessEnabled ? accessTable.identify(principal, clock: clock) : .unrestricted,
+            identities: identities)
+    }
+
+    package func allows(_ caller: ZNodeCaller, _ level: Right.Level, on key: Key) -> Bool {
+        guard let identity = caller.identity else { return false }
+        if case .unrestricted = identity { return true }
+        return accessTable.allows(identity, Right(.kv, level, key))
+    }
+
+    /// A token with the admin right on the path takes the place of ZooKeeper's superuser.
+    package func grants(_ acl: ACL, _ permissions: ACL.Permissions, on key: Key, to caller: ZNodeCaller) -> Bool {
+        acl.grants(anyOf: permissions, to: caller.identities)
+            || caller.identity?.token != nil && allows(caller, .admin, on: key)
+    }
+
+    /// Returns a node if the caller has one of `permissions` on it. An empty set skips the ACL.
+    package func znode(_ key: Key, needing permissions: ACL.Permissions, as caller: ZNodeCaller) throws(ZooKeeperError)
+        -> ZNode
+    {
+        guard allows(caller, .read, on: key) else { throw .noAuth }
+        guard let node = tree.znode(key) else { throw .noNode }
+        guard permissions.isEmpty || grants(node.acl, permissions, on: key, to: caller) else { throw .noAuth }
+        return node
+    }
+
+    /// Returns a node without any check, for decisions that reveal nothing to a client.
+    package func znode(_ key: Key) -> ZNode? { tree.znode(key) }
+
+    package func forEachChildName(of key: Key, _ body: (ArraySlice<UInt8>) -> Void) {
+        tree.forEachChildName(of: key, body)
+    }
+
+    package func descendantsCount(of key: Key) -> UInt64 { tree.descendantsCount(of: key) }
+
+    package func ephemeralNodes(of session: LeaseID) -> [Key] {
+        tree.leases.paths(of: session, .node).map(\.path).filter { $0.bytes.first == Key.separator }
+    }
+
+    /// Returns the changes after `revision`, or `nil` if some are compacted or there are more than `limit` events.
+    /// - Parameter isWatched: skips the changes to a key that nobody would be told about.
+    package func znodeChanges(after revision: Revision, limit: Int, where isWatched: (Key) -> Bool) -> [ZNodeChange]? {
+        guard revision < self.revision else { return [] }
+        let numbers = tree.history.firstNumber(after: revision.rawValue)..<tree.history.next
+        guard revision.next >= historyFloor, numbers.count <= limit else { return nil }
+        return numbers.compactMap { number in
+            let event = tree.history.events[number]
+            let stored = event.body.key
+            let key = stored == Tree.rootKey ? .root : stored
+            guard key.isRoot || key.bytes[0] == Key.separator, isWatched(key) else { return nil }
+            let attributes = event.body.attributes
+            let kind: ZNodeChange.Kind =
+                event.isDeletion ? .deleted : event.isCreation && !key.isRoot ? .created : .valueChanged
+            // A change of the ACL alone fires no watch.
+            if kind == .valueChanged, let attributes, attributes.valueRevision != event.revision { return nil }
+            return ZNodeChange(kind: kind, key: key, revision: Revision(event.revision), acl: attributes?.acl ?? .open)
+        }
+    }
+}

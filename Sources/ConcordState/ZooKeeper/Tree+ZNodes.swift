@@ -1,0 +1,102 @@
+import ConcordModel
+
+// The tree as ZooKeeper clients see it. Two things are added: the root has a value and attributes, and the nodes that
+// ZooKeeper creates under `/zookeeper` appear unless a real node has taken that path.
+
+extension Tree {
+    /// The hidden node that holds the value and attributes of the root, which is never written itself.
+    static let rootKey = Key(text: "zookeeper-root")
+    static let builtInKey = Key(text: "/zookeeper")
+    private static let configurationKey = Key(text: "/zookeeper/config")
+    private static let builtInChildren = [configurationKey, Key(text: "/zookeeper/quota")]
+
+    var rootRecord: NodeRecord? { nodes.record(Tree.rootKey.bytes) }
+
+    private var showsBuiltInNodes: Bool { nodes.find(Tree.builtInKey.bytes) == nil }
+
+    func isBuiltIn(_ key: Key) -> Bool {
+        (key == Tree.builtInKey || Tree.builtInChildren.contains(key)) && showsBuiltInNodes
+    }
+
+    /// Returns a node that a ZooKeeper client can name. Hidden keys are not among them.
+    func znode(_ key: Key) -> ZNode? {
+        guard key.isRoot || key.bytes[0] == Key.separator else { return nil }
+        guard let record = nodes.record(key.bytes) else { return builtInNode(key) }
+        let stored = key.isRoot ? rootRecord : record
+        let attributes = NodeAttributes(of: stored ?? record)
+        let value = stored == nil ? [] : stored?.body.valueSlice
+        let children = childCounters(of: record)
+        var stat = ZNodeStat()
+        (stat.createRevision, stat.valueRevision) = (record.createRevision, attributes.valueRevision)
+        (stat.createdAt, stat.modifiedAt) = (attributes.createdAt, attributes.modifiedAt)
+        (stat.version, stat.aclVersion) = (attributes.valueVersion, attributes.aclVersion)
+        (stat.lease, stat.valueCount) = (record.body.lease, value?.count ?? 0)
+        stat.childVersion = Int32(truncatingIfNeeded: children.childVersion &+ 2 &* attributes.sequenceBase)
+        (stat.childrenCount, stat.childRevision) = (children.childrenCount, children.childRevision)
+        // ZooKeeper counts its own nodes as children, but not as creations.
+        if key.isRoot, showsBuiltInNodes {
+            (stat.childrenCount, stat.childVersion) = (stat.childrenCount + 1, stat.childVersion &- 1)
+        }
+        return ZNode(value: value, stat: stat, acl: attributes.acl)
+    }
+
+    private func builtInNode(_ key: Key) -> ZNode? {
+        guard isBuiltIn(key) else { return nil }
+        var node = ZNode(value: [], stat: ZNodeStat(), acl: .open)
+        if key == Tree.builtInKey { (node.stat.childrenCount, node.stat.childVersion) = (2, -2) }
+        if key == Tree.configurationKey {
+            (node.acl, node.stat.aclVersion) = (ACL([ACL.Entry(.read, .anyone)]) ?? .open, -1)
+        }
+        return node
+    }
+
+    /// The number of the next sequential child: the count of all children ever created under `parent`.
+    func nextZNodeSequence(of parent: Key) -> UInt64 {
+        guard let record = nodes.record(parent.bytes) else { return 0 }
+        let base = (parent.isRoot ? rootRecord : record)?.body.attributes?.sequenceBase ?? 0
+        return base + childCounters(of: record).createdCount
+    }
+
+    func forEachChildName(of key: Key, _ body: (ArraySlice<UInt8>) -> Void) {
+        if key.isRoot, showsBuiltInNodes { body(Tree.builtInKey.name) }
+        if key == Tree.builtInKey, showsBuiltInNodes { for child in Tree.builtInChildren { body(child.name) } }
+        let prefix = key.bytes + [Key.separator]
+        var cursor = nodes.seek(prefix)
+        while let record = nodes.record(at: cursor), record.keyCount >= prefix.count,
+            record.keyBytes.starts(with: prefix)
+        {
+            let name = record.keyBytes[prefix.count..<record.keyCount]
+            if let slash = name.firstIndex(of: Key.separator) {
+                cursor = nodes.seek(record.keyBytes[..<slash] + [Key.separator + 1])
+            } else {
+                if record.isCounted { body(name) }
+                nodes.advance(&cursor)
+            }
+        }
+    }
+
+    func descendantsCount(of key: Key) -> UInt64 {
+        let (lower, upper) = Tree.range(below: key)
+        let builtIn: UInt64 = key.isRoot ? 3 : key == Tree.builtInKey ? 2 : 0
+        return nodes.count(from: lower, before: upper) + (showsBuiltInNodes ? builtIn : 0)
+    }
+
+    /// Creates or replaces a node within the store's limits. The caller has checked the parent and the lease.
+    mutating func store(
+        _ key: Key, value: [UInt8]?, lease: LeaseID?, _ attributes: NodeAttributes, _ settings: ReplicatedSettings,
+        _ change: ChangeContext
+    ) throws(RefusalError) {
+        let stored = key.isRoot ? Tree.rootKey : key
+        try checkKeyAndValue(stored, valueCount: value?.count ?? 0, settings)
+        let size = Body.size(key: stored, value: value, lease: lease, attributes: attributes)
+        let location = nodes.find(stored.bytes)
+        try checkCapacity(
+            nodes: location == nil ? 1 : 0, bytesAdded: size,
+            bytesRemoved: location.map { nodes[$0].body.bytes.count } ?? 0, settings, change)
+        if let location {
+            replace(location, stored, value: value, lease: lease, attributes: attributes, change)
+        } else {
+            create(stored, value: value, lease: lease, attributes: attributes, isCounted: !key.isRoot, change)
+        }
+    }
+}

@@ -1,0 +1,34 @@
+package enum ZooKeeperLimits {
+    /// The connections to one member. Further ones are closed, so that their clients try another member.
+    package static let connectionsMax = 10_000
+    /// The time allowed for the TLS handshake and the session's start, and for reading the last reply.
+    static let greetingMilliseconds: UInt64 = 10_000
+    /// A connect request has 45 bytes. A stranger gets no more memory than this.
+    static let greetingBytesMax = 1024
+    /// A packet may exceed `value_bytes_max` by this much. Java clients split `setWatches` at 128 KiB of paths.
+    static let packetOverheadBytes = 256 << 10
+    /// The requests that a connection may have parsed and unanswered, and their size. The rest waits in the socket.
+    static let queuedRequestsMax = 1000
+    static let queuedBytesMax = 1 << 20
+    /// The encoded size of one request's steps, which keeps a command within `ModelLimits.commandBytesMax`.
+    static let stepsBytesMax = 6 << 20
+    /// The next request waits until the unsent replies are smaller than this.
+    static let outputBytesMax = 1 << 20
+    /// The reads of a `multiRead` fail once its reply has this size.
+    static let multiReadBytesMax = 16 << 20
+    /// The buffers of all connections. Beyond it, the connections with the largest ones are closed.
+    package static let bufferedBytesMax = 256 << 20
+    /// The memory of all watches on a member, each counting its path and `watchBytes`: about a million watches.
+    static let watchedBytesMax = 256 << 20
+    static let watchBytes = 192
+    /// The most events that one turn reads for watches. Only a snapshot brings more.
+    static let eventsPerTurnMax = 200_000
+    /// The work of one turn, in units of a plain read. It takes about 2 ms.
+    static let workPerTurn = 2000
+    /// The length of a user name in the `digest` scheme.
+    static let userBytesMax = 512
+    /// How often timeouts and sessions are checked, and refused writes are tried again.
+    static let sweepMilliseconds: UInt64 = 100
+    /// The timeout of a read barrier or a renewal, after which it is requested again.
+    static let leaderMilliseconds: UInt64 = 2000
+}

@@ -35,6 +35,7 @@ package enum Server {
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             var components = try makeComponents(configuration, lock: lock, log: log)
             components.dns = try dnsServer(configuration, components)
+            components.zooKeeper = try zooKeeperServer(configuration, components)
             components.clients.limits.connectionsPerAddress = configuration.connectionsPerAddress
             components.clients.slowRequests = SlowRequestLog(
                 log: log, thresholdMilliseconds: configuration.slowRequestMilliseconds)

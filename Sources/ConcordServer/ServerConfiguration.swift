@@ -3,6 +3,7 @@ internal import ConcordLinux
 internal import ConcordModel
 package import ConcordRaft
 package import ConcordReplica
+internal import ConcordZooKeeper
 
 /// A member's startup configuration.
 package struct ServerConfiguration: Sendable {
@@ -30,6 +31,7 @@ package struct ServerConfiguration: Sendable {
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     var dns: (address: Address, zone: DNSZone)?
+    var zooKeeper: (address: Address, settings: ZooKeeperSettings)?
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0

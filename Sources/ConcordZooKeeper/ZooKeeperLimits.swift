@@ -18,6 +18,8 @@ package enum ZooKeeperLimits {
     static let multiReadBytesMax = 16 << 20
     /// The buffers of all connections. Beyond it, the connections with the largest ones are closed.
     package static let bufferedBytesMax = 256 << 20
+    /// While the buffers are full, a watcher with this much unsent output is closed instead of notified.
+    static let slowOutputBytes = 32 << 10
     /// The memory of all watches on a member, each counting its path and `watchBytes`: about a million watches.
     static let watchedBytesMax = 256 << 20
     static let watchBytes = 192
@@ -25,8 +27,10 @@ package enum ZooKeeperLimits {
     static let eventsPerTurnMax = 200_000
     /// The work of one turn, in units of a plain read. It takes about 2 ms.
     static let workPerTurn = 2000
-    /// The length of a user name in the `digest` scheme.
-    static let userBytesMax = 512
+    /// The length of `user:password` in the `digest` scheme. The user accompanies each write in the log.
+    static let credentialsBytesMax = 1024
+    /// No node has a longer path, and a client must not fill the audit log with one.
+    static let auditedPathBytesMax = 4096
     /// How often timeouts and sessions are checked, and refused writes are tried again.
     static let sweepMilliseconds: UInt64 = 100
     /// The timeout of a read barrier or a renewal, after which it is requested again.

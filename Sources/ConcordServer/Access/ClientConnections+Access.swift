@@ -114,17 +114,21 @@ extension ClientConnections {
         if let record = connection.access.watchRecord { write(record, AuditResult(denial), on: connection) }
     }
 
-    private func write(_ record: AuditRecord, _ result: AuditResult, on connection: ClientConnection) {
-        let principal = connection.access.principal
-        guard record.isChange || result.isDenial else { return }
-        // This member may have learned of the token only while the request waited.
-        let id = record.tokenID ?? localMember.access.token(of: principal)?.id
+    /// Returns the fields that name a caller in the audit log.
+    func auditFields(of principal: Principal, tokenID: [UInt8]? = nil) -> [(StaticString, LogValue)] {
         var fields: [(StaticString, LogValue)] = [("caller", "\(principal.kind)")]
-        if let id {
+        // This member may have learned of the token only while the request waited.
+        if let id = tokenID ?? localMember.access.token(of: principal)?.id {
             fields.append(("id", .text(String(decoding: id, as: UTF8.self))))
         } else if !principal.name.isEmpty {
             fields.append(("claimed", .text(String(decoding: principal.name, as: UTF8.self))))
         }
+        return fields
+    }
+
+    private func write(_ record: AuditRecord, _ result: AuditResult, on connection: ClientConnection) {
+        guard record.isChange || result.isDenial else { return }
+        var fields = auditFields(of: connection.access.principal, tokenID: record.tokenID)
         if let host = connection.host { fields.append(("address", "\(host)")) }
         fields += [("method", "\(record.method.name)"), ("path", .text(record.path)), ("result", .text(result.word))]
         if let revision = result.revision { fields.append(("revision", .number(revision.rawValue))) }

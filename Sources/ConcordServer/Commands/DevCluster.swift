@@ -8,8 +8,13 @@ package enum DevCluster {
         package var membersCount: Int
         package var dataDirectory: String
         package var isSecure: Bool
+        package var servesZooKeeper: Bool
 
-        package init(port: UInt16, membersCount: Int, dataDirectory: String, isSecure: Bool = false) {
+        package init(
+            port: UInt16, membersCount: Int, dataDirectory: String, isSecure: Bool = false,
+            servesZooKeeper: Bool = false
+        ) {
+            self.servesZooKeeper = servesZooKeeper
             self.isSecure = isSecure
             self.port = port
             self.membersCount = membersCount
@@ -46,7 +51,7 @@ package enum DevCluster {
     /// Checks the ports up front. If one were in use, its member would exit and the readiness probe could mistake the
     /// other program for that member.
     private static func firstTakenPort(_ options: Options) throws(SystemError) -> UInt16? {
-        for port in clientPorts(options).flatMap({ [$0, $0 + 1] }) {
+        for port in clientPorts(options).flatMap({ options.servesZooKeeper ? [$0, $0 + 1, $0 + 2] : [$0, $0 + 1] }) {
             guard let address = SocketAddress.literal(HostAndPort(host: "127.0.0.1", port: port)) else { continue }
             do throws(SystemError) {
                 _ = try ListeningSocket(address, name: "port \(port)").localPort()
@@ -99,6 +104,7 @@ private struct MemberProcesses {
                 "serve", "--name", name, "--data", "\(options.dataDirectory)/\(name)", "--listen", "127.0.0.1:\(port)",
                 "--peer-listen", "127.0.0.1:\(port + 1)", "--cluster", list,
             ]
+            if options.servesZooKeeper { arguments += ["--zookeeper-listen", "127.0.0.1:\(port + 2)"] }
             if let certificates {
                 try certificates.issueMember(name, hosts: [], days: 365)
                 arguments += ["--tls-dir", certificates.directory(ofMember: name)]
@@ -123,6 +129,10 @@ private struct MemberProcesses {
                 "  \(member.name)  \(member.url)  process \(member.process.identifier)  log \(member.logPath)")
         }
         guard let first = members.first, let last = members.last else { return }
+        if options.servesZooKeeper {
+            let servers = members.map { "127.0.0.1:\($0.clientPort + 2)" }.joined(separator: ",")
+            DevCluster.say("\nFor ZooKeeper clients: \(servers)")
+        }
         var curl = "curl"
         if let authority = certificates?.authorityFile {
             let token = "\(options.dataDirectory)/\(DevToken.fileName)"

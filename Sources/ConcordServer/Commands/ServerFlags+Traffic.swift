@@ -34,6 +34,7 @@ extension ServerFlags {
         configuration.slowRequestMilliseconds = UInt64(arguments[slowRequest].wholeMilliseconds)
         configuration.connectionsPerAddress = arguments[connectionsPerAddress]
         configuration.ioThreads = arguments[ioThreads]
+        try readZooKeeper(from: arguments, into: &configuration)
         guard let dns = arguments[dnsListen] else { return }
         guard let address = SocketAddress.literal(HostAndPort(host: dns.host, port: dns.port)) else {
             throw usageError("--dns-listen '\(dns)' is not an IP address: use one such as 127.0.0.1:8600")

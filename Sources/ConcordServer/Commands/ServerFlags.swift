@@ -89,7 +89,7 @@ package enum ServerFlags {
             allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads, adminSocket,
             auditLog,
             joinTokenFile,
-        ] + tlsFlags,
+        ] + tlsFlags + zooKeeperFlags,
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
             .init(
@@ -113,7 +113,7 @@ package enum ServerFlags {
             happens; members are not restarted automatically. Ctrl-C stops them all and keeps the data.
             """,
         flags: [
-            port, members, secure,
+            port, members, secure, devZooKeeper,
             Flag("data", .path("DIR"), default: "./concord-data", help: "where the members keep their data and logs"),
         ],
         examples: [
@@ -305,10 +305,11 @@ extension ServerFlags {
 
     private static func devOptions(from arguments: ParsedArguments) throws(UsageError) -> DevCluster.Options {
         let (base, count) = (arguments[port], arguments[members])
-        guard base + 10 * (count - 1) + 1 <= Int(UInt16.max) else {
+        guard base + 10 * (count - 1) + (arguments[devZooKeeper] ? 2 : 1) <= Int(UInt16.max) else {
             throw UsageError(command: "concordd dev", .rule("--port \(base) leaves too few ports for \(count) members"))
         }
         return DevCluster.Options(
-            port: UInt16(base), membersCount: count, dataDirectory: arguments[data], isSecure: arguments[secure])
+            port: UInt16(base), membersCount: count, dataDirectory: arguments[data], isSecure: arguments[secure],
+            servesZooKeeper: arguments[devZooKeeper])
     }
 }

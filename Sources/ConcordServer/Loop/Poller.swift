@@ -24,6 +24,8 @@ struct Token: Hashable {
         case dnsDatagrams = 16
         case dnsListener = 17
         case dnsConnection = 18
+        case zooKeeperListener = 19
+        case zooKeeperConnection = 20
     }
 
     let rawValue: UInt64

@@ -5,6 +5,7 @@ internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordState
 internal import ConcordStorage
+internal import ConcordZooKeeper
 
 /// A member's event loop, which performs the I/O for the pure replica. One thread owns the sockets, the HTTP state and
 /// the replica.
@@ -20,6 +21,7 @@ final class ServerLoop {
     let peers: PeerNetwork
     let clients: ClientConnections
     private let dns: DNSServer?
+    let zooKeeper: ZooKeeperServer?
     private let signals: StopSignals
     private let clientListener: Listener
     private let adminListener: Listener?
@@ -50,6 +52,7 @@ final class ServerLoop {
         var peers: PeerNetwork
         var clients: ClientConnections
         var dns: DNSServer?
+        var zooKeeper: ZooKeeperServer?
         var clientListener: Listener
         var peerListener: Listener
         var join: JoinThread?
@@ -67,6 +70,7 @@ final class ServerLoop {
         peers = components.peers
         clients = components.clients
         dns = components.dns
+        zooKeeper = components.zooKeeper
         clientListener = components.clientListener
         adminListener = components.adminListener
         peerListener = components.peerListener
@@ -83,6 +87,7 @@ final class ServerLoop {
         clients.renderMetrics = { [unowned self] in
             Array(MetricsPage(clients, self.replica, certificates: tls.expiries).text.utf8)
         }
+        if let zooKeeper { connect(zooKeeper.frontEnd) }
         awaitClusterToJoin()
     }
 
@@ -107,7 +112,7 @@ final class ServerLoop {
         }
         let start = SystemClock.monotonicNanoseconds()
         now = start / 1_000_000
-        replica.trackChanges(clients.isWatched)
+        replica.trackChanges(clients.isWatched || zooKeeper?.frontEnd.watchesCount ?? 0 > 0)
         let wallMilliseconds = SystemClock.wallMilliseconds()
         clients.localMember.setClock(wallMilliseconds: wallMilliseconds)
         replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
@@ -132,6 +137,10 @@ final class ServerLoop {
         perform(replica.takeEffects())
         withReplica { clients.serveWatches(from: $0, now: now, untilNanoseconds: end + ServerLimits.turnNanoseconds) }
         peers.flush(now: now)
+        if let zooKeeper {
+            advance(zooKeeper)
+            zooKeeper.flush()
+        }
         clients.sendInParallel(scratch: scratch, now: now)
         clients.flush(now: now)
         dns?.flush()
@@ -144,13 +153,13 @@ final class ServerLoop {
     }
 
     /// Accesses the replica in place. Reading the property would copy the whole value and retain all of its tables.
-    @inline(never) private func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }
+    @inline(never) func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }
 
     private var nextDeadline: UInt64 {
         var deadline = min(withReplica { $0.nextDeadline }, peers.nextDeadline, clients.nextDeadline)
         if let at = clientListener.resumesAt { deadline = min(deadline, at) }
         if let at = peerListener.resumesAt { deadline = min(deadline, at) }
-        return min(deadline, dns?.nextDeadline ?? .max, stop.nextDeadline)
+        return min(deadline, dns?.nextDeadline ?? .max, zooKeeper?.nextDeadline ?? .max, stop.nextDeadline)
     }
 
     // MARK: Input
@@ -186,6 +195,7 @@ final class ServerLoop {
         peers.tick(now: now)
         clients.tick(now: now)
         dns?.tick(now: now)
+        zooKeeper?.listener.tick(now: now)
         clientListener.tick(now: now)
         adminListener?.tick(now: now)
         peerListener.tick(now: now)
@@ -202,6 +212,9 @@ final class ServerLoop {
         case .dnsDatagrams: dns?.receiveDatagrams(scratch: scratch)
         case .dnsListener: if let dns { accept(dns.listener) { dns.accept($0, now: now) } }
         case .dnsConnection: dns?.handleConnection(event, scratch: scratch, now: now)
+        case .zooKeeperListener:
+            if let zooKeeper { accept(zooKeeper.listener) { zooKeeper.accept(secured($0), now: now) } }
+        case .zooKeeperConnection: zooKeeper?.handle(event, scratch: scratch)
         case .signals: takeSignals()
         case nil: preconditionFailure("received an event with an unknown token")
         }
@@ -232,6 +245,9 @@ final class ServerLoop {
         for request in clients.submittedRequests { replica.step(.request(request)) }
         clients.submittedRequests.removeAll(keepingCapacity: true)
         for request in dns?.lookups.takeRequests(now: now, naming: service) ?? [] { replica.step(.request(request)) }
+        guard let zooKeeper else { return }
+        advance(zooKeeper)
+        for request in zooKeeper.frontEnd.takeRequests() { replica.step(.request(request)) }
     }
 
     private func service(labelled label: [UInt8]) -> [UInt8] { withReplica { $0.state.service(labelled: label) } }
@@ -250,6 +266,8 @@ final class ServerLoop {
         for reply in effects.replies {
             if reply.id.isFromDNS {
                 dns?.lookups.deliver(clients.unlessLocked(reply), now: now, naming: service)
+            } else if reply.id.isFromZooKeeper {
+                zooKeeper?.frontEnd.deliver(reply)
             } else {
                 clients.deliver(reply, now: now)
             }
@@ -310,15 +328,19 @@ final class ServerLoop {
         stop.begin(now: now, leads: leads)
         clients.isStopping = true
         clientListener.close()
+        zooKeeper?.listener.close()
         clients.endAllWatches(now: now)
         replica.step(.endWaits)
         if leads { replica.step(.stepDown) }
     }
 
     private func continueStop() {
-        for step in stop.advance(now: now, hasLeader: hasOtherLeader, isBusy: clients.isBusy) {
+        let isBusy = clients.isBusy || zooKeeper?.frontEnd.isIdle == false
+        for step in stop.advance(now: now, hasLeader: hasOtherLeader, isBusy: isBusy) {
             switch step {
-            case .closeIdle: clients.closeIdle(now: now)
+            case .closeIdle:
+                clients.closeIdle(now: now)
+                zooKeeper?.frontEnd.isStopping = true
             case .end:
                 log.info(
                     "stopped",

@@ -3,6 +3,7 @@ internal import ConcordEndpoints
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
+internal import ConcordZooKeeper
 
 /// A member's counters and histograms. Only the event loop touches them, so they need no locks. Gauges are not stored:
 /// `/metrics` reads them from their owners.
@@ -30,6 +31,8 @@ final class Metrics {
     var slowRequests: UInt64 = 0
     var snapshotsWritten: UInt64 = 0
     var dnsResponses: [DNSCode: UInt64] = [:]
+    /// `nil` without `--zookeeper-listen`.
+    var zooKeeper: ZooKeeperFrontEnd?
     var isDiskFull = false
     var turns = DurationHistogram()
     var logSyncs = DurationHistogram()

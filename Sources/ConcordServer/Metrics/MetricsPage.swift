@@ -6,6 +6,7 @@ internal import ConcordModel
 internal import ConcordRaft
 package import ConcordReplica
 internal import ConcordState
+internal import ConcordZooKeeper
 
 /// The body of `/metrics`.
 package struct MetricsPage {
@@ -18,6 +19,7 @@ package struct MetricsPage {
     {
         (metrics, status, gauges) = (clients.metrics, replica.status, replica.gauges)
         addRequests()
+        addZooKeeper(metrics.zooKeeper)
         addLoad(clients)
         addRaft(voters: replica.votersCount)
         addState(replica.state)
@@ -40,6 +42,15 @@ package struct MetricsPage {
         page.add(.counter, "concord_slow_requests_total", metrics.slowRequests, "Requests slower than --slow-request.")
         page.begin(.counter, "concord_dns_queries_total", "DNS responses by code.")
         for code in DNSCode.allCases { page.sample(metrics.dnsResponses[code] ?? 0, [("code", code.name)]) }
+    }
+
+    private mutating func addZooKeeper(_ frontEnd: ZooKeeperFrontEnd?) {
+        let (connections, watches) = (UInt64(frontEnd?.connectionsCount ?? 0), UInt64(frontEnd?.watchesCount ?? 0))
+        let (requests, notifications) = (frontEnd?.counters.packetsReceived, frontEnd?.counters.notifications)
+        page.add(.gauge, "concord_zookeeper_connections", connections, "Open connections of ZooKeeper clients.")
+        page.add(.gauge, "concord_zookeeper_watches", watches, "Watches of ZooKeeper clients.")
+        page.add(.counter, "concord_zookeeper_requests_total", requests ?? 0, "Packets from ZooKeeper clients.")
+        page.add(.counter, "concord_zookeeper_notifications_total", notifications ?? 0, "ZooKeeper watches fired.")
     }
 
     private mutating func addLoad(_ clients: ClientConnections) {

@@ -22,6 +22,7 @@ extension ServerLoop {
         guard tls.takeReload() else { return }
         clients.closeDistrusted(now: now)
         peers.closeDistrusted(now: now)
+        zooKeeper?.closeDistrusted()
     }
 
     private func withinBudget(_ step: () -> Bool) {

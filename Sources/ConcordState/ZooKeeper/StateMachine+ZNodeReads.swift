@@ -8,6 +8,8 @@ package struct ZNodeCaller: Sendable {
     /// `nil` if the client's token is not valid.
     fileprivate let identity: Identity?
     fileprivate let identities: [ACLIdentity]
+
+    package var isVerified: Bool { identity != nil }
 }
 
 /// A change that fires ZooKeeper's watches.
@@ -67,8 +69,7 @@ extension StateMachine {
     }
 
     /// Returns the changes after `revision`, or `nil` if some are compacted or there are more than `limit` events.
-    /// - Parameter isWatched: skips the changes to a key that nobody would be told about.
-    package func znodeChanges(after revision: Revision, limit: Int, where isWatched: (Key) -> Bool) -> [ZNodeChange]? {
+    package func znodeChanges(after revision: Revision, limit: Int) -> [ZNodeChange]? {
         guard revision < self.revision else { return [] }
         let numbers = tree.history.firstNumber(after: revision.rawValue)..<tree.history.next
         guard revision.next >= historyFloor, numbers.count <= limit else { return nil }
@@ -76,7 +77,7 @@ extension StateMachine {
             let event = tree.history.events[number]
             let stored = event.body.key
             let key = stored == Tree.rootKey ? .root : stored
-            guard key.isRoot || key.bytes[0] == Key.separator, isWatched(key) else { return nil }
+            guard key.isRoot || key.bytes[0] == Key.separator else { return nil }
             let attributes = event.body.attributes
             let kind: ZNodeChange.Kind =
                 event.isDeletion ? .deleted : event.isCreation && !key.isRoot ? .created : .valueChanged

@@ -1,0 +1,50 @@
+internal import ConcordCommandLine
+internal import ConcordLinux
+internal import ConcordZooKeeper
+
+// The flags of the ZooKeeper port.
+
+extension ServerFlags {
+    private static let zooKeeperListen = OptionalFlag(
+        "zookeeper-listen", environment: "CONCORD_ZOOKEEPER_LISTEN", .hostPort(allowsPortZero: true),
+        help: "address for ZooKeeper clients, with TLS if the client port has it; off by default")
+    private static let sessionMin = Flag(
+        "zookeeper-session-min", environment: "CONCORD_ZOOKEEPER_SESSION_MIN",
+        .duration(in: .milliseconds(100)...(.seconds(86_400))), default: "4s",
+        help: "the shortest timeout that a ZooKeeper session gets")
+    private static let sessionMax = Flag(
+        "zookeeper-session-max", environment: "CONCORD_ZOOKEEPER_SESSION_MAX",
+        .duration(in: .milliseconds(100)...(.seconds(86_400))), default: "40s",
+        help: "the longest timeout that a ZooKeeper session gets")
+    private static let containerDelay = Flag(
+        "zookeeper-container-delay", environment: "CONCORD_ZOOKEEPER_CONTAINER_DELAY",
+        .duration(in: .zero...(.seconds(86_400))), default: "5s",
+        help: "how long a ZooKeeper client's container stays after its last child has gone")
+    static let devZooKeeper = Switch("zookeeper", help: "also serve ZooKeeper clients, on each member's port + 2")
+
+    static var zooKeeperFlags: [any FlagProtocol] { [zooKeeperListen, sessionMin, sessionMax, containerDelay] }
+
+    static func readZooKeeper(
+        from arguments: ParsedArguments, into configuration: inout ServerConfiguration
+    ) throws(UsageError) {
+        guard let listen = arguments[zooKeeperListen] else { return }
+        guard let address = SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port)) else {
+            throw usageError("--zookeeper-listen '\(listen)' is not an IP address: use one such as 127.0.0.1:2181")
+        }
+        // An exposed client port has its own check, and this port follows its TLS and tokens.
+        let client = SocketAddress.literal(HostAndPort(host: configuration.listen.host, port: 0))
+        guard address.isLoopback || client?.isLoopback != true || configuration.allowsUnauthenticated else {
+            throw usageError(
+                "--zookeeper-listen \(listen) lets other machines read and write everything: add "
+                    + "--allow-unauthenticated if that is intended, or listen on 127.0.0.1")
+        }
+        let (shortest, longest) = (arguments[sessionMin].wholeMilliseconds, arguments[sessionMax].wholeMilliseconds)
+        guard shortest <= longest else {
+            throw usageError("--zookeeper-session-min is longer than --zookeeper-session-max: change one of them")
+        }
+        var settings = ZooKeeperSettings()
+        settings.sessionMilliseconds = UInt64(shortest)...UInt64(longest)
+        settings.containerDelayMilliseconds = UInt64(arguments[containerDelay].wholeMilliseconds)
+        configuration.zooKeeper = (.init(host: listen.host, port: listen.port), settings)
+    }
+}

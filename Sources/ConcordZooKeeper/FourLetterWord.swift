@@ -1,0 +1,101 @@
+import ConcordBytes
+import ConcordModel
+import ConcordState
+
+/// A text command in place of a connect request. Read as a length, four letters would exceed any packet.
+struct FourLetterWord {
+    let text: String
+
+    init?(prefix: Int) {
+        let letters = (0..<4).map { UInt8(truncatingIfNeeded: prefix >> (24 - 8 * $0)) }
+        guard letters.allSatisfy({ (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0) }) else { return nil }
+        text = String(decoding: letters, as: UTF8.self)
+    }
+}
+
+extension ZooKeeperFrontEnd {
+    /// Answers in ZooKeeper's layout, which monitoring tools parse, and closes the connection.
+    func answer(_ word: FourLetterWord, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) -> Bool
+    {
+        connection.output.append(Array(text(for: word.text, on: connection, member).utf8))
+        close(connection, .closing)
+        return true
+    }
+
+    private func text(for word: String, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember)
+        -> String
+    {
+        if word == "ruok" { return "imok" }
+        guard ["srvr", "stat", "mntr", "isro", "envi", "conf", "cons", "wchs"].contains(word) else {
+            return "\(word) is not executed because it is not in the whitelist.\n"
+        }
+        guard !connection.lacksTLS else { return "\(word) is not executed because this port requires TLS.\n" }
+        let denial = member.state.denial(of: .settings, to: connection.certificate, clock: member.clusterClock)
+        guard word == "isro" || denial == nil && !member.awaitsFirstToken else {
+            return "\(word) is not executed because it needs the right cluster:read.\n"
+        }
+        if word == "envi" { return "Environment:\nzookeeper.version=\(version)\n" }
+        guard let mode = member.mode, member.refusal == nil else {
+            return word == "isro" ? "null" : "This ZooKeeper instance is not currently serving requests\n"
+        }
+        switch word {
+        case "isro": return "rw"
+        case "srvr": return "Zookeeper version: \(version)\n" + summary(mode, member)
+        case "stat":
+            return "Zookeeper version: \(version)\nClients:\n\(clients(withSessions: false))\n" + summary(mode, member)
+        case "cons": return clients(withSessions: true) + "\n"
+        case "wchs":
+            return "\(watches.connectionsCount) connections watching \(watches.pathsCount) paths\n"
+                + "Total watches:\(watches.count)\n"
+        case "conf":
+            return "clientPort=\(settings.port)\nminSessionTimeout=\(settings.sessionMilliseconds.lowerBound)\n"
+                + "maxSessionTimeout=\(settings.sessionMilliseconds.upperBound)\n"
+        default: return monitor(mode, member)
+        }
+    }
+
+    /// Clients choose features by the number. Tools expect a build date, which Concord's builds do not record.
+    private var version: String {
+        "3.9.0-concord-\(String(settings.build.map { $0 == "+" ? "-" : $0 })), built on 01/01/1970 00:00 UTC"
+    }
+
+    private var outstandingCount: Int { connections.values.reduce(-1) { $0 + $1.queue.count } }
+
+    private var averageLatency: UInt64 { counters.latency.sum / max(counters.latency.count, 1) }
+
+    private func summary(_ mode: ZooKeeperMember.Mode, _ member: borrowing ZooKeeperMember) -> String {
+        """
+        Latency min/avg/max: \(counters.latency.min)/\(averageLatency)/\(counters.latency.max)
+        Received: \(counters.packetsReceived)
+        Sent: \(counters.packetsSent)
+        Connections: \(connections.count)
+        Outstanding: \(outstandingCount)
+        Zxid: 0x\(String(member.state.revision.rawValue, radix: 16))
+        Mode: \(mode)
+        Node count: \(member.state.nodesCount + 1)
+
+        """
+    }
+
+    private func monitor(_ mode: ZooKeeperMember.Mode, _ member: borrowing ZooKeeperMember) -> String {
+        let values: [(String, String)] = [
+            ("version", version), ("server_state", "\(mode)"), ("avg_latency", "\(averageLatency)"),
+            ("max_latency", "\(counters.latency.max)"), ("min_latency", "\(counters.latency.min)"),
+            ("packets_received", "\(counters.packetsReceived)"), ("packets_sent", "\(counters.packetsSent)"),
+            ("num_alive_connections", "\(connections.count)"), ("outstanding_requests", "\(outstandingCount)"),
+            ("znode_count", "\(member.state.nodesCount + 1)"), ("watch_count", "\(watches.count)"),
+            ("approximate_data_size", "\(member.state.stateBytes)"),
+        ]
+        return values.map { "zk_\($0)\t\($1)\n" }.joined()
+    }
+
+    private func clients(withSessions: Bool) -> String {
+        connections.values.sorted { $0.key < $1.key }.map { connection in
+            var details = "queued=\(connection.queue.count)"
+            if withSessions, let session = connection.attachment?.session {
+                details += ",sid=0x\(String(session.rawValue, radix: 16)),to=\(connection.timeoutMilliseconds)"
+            }
+            return " /\(connection.address)[\(connection.wantsInput ? 1 : 0)](\(details))\n"
+        }.joined()
+    }
+}

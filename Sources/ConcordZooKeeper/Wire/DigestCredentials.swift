@@ -1,0 +1,56 @@
+import ConcordAPI
+import ConcordModel
+
+/// The text `user:password` of an `auth` request in the `digest` scheme.
+struct DigestCredentials {
+    private let bytes: [UInt8]
+
+    init(_ bytes: [UInt8]) {
+        self.bytes = bytes
+    }
+
+    var user: ArraySlice<UInt8> { bytes.prefix { $0 != UInt8(ascii: ":") } }
+
+    /// The claim that the password makes if it is one of Concord's tokens.
+    var token: Principal? {
+        let principal = TokenText.principal(of: bytes.dropFirst(user.count + 1))
+        return principal == .invalid ? nil : principal
+    }
+
+    /// The user and the Base64 of the SHA-1 of the whole text, as ZooKeeper's ACLs name it.
+    var identity: ACLIdentity {
+        let digest = Base64URL.encode(DigestCredentials.sha1(bytes)).map {
+            $0 == UInt8(ascii: "-") ? UInt8(ascii: "+") : $0 == UInt8(ascii: "_") ? UInt8(ascii: "/") : $0
+        }
+        return ACLIdentity(.digest, user + ":".utf8 + digest + "=".utf8)
+    }
+
+    /// SHA-1 (FIPS 180-4).
+    private static func sha1(_ bytes: [UInt8]) -> [UInt8] {
+        func rotate(_ word: UInt32, _ count: UInt32) -> UInt32 { word &<< count | word &>> (32 - count) }
+        var message = bytes + [0x80]
+        while message.count % 64 != 56 { message.append(0) }
+        message += (0..<8).map { UInt8(truncatingIfNeeded: (bytes.count * 8) >> (56 - 8 * $0)) }
+        var hash: [UInt32] = [0x6745_2301, 0xEFCD_AB89, 0x98BA_DCFE, 0x1032_5476, 0xC3D2_E1F0]
+        for start in stride(from: 0, to: message.count, by: 64) {
+            var words = [UInt32](repeating: 0, count: 80)
+            for index in 0..<64 { words[index / 4] = words[index / 4] << 8 | UInt32(message[start + index]) }
+            for index in 16..<80 {
+                words[index] = rotate(words[index - 3] ^ words[index - 8] ^ words[index - 14] ^ words[index - 16], 1)
+            }
+            var (a, b, c, d, e) = (hash[0], hash[1], hash[2], hash[3], hash[4])
+            for (index, word) in words.enumerated() {
+                let mixed: UInt32 =
+                    switch index / 20 {
+                    case 0: ((b & c) | (~b & d)) &+ 0x5A82_7999
+                    case 1: (b ^ c ^ d) &+ 0x6ED9_EBA1
+                    case 2: ((b & c) | (b & d) | (c & d)) &+ 0x8F1B_BCDC
+                    default: (b ^ c ^ d) &+ 0xCA62_C1D6
+                    }
+                (a, b, c, d, e) = (rotate(a, 5) &+ mixed &+ e &+ word, a, rotate(b, 30), c, d)
+            }
+            for (index, word) in [a, b, c, d, e].enumerated() { hash[index] &+= word }
+        }
+        return (0..<20).map { UInt8(truncatingIfNeeded: hash[$0 / 4] >> UInt32(24 - $0 % 4 * 8)) }
+    }
+}

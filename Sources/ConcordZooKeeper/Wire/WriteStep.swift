@@ -1,0 +1,138 @@
+import ConcordBytes
+import ConcordModel
+
+/// A write or check as the client sent it.
+struct WriteStep {
+    private typealias Entry = (permissions: Int32, scheme: [UInt8]?, id: [UInt8])
+
+    /// The flags of a creation.
+    private enum Mode: Int32 {
+        case persistent, ephemeral, sequential, ephemeralSequential, container, ttl, sequentialTTL
+
+        var isSequential: Bool { self == .sequential || self == .ephemeralSequential || self == .sequentialTTL }
+        var isEphemeral: Bool { self == .ephemeral || self == .ephemeralSequential }
+        var hasTTL: Bool { self == .ttl || self == .sequentialTTL }
+    }
+
+    private(set) var code: OpCode
+    let path: [UInt8]
+    private var value: [UInt8]?
+    private var entries: [Entry] = []
+    private var version: Int32 = -1
+    /// `nil` if the flags are invalid.
+    private var mode: Mode?
+    private var ttl: Int64 = -1
+
+    init(_ code: OpCode, decoding reader: inout JuteReader) throws(ByteError) {
+        (self.code, path) = (code, try reader.readBytes())
+        if isCreation || code == .setData { value = try reader.readOptionalBytes() }
+        if isCreation || code == .setACL {
+            for _ in 0..<(try reader.readCount()) {
+                // Some clients send an empty id as null.
+                entries.append(
+                    (try reader.readInt(), try reader.readOptionalBytes(), try reader.readOptionalBytes() ?? []))
+            }
+        }
+        if isCreation { mode = Mode(rawValue: try reader.readInt()) } else { version = try reader.readInt() }
+        if code == .createTTL { ttl = try reader.readLong() }
+    }
+
+    /// In a multi, the flags decide the kind of a node. Elsewhere, the op code does.
+    init(inMulti code: OpCode, decoding reader: inout JuteReader) throws(ByteError) {
+        try self.init(code, decoding: &reader)
+        guard isCreation || code == .delete || code == .setData || code == .check else { throw .invalid }
+        guard isCreation else { return }
+        if mode?.hasTTL == true {
+            guard code == .createTTL else { throw .invalid }
+        } else {
+            (self.code, ttl) = (mode == .container ? .createContainer : code == .create2 ? .create2 : .create, -1)
+        }
+    }
+
+    private var isCreation: Bool {
+        code == .create || code == .create2 || code == .createContainer || code == .createTTL
+    }
+
+    // MARK: Validation
+
+    /// Returns the step for the state machine, after the checks that do not depend on the state.
+    func resolved(for identities: [ACLIdentity], containerDelayMilliseconds: UInt64) -> ZNodeStep {
+        do throws(ZooKeeperError) {
+            guard path.count <= ModelLimits.keyBytesMax, value?.count ?? 0 <= ModelLimits.valueBytesMax else {
+                throw .badArguments
+            }
+            if isCreation { return try creation(for: identities, containerDelayMilliseconds) }
+            if code == .delete {
+                try checkHasParent()
+                guard path.first == Key.separator else { throw .noNode }
+                return .delete(Key(znodePath: path), version: version)
+            }
+            guard ZNodePath.isValid(path) else { throw .badArguments }
+            let key = Key(znodePath: path)
+            if code == .setACL { return .setACL(key, try acl(for: identities), version: version) }
+            return code == .setData ? .setValue(key, value, version: version) : .check(key, version: version)
+        } catch {
+            return .fail(error)
+        }
+    }
+
+    private func creation(for identities: [ACLIdentity], _ containerDelay: UInt64) throws(ZooKeeperError) -> ZNodeStep {
+        guard let mode, mode.hasTTL == (code == .createTTL) else { throw .badArguments }
+        var lifetime = code == .createContainer ? NodeLifetime(.container, milliseconds: containerDelay) : nil
+        if mode.hasTTL {
+            lifetime = NodeLifetime(.ttl, milliseconds: UInt64(bitPattern: ttl))
+            guard lifetime != nil else { throw .badArguments }
+        }
+        try checkHasParent()
+        let acl = try acl(for: identities)
+        guard path.first == Key.separator else { throw .noNode }
+        guard ZNodePath.isValidForNewNode(mode.isSequential ? path + "0000000000".utf8 : path) else {
+            return .failToCreate(parent: Key(znodePath: Key(path).parent?.bytes ?? []))
+        }
+        return .create(
+            ZNodeCreation(
+                key: mode.isSequential ? Key(path) : Key(znodePath: path), value: value, acl: acl,
+                isSequential: mode.isSequential, isEphemeral: mode.isEphemeral && lifetime == nil, lifetime: lifetime))
+    }
+
+    private func checkHasParent() throws(ZooKeeperError) {
+        guard path.contains(Key.separator), !path.contains(0) else { throw .badArguments }
+    }
+
+    /// Removes repeated entries, and replaces each entry of the scheme `auth` with the client's `digest` identities.
+    private func acl(for identities: [ACLIdentity]) throws(ZooKeeperError) -> ACL {
+        // An entry takes at least nine bytes. The bound keeps the search for repeats short.
+        guard entries.count <= ZNodeLimits.aclBytesMax / 9 else { throw .invalidACL }
+        var resolved: [ACL.Entry] = []
+        for (index, entry) in entries.enumerated() {
+            guard let name = entry.scheme else { throw .invalidACL }
+            if entries[..<index].contains(where: {
+                $0.permissions == entry.permissions && $0.scheme == name && $0.id == entry.id
+            }) {
+                continue
+            }
+            let permissions = ACL.Permissions(rawValue: UInt32(bitPattern: entry.permissions))
+            if name.elementsEqual("auth".utf8) {
+                let authenticated = identities.filter { $0.scheme == .digest }
+                guard !authenticated.isEmpty else { throw .invalidACL }
+                resolved += authenticated.map { ACL.Entry(permissions, $0) }
+            } else {
+                // No client could match an entry of the two other schemes.
+                guard let scheme = ACLIdentity.Scheme(name: name), scheme != .x509, scheme != .sasl else {
+                    throw .invalidACL
+                }
+                resolved.append(ACL.Entry(permissions, ACLIdentity(scheme, entry.id)))
+            }
+        }
+        guard let acl = ACL(resolved) else { throw .invalidACL }
+        return acl
+    }
+
+    // MARK: Results
+
+    func write(_ result: ZNodeResult.Step, isInMulti: Bool, into writer: inout ByteWriter) {
+        if isInMulti { writer.writeMultiHeader(isCreation && code != .create ? .create2 : code) }
+        if isCreation { writer.writePath(result.key) }
+        if code != .create, code != .delete, code != .check { writer.writeStat(result.stat) }
+    }
+}

@@ -1,0 +1,172 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+// Starting, resuming, renewing and closing sessions.
+
+extension ZooKeeperFrontEnd {
+    /// Serves the first packet of a connection, after its read barrier.
+    /// - Returns: whether it has been answered.
+    func serve(_ request: ConnectRequest, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember)
+        -> Bool
+    {
+        if let attachment = connection.attachment {
+            guard isAttached(connection, member), mayReply(on: connection) else { return false }
+            connection.output.write {
+                request.writeResponse(
+                    session: attachment.session.rawValue, password: connection.password,
+                    timeoutMilliseconds: connection.timeoutMilliseconds, into: &$0)
+            }
+            return true
+        }
+        if let reason = refusal(of: request, on: connection, member) {
+            refuse(connection, reason)
+        } else if request.session == 0 {
+            let range = settings.sessionMilliseconds
+            let wanted = min(max(UInt64(clamping: request.timeoutMilliseconds), range.lowerBound), range.upperBound)
+            let timeout = max(wanted, member.state.setting(.leaseTTLMillisecondsMin))
+            connection.timeoutMilliseconds = timeout
+            submit(
+                .openSession(ttlMilliseconds: timeout, passwordDigest: SHA256.digest(connection.password[...])),
+                of: connection)
+        } else {
+            // The password is checked here too, so that strangers cannot write to the log.
+            let (session, digest) = (LeaseID(request.session), SHA256.digest(request.password[...]))
+            guard let timeout = member.state.sessionTimeout(of: session, passwordDigest: digest) else {
+                let none = [UInt8](repeating: 0, count: 16)
+                connection.output.write {
+                    request.writeResponse(session: 0, password: none, timeoutMilliseconds: 0, into: &$0)
+                }
+                close(connection, .closing)
+                return true
+            }
+            (connection.timeoutMilliseconds, connection.password) = (timeout, request.password)
+            submit(.resumeSession(session, passwordDigest: digest), of: connection)
+        }
+        return false
+    }
+
+    private func refusal(
+        of request: ConnectRequest, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember
+    )
+        -> String?
+    {
+        if connection.lacksTLS { return "this port requires TLS" }
+        if member.awaitsFirstToken { return "the cluster has no token yet; run 'concord token init'" }
+        if member.state.featureLevel < ZNodeLimits.featureLevel { return "the cluster's feature level has no sessions" }
+        // A client with a session from elsewhere is told that it has expired, which makes it start afresh.
+        guard request.session == 0, request.lastSeenZxid > member.state.revision.rawValue else { return nil }
+        return "the client has seen a zxid beyond this cluster's revision; restart it"
+    }
+
+    /// - Returns: whether the request has been answered.
+    func closeSession(
+        _ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember
+    ) -> Bool {
+        guard pending.result != nil else {
+            if let attachment = connection.attachment { submit(.closeSession(attachment), of: connection) }
+            return false
+        }
+        reply(to: pending, on: connection, member) { _ in }
+        close(connection, .closing)
+        return true
+    }
+
+    /// Closes the connection if its session has ended or moved. A client that connects again then learns which.
+    func isAttached(_ connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) -> Bool {
+        if !connection.isExpired, let attachment = connection.attachment, member.state.refusal(of: attachment) == nil {
+            return true
+        }
+        connection.deservesRenewal = false
+        close(connection, .closing)
+        return false
+    }
+
+    /// A client takes any reply as proof that its session lives, so replies wait for a renewal if the last one is old.
+    func mayReply(on connection: ZooKeeperConnection) -> Bool {
+        guard connection.output.count < ZooKeeperLimits.outputBytesMax else { return false }
+        if connection.isSessionFresh(now: now) { return true }
+        if !connection.isRenewing { connection.deservesRenewal = true }
+        renew(connection)
+        return false
+    }
+
+    // MARK: Renewals
+
+    /// A busy session is renewed ten times per timeout, so it ends at most a tenth of its timeout late.
+    func isRenewalDue(_ connection: ZooKeeperConnection) -> Bool {
+        connection.renewedAt.map { now - $0 >= connection.timeoutMilliseconds / 10 } ?? true
+    }
+
+    /// Renews the session if its client has been heard since the last request to do so.
+    func renew(_ connection: ZooKeeperConnection) {
+        guard connection.deservesRenewal, !connection.isRenewing, connection.attachment != nil,
+            now >= connection.renewsAfter
+        else { return }
+        (connection.deservesRenewal, connection.isRenewing) = (false, true)
+        renewals.append(connection)
+    }
+
+    /// Sends one keep-alive for all sessions of a caller. A session belongs to the certificate that started it.
+    func requestRenewals() {
+        guard !renewals.isEmpty else { return }
+        let groups = Dictionary(grouping: renewals, by: \.certificate)
+        renewals = []
+        for (principal, group) in groups {
+            for start in stride(from: 0, to: group.count, by: ReplicaLimits.leasesPerKeepAliveMax) {
+                let batch = Array(group[start...].prefix(ReplicaLimits.leasesPerKeepAliveMax))
+                let keepAlive = KeepAlive(leases: batch.compactMap(\.attachment?.session), renews: true)
+                submit(.keepAlive(keepAlive), .renewal(batch, requestedAt: now), as: principal)
+            }
+        }
+    }
+
+    func finishRenewal(of renewed: [ZooKeeperConnection], requestedAt: UInt64, _ result: ReplicaReply.Result) {
+        for (index, connection) in renewed.enumerated() {
+            connection.isRenewing = false
+            switch result {
+            case .leases(let leases) where leases.count == renewed.count:
+                guard case .renewed = leases[index].status else {
+                    connection.isExpired = true
+                    break
+                }
+                connection.renewedAt = requestedAt
+                if connection.stage != .open { renew(connection) }
+            case .failed(.denied): refuse(connection, "the client has lost the right leases:write")
+            // The next sweep tries again.
+            default:
+                (connection.deservesRenewal, connection.renewsAfter) = (true, now + ZooKeeperLimits.sweepMilliseconds)
+            }
+            if !connection.queue.isEmpty { wake(connection) }
+        }
+    }
+
+    // MARK: Identities
+
+    /// - Returns: false if the credentials are refused.
+    func authenticate(
+        _ connection: ZooKeeperConnection, scheme: [UInt8], _ credentials: [UInt8], _ member: borrowing ZooKeeperMember
+    ) -> Bool {
+        if ACLIdentity.Scheme(name: scheme) == .ip { return true }
+        guard ACLIdentity.Scheme(name: scheme) == .digest, credentials.count <= ZooKeeperLimits.credentialsBytesMax
+        else {
+            return false
+        }
+        let digest = DigestCredentials(credentials)
+        if let token = digest.token {
+            connection.token = token
+            guard member.state.caller(token, [], clock: member.clusterClock).isVerified else { return false }
+        }
+        let identity = digest.identity
+        if connection.identities.contains(identity) { return true }
+        guard connection.identities.count < ZNodeLimits.identitiesMax else { return false }
+        connection.identities.append(identity)
+        return true
+    }
+
+    func caller(_ connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) -> ZNodeCaller {
+        member.state.caller(connection.principal, connection.identities, clock: member.clusterClock)
+    }
+}

@@ -23,6 +23,8 @@ package final class ZooKeeperConnection {
         var isAdmitted = false
         /// What the log made of a write, or of the start or end of a session.
         var result: ZNodeResult?
+        /// The revision right after a write.
+        var revision: Revision?
     }
 
     package let key: UInt64
@@ -42,6 +44,9 @@ package final class ZooKeeperConnection {
     var identities: [ACLIdentity]
     var queue: ArraySlice<Pending> = []
     var queuedBytes = 0
+    /// The notifications that wait for the replies to earlier writes, so that a client learns of both in their order.
+    private var held: ArraySlice<(revision: Revision, packet: [UInt8])> = []
+    private var heldBytes = 0
     var hasGreeted = false
     /// Whether a command of this connection is on its way through the log. There is never more than one, which keeps
     /// the requests in order.
@@ -78,7 +83,24 @@ package final class ZooKeeperConnection {
 
     var principal: Principal { token ?? certificate }
 
-    var bufferedBytes: Int { input.count + queuedBytes + output.count }
+    var unsentBytes: Int { output.count + heldBytes }
+
+    var bufferedBytes: Int { input.count + queuedBytes + unsentBytes }
+
+    func send(notification packet: [UInt8], of revision: Revision) {
+        guard queue.first?.revision != nil else { return output.append(packet) }
+        held.append((revision, packet))
+        heldBytes += packet.count
+    }
+
+    /// Sends the notifications that have waited, up to `revision`, or all of them.
+    func releaseNotifications(through revision: Revision? = nil) {
+        while let first = held.first, first.revision <= revision ?? first.revision {
+            output.append(first.packet)
+            heldBytes -= first.packet.count
+            held = held.count == 1 ? [] : held.dropFirst()
+        }
+    }
 
     /// Whether the server should read from the socket.
     package var wantsInput: Bool { stage == .open && !hasInputEnded && hasRoomForRequests }

@@ -36,7 +36,7 @@ extension ZooKeeperFrontEnd {
         _ member: borrowing ZooKeeperMember,
         _ body: (inout ByteWriter) throws(ZooKeeperError) -> Void
     ) {
-        let zxid = Int64(member.state.revision.rawValue)
+        let zxid = Int64((pending.revision ?? member.state.revision).rawValue)
         connection.output.write { writer in
             writer.writePacket { writer in
                 writer.writeReplyHeader(xid: pending.xid, zxid: zxid)

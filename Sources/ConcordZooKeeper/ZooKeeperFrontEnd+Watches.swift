@@ -81,19 +81,19 @@ extension ZooKeeperFrontEnd {
         guard member.state.allows(caller, .read, on: key), member.state.grants(acl, .read, on: key, to: caller) else {
             return
         }
-        if bufferedBytes > ZooKeeperLimits.bufferedBytesMax, connection.output.count > ZooKeeperLimits.slowOutputBytes {
+        if bufferedBytes > ZooKeeperLimits.bufferedBytesMax, connection.unsentBytes > ZooKeeperLimits.slowOutputBytes {
             return shed(connection)
         }
-        connection.output.write { writer in
-            writer.writePacket { writer in
-                writer.writeReplyHeader(xid: -1, zxid: Int64(revision.rawValue))
-                writer.writeInt(type.rawValue)
-                // The state of the connection: SyncConnected.
-                writer.writeInt(3)
-                writer.writePath(key)
-            }
+        var writer = ByteWriter(capacity: key.bytes.count + 33)
+        writer.writePacket { writer in
+            writer.writeReplyHeader(xid: -1, zxid: Int64(revision.rawValue))
+            writer.writeInt(type.rawValue)
+            // The state of the connection: SyncConnected.
+            writer.writeInt(3)
+            writer.writePath(key)
         }
-        bufferedBytes += key.bytes.count + 32
+        connection.send(notification: writer.bytes, of: revision)
+        bufferedBytes += writer.count
         counters.notifications += 1
         counters.packetsSent += 1
         markDirty(connection)

@@ -67,7 +67,14 @@ extension ZooKeeperFrontEnd {
             connection.queue[indices.lowerBound].result = .applied([])
             connection.deservesRenewal = false
         case (.outcome(let outcome), .write) where outcome.znodeResults.count == count:
-            for (index, result) in zip(indices, outcome.znodeResults) { connection.queue[index].result = result }
+            var revision = outcome.revision.rawValue
+            for (index, result) in zip(indices, outcome.znodeResults).reversed() {
+                (connection.queue[index].result, connection.queue[index].revision) = (result, Revision(revision))
+                guard case .applied = result, case .write(let steps, _) = connection.queue[index].request else {
+                    continue
+                }
+                if steps.contains(where: { $0.code != .check }) { revision -= 1 }
+            }
         default: close(connection, .closing)
         }
     }

@@ -149,6 +149,7 @@ package final class ZooKeeperFrontEnd {
             connection.queue.removeFirst()
             connection.queuedBytes -= pending.bytesCount
             if connection.queue.isEmpty { connection.queue = [] }
+            if connection.queue.first?.revision == nil { connection.releaseNotifications() }
             parse(connection, member)
         }
         if connection.queue.isEmpty, connection.hasInputEnded || isStopping { close(connection, .closing) }
@@ -216,6 +217,7 @@ package final class ZooKeeperFrontEnd {
             return false
         }
         guard mayReply(on: connection) else { return false }
+        connection.releaseNotifications(through: pending.revision)
         let before = connection.output.count
         answer(pending, on: connection, member)
         let added = max(connection.output.count - before, 0)
@@ -267,6 +269,7 @@ package final class ZooKeeperFrontEnd {
         guard connection.stage != .closed else { return }
         if connection.stage == .open { connection.heardAt = now }
         (connection.stage, connection.input, connection.queue, connection.queuedBytes) = (stage, ByteQueue(), [], 0)
+        connection.releaseNotifications()
         if stage == .closed { connection.output = ByteQueue() }
         watches.removeAll(of: connection.key)
         markDirty(connection)

@@ -194,8 +194,7 @@ extension Operation {
         case .createSequential(let create): create.parent.isHidden
         case .delete(let delete): delete.key.isHidden
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction,
-            .topic:
+            .transaction, .topic, .expireNodes, .zooKeeper:
             false
         }
     }

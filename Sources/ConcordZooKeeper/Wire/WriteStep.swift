@@ -24,7 +24,9 @@ struct WriteStep {
     private var ttl: Int64 = -1
 
     init(_ code: OpCode, decoding reader: inout JuteReader) throws(ByteError) {
-        (self.code, path) = (code, try reader.readBytes())
+        // Some clients send an empty path as null. ZooKeeper rejects both, with a code that depends on the operation.
+        let acceptsNull = code == .setData || code == .setACL || code == .check
+        (self.code, path) = (code, acceptsNull ? try reader.readOptionalBytes() ?? [] : try reader.readBytes())
         if isCreation || code == .setData { value = try reader.readOptionalBytes() }
         if isCreation || code == .setACL {
             for _ in 0..<(try reader.readCount()) {

@@ -12,10 +12,11 @@ info:
     newlines. A write with `Content-Range` gets 400, and any body with a `Content-Encoding` other than `identity` gets
     415. Both have the code `invalid_request`.
 
-    **Paths** are percent-decoded once. Each component is 1 to 255 bytes of valid UTF-8, is not `.` or `..`, and
+    **Paths** are percent-decoded once. Each component is non-empty, valid UTF-8, is not `.` or `..`, and
     contains no slashes or control characters. A path has at most 64 components and 4096 bytes, and no trailing slash.
     Anything else fails with `invalid_path`. Paths are not Unicode-normalized, so composed and decomposed forms are
-    different paths. `%2F` separates components like `/`, and is not allowed in service and instance names.
+    different paths. `%2F` separates components like `/`, and is not allowed in service and instance names,
+    which have at most 255 bytes.
 
     **Query parameters** that are unknown or repeated are rejected, and the error suggests the closest valid name. A
     flag is written `?raw`, `?raw=true` or `?raw=false`. A plus sign is not decoded as a space. Durations need a unit:

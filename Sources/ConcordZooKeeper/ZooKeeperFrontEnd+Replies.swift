@@ -65,7 +65,7 @@ extension ZooKeeperFrontEnd {
             for (code, path) in reads {
                 let start = writer.count
                 do throws(ZooKeeperError) {
-                    guard start < limit else { throw .quotaExceeded }
+                    guard start < limit, workLeft > -ZooKeeperLimits.multiReadWorkMax else { throw .quotaExceeded }
                     writer.writeMultiHeader(code)
                     try read(code, path, setsWatch: false, on: connection, member, into: &writer)
                 } catch {
@@ -119,20 +119,10 @@ extension ZooKeeperFrontEnd {
             throw error
         }
         let listsChildren = code == .getChildren || code == .getChildren2
-        if listsChildren, node.stat.childrenCount > StateLimits.listedZNodesMax { throw .quotaExceeded }
+        if listsChildren { try writeChildren(of: key, count: node.stat.childrenCount, member, into: &writer) }
         if setsWatch { try watches.add(listsChildren ? .children : .data, on: key, for: connection.key) }
         switch code {
         case .getData: writer.writeBuffer(node.value)
-        case .getChildren, .getChildren2:
-            let start = writer.count
-            var count: Int32 = 0
-            writer.writeInt(0)
-            member.state.forEachChildName(of: key) { name in
-                writer.writeBuffer(name)
-                count += 1
-            }
-            writer.patchInt(count, at: start)
-            workLeft -= Int(count) / 8
         case .getACL:
             write(node.acl, masksDigests: !member.state.grants(node.acl, .admin, on: key, to: caller), into: &writer)
         case .getAllChildrenNumber:
@@ -142,6 +132,17 @@ extension ZooKeeperFrontEnd {
         default: break
         }
         if code != .getChildren, code != .getAllChildrenNumber { writer.writeStat(node.stat) }
+    }
+
+    private func writeChildren(
+        of key: Key, count: UInt64, _ member: borrowing ZooKeeperMember, into writer: inout ByteWriter
+    ) throws(ZooKeeperError) {
+        guard count <= StateLimits.listedZNodesMax else { throw .quotaExceeded }
+        let limit = writer.count + ZooKeeperLimits.listingBytesMax
+        writer.writeInt(Int32(count))
+        member.state.forEachChildName(of: key) { if writer.count <= limit { writer.writeBuffer($0) } }
+        workLeft -= Int(count) / 8
+        guard writer.count <= limit else { throw .quotaExceeded }
     }
 
     private func write(_ acl: ACL, masksDigests: Bool, into writer: inout ByteWriter) {

@@ -298,7 +298,12 @@ package final class ZooKeeperFrontEnd {
                 wake(connection)
             }
             if let reason = member.refusal, connection.attachment != nil { refuse(connection, reason) }
-            guard connection.queue.isEmpty else { continue }
+            if connection.attachment == nil, connection.awaitsBarrier,
+                now - connection.heardAt >= ZooKeeperLimits.connectMilliseconds
+            {
+                refuse(connection, "this member cannot reach a leader")
+            }
+            guard connection.stage == .open, connection.queue.isEmpty else { continue }
             if isStopping { close(connection, .closing) }
             if connection.attachment != nil { _ = isAttached(connection, member) }
         }

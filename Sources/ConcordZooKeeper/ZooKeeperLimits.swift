@@ -3,6 +3,8 @@ package enum ZooKeeperLimits {
     package static let connectionsMax = 10_000
     /// The time allowed for the TLS handshake and the session's start, and for reading the last reply.
     static let greetingMilliseconds: UInt64 = 10_000
+    /// How long a connect request waits for a leader. The client then tries another member.
+    static let connectMilliseconds: UInt64 = 1000
     /// A connect request has 45 bytes. A stranger gets no more memory than this.
     static let greetingBytesMax = 1024
     /// A packet may exceed `value_bytes_max` by this much. Java clients split `setWatches` at 128 KiB of paths.
@@ -14,8 +16,11 @@ package enum ZooKeeperLimits {
     static let stepsBytesMax = 6 << 20
     /// The next request waits until the unsent replies are smaller than this.
     static let outputBytesMax = 1 << 20
-    /// The reads of a `multiRead` fail once its reply has this size.
+    /// The size of the names in a list of children. Java clients accept 1 MiB by default.
+    static let listingBytesMax = 32 << 20
+    /// The further reads of a `multiRead` fail once its reply has this size, or it has done this much work.
     static let multiReadBytesMax = 16 << 20
+    static let multiReadWorkMax = 25_000
     /// The buffers of all connections. Beyond it, the connections with the largest ones are closed.
     package static let bufferedBytesMax = 256 << 20
     /// While the buffers are full, a watcher with this much unsent output is closed instead of notified.

@@ -64,8 +64,8 @@ import Testing
 
     @Test func `length and depth limits are enforced exactly`() {
         func component(_ count: Int) -> String { "/" + String(repeating: "a", count: count) }
-        #expect(written(component(255)) == .success(component(255)))
-        #expect(written(component(256)) == .failure(.componentTooLong))
+        #expect(written(component(4095)) == .success(component(4095)))
+        #expect(written(component(4096)) == .failure(.tooLong))
         let deep = String(repeating: "/a", count: 64)
         #expect(written(deep) == .success(deep))
         #expect(written(deep + "/a") == .failure(.tooDeep))
@@ -74,8 +74,8 @@ import Testing
         #expect(written(long) == .success(long))
         #expect(written(String(long.dropLast(100)) + "/" + String(repeating: "a", count: 100)) == .failure(.tooLong))
         #expect(decoded(String(repeating: "/a", count: 10_000)) == .failure(.tooLong))
-        let encoded = "/" + String(repeating: "%C3%A9", count: 127) + "a"
-        #expect(decoded(encoded) == .success("/" + String(repeating: "é", count: 127) + "a"), "decoded bytes count")
+        let encoded = "/" + String(repeating: "%C3%A9", count: 2047) + "a"
+        #expect(decoded(encoded) == .success("/" + String(repeating: "é", count: 2047) + "a"), "decoded bytes count")
     }
 
     @Test func `paths round-trip through percent-encoding`() throws {
@@ -125,8 +125,8 @@ import Testing
         #expect(check("/jobs", "..") == nil, "the digits make it a name")
         #expect(check("/jobs", "a/b") == .slashInName)
         #expect(check("/jobs", "a\n") == .controlCharacter)
-        #expect(check("/jobs", String(repeating: "a", count: 235)) == nil)
-        #expect(check("/jobs", String(repeating: "a", count: 236)) == .componentTooLong)
+        #expect(check("/jobs", String(repeating: "a", count: 4070)) == nil)
+        #expect(check("/jobs", String(repeating: "a", count: 4071)) == .tooLong)
         #expect(check(String(repeating: "/a", count: 63), "b") == nil)
         #expect(check(String(repeating: "/a", count: 64), "b") == .tooDeep)
     }

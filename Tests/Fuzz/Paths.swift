@@ -81,5 +81,5 @@ private func isWellFormed(_ path: [UInt8]) -> Bool {
     let components = path.dropFirst().split(separator: Key.separator, omittingEmptySubsequences: false)
     let isFree = text.unicodeScalars.allSatisfy { $0.properties.generalCategory != .control }
     return isFree && components.count <= 64
-        && components.allSatisfy { !$0.isEmpty && $0.count <= 255 && ![[0x2E], [0x2E, 0x2E]].contains([UInt8]($0)) }
+        && components.allSatisfy { !$0.isEmpty && ![[0x2E], [0x2E, 0x2E]].contains([UInt8]($0)) }
 }

@@ -12,7 +12,7 @@ package enum PathError: Error, Equatable, Sendable, CaseIterable {
     case notUTF8
     case tooLong
     case tooDeep
-    case componentTooLong
+    case nameTooLong
 
     /// A human-readable explanation of the error and how to fix it.
     package var detail: String {
@@ -27,7 +27,7 @@ package enum PathError: Error, Equatable, Sendable, CaseIterable {
         case .notUTF8: "the path is not valid UTF-8"
         case .tooLong: "the path is longer than \(NodePath.bytesMax) bytes"
         case .tooDeep: "the path has more than \(NodePath.levelsMax) levels"
-        case .componentTooLong: "a component of the path is longer than \(NodePath.componentBytesMax) bytes"
+        case .nameTooLong: "the name is longer than \(NodePath.nameBytesMax) bytes"
         }
     }
 }
@@ -37,7 +37,9 @@ package enum PathError: Error, Equatable, Sendable, CaseIterable {
 package struct NodePath: Hashable, Sendable {
     package static let bytesMax = 4096
     package static let levelsMax = 64
-    package static let componentBytesMax = 255
+    /// The length of a service's or an instance's name. A node's may be longer, because some ZooKeeper programs keep
+    /// their data in names.
+    package static let nameBytesMax = 255
 
     /// The decoded path, such as `/a/b`; empty for the root.
     package let bytes: [UInt8]
@@ -154,7 +156,6 @@ package struct NodePath: Hashable, Sendable {
         case 0: throw isLast ? .trailingSlash : .emptyComponent
         case 1 where path[start] == UInt8(ascii: "."): throw .dotComponent
         case 2 where path[start] == UInt8(ascii: ".") && path[start + 1] == UInt8(ascii: "."): throw .dotComponent
-        case (componentBytesMax + 1)...: throw .componentTooLong
         default: return
         }
     }

@@ -91,6 +91,7 @@ extension Endpoints {
             do throws(PathError) {
                 let decoded = try NodePath(percentEncoded: [UInt8(ascii: "/")] + name).bytes.dropFirst()
                 guard !decoded.contains(Key.separator) else { throw PathError.slashInName }
+                guard decoded.count <= NodePath.nameBytesMax else { throw PathError.nameTooLong }
                 names.append(Array(decoded))
             } catch {
                 throw Problem(.invalidPath, error.detail)

@@ -23,9 +23,9 @@ struct WriteStep {
     private var mode: Mode?
     private var ttl: Int64 = -1
 
-    init(_ code: OpCode, decoding reader: inout JuteReader) throws(ByteError) {
+    init(_ code: OpCode, isInMulti: Bool = false, decoding reader: inout JuteReader) throws(ByteError) {
         // Some clients send an empty path as null. ZooKeeper rejects both, with a code that depends on the operation.
-        let acceptsNull = code == .setData || code == .setACL || code == .check
+        let acceptsNull = !isInMulti && (code == .setData || code == .setACL)
         (self.code, path) = (code, acceptsNull ? try reader.readOptionalBytes() ?? [] : try reader.readBytes())
         if isCreation || code == .setData { value = try reader.readOptionalBytes() }
         if isCreation || code == .setACL {
@@ -41,7 +41,7 @@ struct WriteStep {
 
     /// In a multi, the flags decide the kind of a node. Elsewhere, the op code does.
     init(inMulti code: OpCode, decoding reader: inout JuteReader) throws(ByteError) {
-        try self.init(code, decoding: &reader)
+        try self.init(code, isInMulti: true, decoding: &reader)
         guard isCreation || code == .delete || code == .setData || code == .check else { throw .invalid }
         guard isCreation else { return }
         if mode?.hasTTL == true {

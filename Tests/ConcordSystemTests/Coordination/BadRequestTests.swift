@@ -130,7 +130,7 @@ import Testing
     @Test func `lock requests reject invalid paths, options, leases and tokens`() throws {
         let body = #"{"lease":"\#(other)"}"#
         let paths = [
-            "/a", "a/", "a//b", "..", "a/./b", "%00", "a%0Ab", "%FF", "%zz", String(repeating: "n", count: 256),
+            "/a", "a/", "a//b", "..", "a/./b", "%00", "a%0Ab", "%FF", "%zz", String(repeating: "n", count: 4096),
         ]
         try expectRefused(
             paths.flatMap { path in

@@ -175,7 +175,7 @@ let package = Package(
             "ConcordReplicaTests",
             [
                 "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes",
+                "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI",
             ]),
         tests(
             "ConcordEndpointsTests",

@@ -120,8 +120,7 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
     @Test func `every golden file is covered by a test`() throws {
         let covered = [
             "access-image", "commands", "consensus", "entries", "handshake", "operations", "peer-messages",
-            "state-image",
-            "topics-image",
+            "state-image", "topics-image", "zookeeper-image",
         ]
         #expect(try GoldenFile.names() == covered)
     }

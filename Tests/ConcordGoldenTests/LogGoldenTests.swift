@@ -70,7 +70,7 @@ import Testing
                 .createSequential(
                     CreateSequentialOperation(parent: .root, prefix: [], value: nil, owner: .lease(LeaseID(258))))
             ),
-        ] + coordination + access
+        ] + coordination + access + zooKeeper
 
     private static let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
     private static let coordination: [(name: String, value: ConcordModel.Operation)] = [
@@ -134,6 +134,43 @@ import Testing
         ("revoke a token", .access(.revokeToken([0x74]))),
         ("expire tokens", .access(.expire)),
     ]
+
+    private static let zooKeeper: [(name: String, value: ConcordModel.Operation)] = {
+        let (key, attachment) = (Key(text: "/z"), SessionAttachment(session: LeaseID(5), number: 2))
+        let (container, ttl) = (NodeLifetime(.container, milliseconds: 0), NodeLifetime(.ttl, milliseconds: 258))
+        let identity = ACLIdentity(.digest, Array("u:h".utf8))
+        let acl = ACL([ACL.Entry(.read, identity)]) ?? .open
+        let steps: [ZNodeStep] = [
+            .create(ZNodeCreation(key: key, value: [1], acl: acl, isSequential: true, lifetime: ttl)),
+            .delete(key, version: -1), .setValue(key, nil, version: 3), .setACL(key, .open, version: 4),
+            .check(key, version: 5), .fail(.badArguments), .failToCreate(parent: key),
+        ]
+        var node = ImportedNode(key: key, value: [2])
+        (node.acl, node.createdAt, node.modifiedAt, node.version, node.aclVersion, node.nextSequence) = (
+            acl, 1, 2, 3, 4, 5
+        )
+        return [
+            (
+                "put of a container",
+                .put(PutOperation(key: key, value: nil, owner: container.map(NodeOwner.lifetime) ?? .permanent))
+            ),
+            (
+                "create sequential with a TTL",
+                .createSequential(
+                    CreateSequentialOperation(
+                        parent: key, prefix: [], value: nil, owner: ttl.map(NodeOwner.lifetime) ?? .permanent))
+            ),
+            ("expire nodes", .expireNodes),
+            ("open a session", .zooKeeper(.openSession(ttlMilliseconds: 4000, passwordDigest: digest))),
+            ("resume a session", .zooKeeper(.resumeSession(LeaseID(5), passwordDigest: digest))),
+            ("close a session", .zooKeeper(.closeSession(attachment))),
+            (
+                "write in a session",
+                .zooKeeper(.write(SessionWrite(attachment: attachment, identities: [identity], requests: [steps, []])))
+            ),
+            ("import nodes", .zooKeeper(.importNodes([node], overwrites: true))),
+        ]
+    }()
 
     @Test func `operations match their golden bytes`() throws {
         let golden = try GoldenFile("operations")

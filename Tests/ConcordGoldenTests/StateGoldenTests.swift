@@ -133,14 +133,42 @@ import Testing
         }
     }
 
+    /// A session, an ephemeral node with an ACL that was written twice, a TTL node and the attributes of the root.
+    private static var zooKeeperState: StateMachine {
+        var state = StateMachine()
+        state.beginEntry(epoch: Epoch(1), clock: 5)
+        let (key, acl) = (Key(text: "/e"), ACL([ACL.Entry(.write, .anyone)]) ?? .open)
+        let steps: [ZNodeStep] = [
+            .create(ZNodeCreation(key: key, value: [1], acl: acl, isEphemeral: true)), .setValue(key, [2], version: 0),
+            .create(ZNodeCreation(key: Key(text: "/t"), value: nil, lifetime: NodeLifetime(.ttl, milliseconds: 258))),
+            .setValue(.root, [3], version: 0),
+        ]
+        let write = SessionWrite(attachment: .init(session: LeaseID(1), number: 1), identities: [], requests: [steps])
+        let operations: [Operation] = [
+            .raiseFeatureLevel(3),
+            .zooKeeper(.openSession(ttlMilliseconds: 4000, passwordDigest: [UInt8](repeating: 7, count: 32))),
+            .zooKeeper(.write(write)),
+        ]
+        for operation in operations { _ = state.apply(Command(operation: operation, wallMilliseconds: 1000)) }
+        return state
+    }
+
+    @Test func `an image with a ZooKeeper session matches its golden bytes`() throws {
+        try GoldenFile("zookeeper-image").verify(
+            [("session", Self.zooKeeperState.stateHash)], write: { _ in image(of: Self.zooKeeperState) }
+        ) { bytes in
+            var reader = StateImageReader()
+            try reader.read(bytes)
+            return try reader.finish().stateHash
+        }
+    }
+
     @Test func `the golden state contains every kind of record`() {
-        var writer = StateImageWriter(StateGoldenTests.state(level: 3))
         var kinds: Set<UInt8> = []
-        while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
-        writer = StateImageWriter(Self.topicsState)
-        while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
-        writer = StateImageWriter(Self.accessState)
-        while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
+        for state in [Self.state(level: 3), Self.topicsState, Self.accessState, Self.zooKeeperState] {
+            var writer = StateImageWriter(state)
+            while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }
+        }
         let known = knownKinds { kind throws(ByteError) in
             var reader = StateImageReader()
             do throws(StateImageError) {

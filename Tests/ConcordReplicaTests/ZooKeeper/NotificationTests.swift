@@ -1,0 +1,84 @@
+import ConcordBytes
+import ConcordModel
+import ConcordState
+import ConcordZooKeeper
+import Testing
+
+/// The watches of ZooKeeper clients. Event types: 1 created, 2 deleted, 3 data changed, 4 children changed.
+@Suite struct ZooKeeperNotificationTests {
+    let harness = ZooKeeperHarness()
+
+    private func put(_ path: String) {
+        harness.apply(.put(PutOperation(key: Key(text: path), value: [], createsParents: true)))
+    }
+
+    @Test func `a one-shot watch fires once, also for a write over HTTP`() {
+        let client = harness.connect(at: harness.follower)
+        #expect(harness.call(client, .read(.exists, "/a", watches: true))?.error == -101)
+        put("/a")
+        put("/a")
+        #expect(client.takePackets().map(\.summary) == ["event 1 /a"])
+        #expect(harness.frontEnds[harness.follower].watchesCount == 0)
+    }
+
+    @Test func `persistent and recursive watches stay until they are removed`() {
+        let (persistent, recursive) = (harness.connect(at: 0), harness.connect(at: 1))
+        _ = (harness.call(persistent, .path(.addWatch, "/a", 0)), harness.call(recursive, .path(.addWatch, "/a", 1)))
+        put("/a/b/c")
+        put("/ab")
+        put("/a")
+        #expect(persistent.takePackets().map(\.summary) == ["event 1 /a", "event 4 /a", "event 3 /a"])
+        #expect(
+            recursive.takePackets().map(\.summary) == ["event 1 /a", "event 1 /a/b", "event 1 /a/b/c", "event 3 /a"])
+        #expect([4, 5, 5].map { harness.call(recursive, .path(.removeWatches, "/a", $0))?.error } == [-121, 0, -121])
+        put("/a")
+        #expect(recursive.takePackets().isEmpty)
+    }
+
+    @Test func `several watches of a connection on one node give one notification, and only one-shots are used up`() {
+        let client = harness.connect(at: 0)
+        put("/a")
+        client.send(
+            .read(.getData, "/a", watches: true), .read(.getChildren, "/a", watches: true), .path(.addWatch, "/a", 0))
+        harness.pass(10)
+        harness.apply(.delete(DeleteOperation(key: Key(text: "/a"))))
+        #expect(client.takePackets().map(\.summary) == ["reply 1", "reply 2", "reply 3", "event 2 /a"])
+        #expect(harness.frontEnds[0].watchesCount == 1)
+    }
+
+    @Test func `notifications and the replies to pipelined writes come in the order of the changes`() {
+        let client = harness.connect(at: harness.follower)
+        _ = harness.call(client, .path(.addWatch, "/", 1))
+        client.send(.create("/a"), .create("/a"), .create("/b"))
+        harness.pass(10)
+        #expect(client.takePackets().map(\.summary) == ["event 1 /a", "reply 2", "reply 3", "event 1 /b", "reply 4"])
+    }
+
+    @Test func `a watcher misses nothing when the history keeps no events`() {
+        harness.apply(.changeSettings([SettingValue(.historyBytesMax, 0)]))
+        let (watcher, writer) = (harness.connect(at: 0), harness.connect(at: 1))
+        _ = harness.call(watcher, .path(.addWatch, "/", 1))
+        for number in 0..<20 {
+            writer.send(.create("/\(number)"))
+            if number % 3 == 0 { harness.pass(3) }
+        }
+        harness.pass(10)
+        #expect(watcher.takePackets().map(\.text) == (0..<20).map { "/\($0)" })
+    }
+
+    @Test func `a watcher is not told about a node that it may not read`() {
+        let (watcher, owner) = (harness.connect(at: 0), harness.connect(at: 0))
+        _ = harness.call(watcher, .path(.addWatch, "/", 1))
+        owner.send(.auth("u:p"), .create("/secret", scheme: "auth"), .create("/public"))
+        harness.pass(10)
+        #expect(watcher.takePackets().map(\.summary) == ["event 1 /public"])
+    }
+
+    @Test func `a connection's watches end with it`() {
+        let client = harness.connect(at: 0)
+        _ = harness.call(client, .path(.addWatch, "/", 1))
+        #expect(harness.frontEnds[0].watchesCount == 1)
+        harness.frontEnds[0].remove(client.connection)
+        #expect(harness.frontEnds[0].watchesCount == 0 && harness.frontEnds[0].connectionsCount == 0)
+    }
+}

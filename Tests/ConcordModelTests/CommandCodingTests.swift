@@ -131,7 +131,7 @@ import Testing
             }
             expectOneMeaning(body, seed: seed)
             // A valid header lets the random bytes reach deeper into the decoder.
-            let kind = UInt8([1, 2, 3, 4, 16, 17][Int(random.below(6))])
+            let kind = UInt8([1, 2, 3, 4, 16, 17, 48, 51, 52, 53][Int(random.below(10))])
             let operation = [kind, UInt8(body.count), 0, 0, 0] + body
             if let decoded = try? decodedOperation(operation) {
                 #expect(encoded(decoded) == operation, "seed \(seed)")

@@ -24,7 +24,9 @@ struct SampleCommands {
     }
 
     mutating func operation() -> Operation {
-        switch random.below(13) {
+        switch random.below(17) {
+        case 13: .expireNodes
+        case 14...16: .zooKeeper(zooKeeperOperation())
         case 8: .lease(leaseOperation())
         case 9: .lock(lockOperation())
         case 10: .pathGuard(random.chance(percent: 50) ? .set(key(), lock: key()) : .remove(key()))
@@ -73,12 +75,67 @@ struct SampleCommands {
     private mutating func lease() -> LeaseID { LeaseID(number() | 1) }
 
     private mutating func owner() -> NodeOwner {
-        switch random.below(3) {
+        switch random.below(4) {
         case 0: .unspecified
         case 1: .permanent
+        case 2: lifetime().map(NodeOwner.lifetime) ?? .permanent
         default: .lease(lease())
         }
     }
+
+    private mutating func lifetime() -> NodeLifetime? {
+        NodeLifetime(random.chance(percent: 50) ? .container : .ttl, milliseconds: number())
+    }
+
+    mutating func zooKeeperOperation() -> ZooKeeperOperation {
+        let digest = bytes(ZNodeLimits.passwordDigestBytes...ZNodeLimits.passwordDigestBytes)
+        let attachment = SessionAttachment(session: lease(), number: number())
+        switch random.below(8) {
+        case 0: return .openSession(ttlMilliseconds: number(), passwordDigest: digest)
+        case 1: return .resumeSession(lease(), passwordDigest: digest)
+        case 2: return .closeSession(attachment)
+        case 3, 4:
+            return .importNodes((0..<random.below(3)).map { _ in importedNode() }, overwrites: random.below(2) == 0)
+        default:
+            let identities = (0..<random.below(3)).map { _ in
+                ACLIdentity(ACLIdentity.Scheme.allCases[Int(random.below(5))], bytes(0...12))
+            }
+            let requests = (0..<random.below(4)).map { _ in (0..<random.below(3)).map { _ in znodeStep() } }
+            return .write(SessionWrite(attachment: attachment, identities: identities, requests: requests))
+        }
+    }
+
+    mutating func znodeStep() -> ZNodeStep {
+        switch random.below(7) {
+        case 0:
+            .create(
+                ZNodeCreation(
+                    key: key(), value: value(), acl: acl(), isSequential: random.chance(percent: 50),
+                    isEphemeral: random.chance(percent: 50), lifetime: lifetime()))
+        case 1: .delete(key(), version: version())
+        case 2: .setValue(key(), value(), version: version())
+        case 3: .setACL(key(), acl(), version: version())
+        case 4: .check(key(), version: version())
+        case 5: .fail(random.chance(percent: 50) ? .badArguments : .invalidACL)
+        default: .failToCreate(parent: key())
+        }
+    }
+
+    private mutating func importedNode() -> ImportedNode {
+        var node = ImportedNode(key: key(), value: value())
+        (node.acl, node.lifetime, node.createdAt, node.modifiedAt) = (acl(), lifetime(), number(), number())
+        (node.version, node.aclVersion, node.nextSequence) = (version(), version(), number() >> 32)
+        return node
+    }
+
+    private mutating func acl() -> ACL {
+        let entries = (0..<random.below(3)).map { _ in
+            ACL.Entry(.init(rawValue: UInt32(random.below(64))), ACLIdentity(.sasl, bytes(0...12)))
+        }
+        return ACL(entries) ?? .open
+    }
+
+    private mutating func version() -> Int32 { Int32(truncatingIfNeeded: number()) &- 1 }
 
     private mutating func leaseOperation() -> LeaseOperation {
         switch random.below(3) {

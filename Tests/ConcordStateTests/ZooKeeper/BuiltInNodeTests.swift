@@ -54,7 +54,11 @@ import Testing
         }
         #expect(machine.node("/")?.childrenCount == 2 && machine.descendantsCount(of: .root) == 5)
         #expect(client.children("/") == ["a", "b", "zookeeper"])
-        #expect(machine.nodesCount == 2)
+    }
+
+    @Test mutating func `the root's value does not count as a node`() {
+        client.run(.set("/", "1"))
+        #expect(client.machine.nodesCount == 0)
     }
 
     @Test mutating func `service instances are out of reach`() {
@@ -70,7 +74,7 @@ import Testing
         }
         #expect(client.machine.stateHash == hash && client[path] == nil && client.readError(path) == .noNode)
         #expect(client.children("services/web").isEmpty && client.children("/") == ["zookeeper"])
-        #expect(["/", "services"].map { client.machine.descendantsCount(of: Key(text: $0)) } == [3, 0])
+        #expect(client.machine.descendantsCount(of: .root) == 3 && client.readError("services") == .noNode)
         #expect(client.machine.ephemeralNodes(of: LeaseID(1)).isEmpty && client.changes(after: 1) == [])
     }
 }

@@ -64,7 +64,7 @@ import Testing
             { $0.machine.transact([.put("/t")]) }, { $0.run(.check("/t")) }, { $0.run(.setACL("/t", .open)) },
             { $0.machine.put("/t", condition: .absent) },
         ]
-        let deadlines = zip(1..., actions).map { clock, action in
+        let deadlines = zip(UInt64(1)..., actions).map { clock, action in
             client.advance(to: clock)
             action(&client)
             return client.machine.nextNodeDeadline
@@ -120,11 +120,11 @@ import Testing
         #expect(client.machine.nextNodeDeadline == 9)
     }
 
-    @Test mutating func `an expiry empties containers like any other removal`() {
+    @Test mutating func `an expiry takes the containers that it empties along`() {
         client.run(.create("/a", lifetime: .container(9)), .create("/a/b", lifetime: .container()))
         client.run(.create("/a/b/t", lifetime: .ttl(5)))
         #expect(client.expire(at: 100) == ["/a/b/t", "/a/b"] && client.machine.nextNodeDeadline == 109)
-        #expect(client.events(after: 4) == ["5 delete /a/b/t ttl", "6 delete /a/b container"])
+        #expect(client.events(after: 4) == ["5 delete /a/b/t ttl", "5 delete /a/b container"])
     }
 
     @Test mutating func `a container survives a command that replaces its last child`() {
@@ -156,7 +156,9 @@ import Testing
         #expect(client.expire(at: 0).count == 1)
     }
 
-    @Test mutating func `an expiry removes at most 500 nodes even if containers cascade`() {
+    @Test(arguments: [0, 1])
+    mutating func `an expiry removes at most 500 nodes even if containers cascade`(others: Int) {
+        client.write((0..<others).map { [.create("/t\($0)", lifetime: .ttl(1))] })
         client.write((0..<400).map { [.create("/c\($0)", lifetime: .container())] })
         client.write((0..<400).map { [.create("/c\($0)/t", lifetime: .ttl(5))] })
         #expect(client.expire(at: 5).count == 500)

@@ -158,14 +158,27 @@ import Testing
         #expect(client["/a"] == expected && client.changes(after: 3) == ["4 valueChanged /a"])
     }
 
+    @Test(arguments: [NodeOwner.unspecified, .lifetime(.ttl(5))])
+    mutating func `a transaction that deletes and recreates a node yields a new node or a newer version`(
+        owner: NodeOwner
+    ) throws {
+        client.run(.create("/a", acl: .anyone([.read, .write])), .set("/a"))
+        let old = try #require(client["/a"])
+        client.machine.transact([.delete("/a"), .put("/a", owner: owner)])
+        let new = try #require(client["/a"])
+        let isNew = new.stat.createRevision > old.stat.createRevision
+        #expect(new.stat.version == (isNew ? 0 : 2) && new.acl == (isNew ? .open : old.acl))
+        #expect(new.stat.createdAt == (isNew ? 0 : old.stat.createdAt))
+    }
+
     @Test mutating func `a node that is too large or too deep is a bad argument`() {
         client.run(.create("/a", "123"), .create("/a/b"))
         let limits = [SettingValue(.valueBytesMax, 3), SettingValue(.keyBytesMax, 11), SettingValue(.keyLevelsMax, 2)]
         client.send(.changeSettings(limits))
         let errors = client.errors(
-            .create("/b", "1234"), .set("/a", "1234"), .set("/", "1234"), .create("/12345678901"),
+            .create("/b", "1234"), .set("/a", "1234"), .create("/12345678901"),
             .create("/x", isSequential: true), .create("/a/b/c"))
-        #expect(errors == Array(repeating: .badArguments, count: 6))
+        #expect(errors == Array(repeating: .badArguments, count: 5))
         client.run(.create("/1234567890", "123"), .create("/", isSequential: true))
     }
 

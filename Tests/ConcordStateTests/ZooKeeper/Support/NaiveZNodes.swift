@@ -6,7 +6,7 @@ struct NaiveZNodes {
     struct Entry {
         var node: ZNode
         var lifetime: NodeLifetime?
-        /// Whether a ZooKeeper client has written the node, after which its times are recorded.
+        /// Times are recorded once a ZooKeeper client has written the node or it has been given a lifetime.
         var hasTimes = false
         var childrenCreated: UInt64 = 0
         /// The cluster clock at the last write of the value, and at the last removal of a child.
@@ -107,6 +107,7 @@ struct NaiveZNodes {
                 return false
             }
             if lease != nil, stat.childrenCount > 0 { return false }
+            if put.owner.lifetime != nil { nodes[put.key]!.hasTimes = true }
             write(put.key, put.value)
         } else {
             let parent = put.key.parent!
@@ -115,7 +116,7 @@ struct NaiveZNodes {
                 else { return false }
             }
             guard nodes[parent]?.node.stat.lease == nil else { return false }
-            insert(put.key, put.value)
+            insert(put.key, put.value, hasTimes: put.owner.lifetime != nil)
         }
         if put.owner != .unspecified {
             (nodes[put.key]!.node.stat.lease, nodes[put.key]!.lifetime) = (lease, put.owner.lifetime)
@@ -156,10 +157,9 @@ struct NaiveZNodes {
             let key = new.isSequential ? Key(new.key.bytes + digits) : new.key
             guard nodes[key] == nil else { throw .nodeExists }
             guard parent.node.stat.lease == nil else { throw .noChildrenForEphemerals }
-            insert(key, new.value)
+            insert(key, new.value, hasTimes: true)
             var entry = nodes[key]!
-            (entry.node.acl, entry.hasTimes, entry.lifetime) = (new.acl, true, new.isEphemeral ? nil : new.lifetime)
-            (entry.node.stat.createdAt, entry.node.stat.modifiedAt) = (wallMilliseconds, wallMilliseconds)
+            (entry.node.acl, entry.lifetime) = (new.acl, new.isEphemeral ? nil : new.lifetime)
             entry.node.stat.lease = new.isEphemeral ? session.attachment.session : nil
             nodes[key] = entry
             return key
@@ -193,11 +193,13 @@ struct NaiveZNodes {
 
     // MARK: Changes to the dictionary
 
-    private mutating func insert(_ key: Key, _ value: [UInt8]?) {
+    private mutating func insert(_ key: Key, _ value: [UInt8]?, hasTimes: Bool) {
         var stat = ZNodeStat()
         (stat.createRevision, stat.valueRevision, stat.childRevision) = (revision + 1, revision + 1, revision + 1)
         stat.valueCount = value?.count ?? 0
-        nodes[key] = Entry(node: ZNode(value: value?[...], stat: stat, acl: .open), writtenAt: clock)
+        if hasTimes { (stat.createdAt, stat.modifiedAt) = (wallMilliseconds, wallMilliseconds) }
+        nodes[key] = Entry(
+            node: ZNode(value: value?[...], stat: stat, acl: .open), hasTimes: hasTimes, writtenAt: clock)
         nodes[key.parent!]!.childrenCreated += 1
         countChild(of: key.parent!, by: 1)
         record(key, .created, .client)

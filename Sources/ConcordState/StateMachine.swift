@@ -48,8 +48,8 @@ package struct StateMachine: Sendable {
 
     package var isAccessEnabled: Bool { accessTable.isEnabled }
 
-    /// The number of nodes, excluding the root.
-    package var nodesCount: UInt64 { tree.nodes.count - 1 }
+    /// The number of nodes, excluding the root and the hidden node for its value.
+    package var nodesCount: UInt64 { tree.nodes.count - (tree.uncountedNodes > 0 && tree.rootRecord != nil ? 2 : 1) }
 
     /// The oldest revision whose events are all retained; `revision + 1` if all events have been evicted.
     package var historyFloor: Revision { Revision(tree.history.floor) }
@@ -104,7 +104,7 @@ extension StateMachine {
 
     /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.
     private mutating func removeEmptiedContainers(after command: Command) {
-        guard nextNodeDeadline == 0 else { return }
+        guard nextNodeDeadline == 0, command.operation != .expireNodes else { return }
         enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: command.wallMilliseconds))
     }
 

@@ -18,8 +18,11 @@ extension Tree {
             guard let node = target.nodes.record(key.bytes) else { continue }
             let (value, lease, attributes) = (node.body.value, node.body.lease, node.body.attributes)
             if let location = nodes.find(key.bytes) {
+                let owner = attributes?.lifetime.map(NodeOwner.lifetime) ?? .permanent
+                let attributes = NodeAttributes.forReplacing(nodes[location], owner: owner, change)
                 replace(location, key, value: value, lease: lease, attributes: attributes, change)
             } else {
+                let attributes = attributes?.lifetime.map { NodeAttributes(lifetime: $0, change) }
                 create(key, value: value, lease: lease, attributes: attributes, isCounted: node.isCounted, change)
             }
         }

@@ -53,6 +53,15 @@ struct NodeAttributes: Equatable, Sendable {
         valueVersion &+= 1
     }
 
+    /// Returns whether the change to `new` is one of the ACL alone.
+    func changesOnlyACL(becoming new: NodeAttributes?) -> Bool {
+        new?.valueRevision == valueRevision && new?.valueVersion == valueVersion && new?.aclVersion != aclVersion
+    }
+
+    func restartsCountdown(becoming new: NodeAttributes?) -> Bool {
+        new?.lifetime != lifetime || lifetime?.kind == .ttl && !changesOnlyACL(becoming: new)
+    }
+
     var encodedCount: Int { 45 + (lifetime == nil ? 0 : 8) + acl.bytes.count }
 
     func encode(into writer: inout ByteWriter) {

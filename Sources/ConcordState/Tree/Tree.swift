@@ -114,7 +114,10 @@ extension Tree {
         digest = digest &- old.digest &+ new.digest
         bytes = bytes - old.countedBytes + new.countedBytes
         nodes.update(location) { $0 = new }
-        if old.body.hasAttributes || attributes != nil { updateDeadline(of: key, change) }
+        if old.body.hasAttributes || attributes != nil, NodeAttributes(of: old).restartsCountdown(becoming: attributes)
+        {
+            updateDeadline(of: key, change)
+        }
 
         var event = HistoryEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: new.body, before: old.body,

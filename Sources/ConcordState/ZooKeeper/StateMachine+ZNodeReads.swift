@@ -82,7 +82,12 @@ extension StateMachine {
             let kind: ZNodeChange.Kind =
                 event.isDeletion ? .deleted : event.isCreation && !key.isRoot ? .created : .valueChanged
             // A change of the ACL alone fires no watch.
-            if kind == .valueChanged, let attributes, attributes.valueRevision != event.revision { return nil }
+            if kind == .valueChanged, let attributes,
+                attributes.valueRevision != event.revision
+                    || event.before?.attributes?.changesOnlyACL(becoming: attributes) == true
+            {
+                return nil
+            }
             return ZNodeChange(kind: kind, key: key, revision: Revision(event.revision), acl: attributes?.acl ?? .open)
         }
     }

@@ -14,7 +14,9 @@ func fuzz(_ input: [UInt8]) {
         return precondition(connection.stage == .closing && fixture.state.revision == revision, "a word stays open")
     }
     let packets = ZooKeeperFixture.takePackets(of: connection)
-    precondition(fixture.state.revision == revision || !packets.isEmpty, "the state changed without a session")
+    var reader = JuteReader(input)
+    let asksForSession = (try? reader.readBytes()).map { $0.count >= 28 && $0[16..<24].allSatisfy { $0 == 0 } } ?? false
+    precondition(fixture.state.revision == revision || asksForSession, "the state changed without a session")
     precondition(packets.first.map { $0.count == 36 || $0.count == 37 } ?? true, "the first reply is not a session")
     precondition(!packets.isEmpty || connection.input.count <= 1028, "a stranger holds too much memory")
 }

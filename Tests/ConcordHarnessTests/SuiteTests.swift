@@ -15,8 +15,8 @@ import Testing
         let rows = ListCommand(try parse("list")).run().output.split(separator: "\n").filter { !$0.hasPrefix("-") }
         let listed = Set(rows.map { String($0.prefix { $0 != " " }) })
         let quick = SuitePlan.runs(of: "quick", seed: 1).flatMap { $0.nemeses + [$0.workload] }
-        // These three pick among other faults.
-        #expect(Set(quick + ["kill", "partition", "clock"]) == listed)
+        // This one picks among other faults.
+        #expect(Set(quick + ["clock"]) == listed)
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         #expect(Set(Dictionary(grouping: singles, by: \.workload).values.map(\.count)) == [3])
@@ -28,13 +28,20 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("77", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("80", []), ("upgrade", []),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {
         let outcome = SuiteCommand(try parse("suite full --seed 1 --dry-run --only \(only)")).run()
         let lines = outcome.output.split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
         for words in lines { _ = try parse(words.dropFirst().dropLast(2).joined(separator: " ")) }
         #expect(lines.compactMap(\.last) == numbers && (outcome.code == .usage) == numbers.isEmpty)
+    }
+
+    @Test func `the ZooKeeper workload never runs with old builds`() throws {
+        let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) + SuitePlan.runs(of: "quick", seed: $0) }
+        #expect(!runs.contains { $0.workload == "zookeeper" && $0.nemeses.contains("upgrade") })
+        let outcome = RunCommand(try parse("run --workload zookeeper --nemesis upgrade")).run()
+        #expect(outcome.code == .usage && outcome.error.contains("old builds"))
     }
 
     @Test(arguments: 3...9) func `in a ring each member reaches a majority of its own`(count: Int) {

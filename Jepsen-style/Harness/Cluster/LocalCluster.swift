@@ -8,6 +8,7 @@ package final class LocalCluster: Sendable {
         package let name: String
         package let clientPort: UInt16
         let peerPort: UInt16
+        let zooKeeperPort: UInt16
     }
 
     private struct Member {
@@ -57,11 +58,11 @@ package final class LocalCluster: Sendable {
     }
 
     init(_ count: Int, target: any Target, directory: String, clock: MemberClock?, hasFaultyDisks: Bool) throws {
-        reservation = try LocalCluster.reservePorts(2 * count)
+        reservation = try LocalCluster.reservePorts(3 * count)
         let base = reservation.port
         addresses = (1...UInt16(count)).map { (number: UInt16) in
-            let port = base + 2 * number
-            return MemberAddress(name: "m\(number)", clientPort: port - 1, peerPort: port)
+            let port = base + 3 * number
+            return MemberAddress(name: "m\(number)", clientPort: port - 2, peerPort: port - 1, zooKeeperPort: port)
         }
         self.target = target
         self.directory = directory

@@ -14,7 +14,10 @@ package struct RunCommand {
             let adapter = try Self.adapter(arguments)
             let workload = try Workloads.named(options.workload, on: adapter)
             let target: any Target =
-                try adapter ?? ConcordTarget(program: Self.server(options.program), snapshotAfter: "32KiB")
+                try adapter
+                ?? ConcordTarget(
+                    program: Self.server(options.program), snapshotAfter: "32KiB",
+                    servesZooKeeper: workload is ZooKeeperWorkload)
             let skipped = options.skipImpossibleFaults(adapter: adapter)
             guard skipped.isEmpty || !options.nemeses.isEmpty else {
                 throw RunError("no fault can be injected: " + skipped.joined(separator: "; "))
@@ -41,6 +44,9 @@ package struct RunCommand {
             throw RunError("--nemesis must not repeat a kind or combine 'none' with others")
         }
         let workload = arguments[RunDeclaration.workload]
+        guard workload != "zookeeper" || !names.contains("upgrade") else {
+            throw RunError("the workload 'zookeeper' cannot run with 'upgrade', because old builds do not support it")
+        }
         let clientsCount = arguments[RunDeclaration.clients] ?? RunOptions.defaultClients(of: workload)
         guard clientsCount >= Workloads.clientsMin(workload) else {
             throw RunError("the workload '\(workload)' needs at least \(Workloads.clientsMin(workload)) clients")

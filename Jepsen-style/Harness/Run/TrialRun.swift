@@ -115,7 +115,8 @@ struct TrialRun {
     private func client(_ index: Int) -> WorkloadClient {
         WorkloadClient(
             index, of: options.clientsCount + 1, ports: cluster.addresses.map(\.clientPort), recorder: recorder,
-            seed: options.seed, pause: .seconds(Double(options.clientsCount) / Double(options.rate)))
+            seed: options.seed, pause: .seconds(Double(options.clientsCount) / Double(options.rate)),
+            zooKeeperPorts: cluster.addresses.map(\.zooKeeperPort))
     }
 
     private func startClients(until end: RunSignal, recovered: RunSignal) -> RunThreads {

@@ -6,7 +6,7 @@ enum SuiteDeclaration {
     static let jobs = Flag("jobs", short: "j", .integer(in: 1...64), default: "1", help: "How many runs at a time.")
     static let only = OptionalFlag(
         "only", .list(of: .text),
-        help: "Selects runs by number (7), range (1-36), workload, fault or name (lock-pause).")
+        help: "Selects runs by number (7), range (1-39), workload, fault or name (lock-pause).")
     static let time = OptionalFlag(
         "time", short: "t", .duration(in: .seconds(1)...(.seconds(86_400))),
         help: "The length of each run; by default 10s for quick and 60s for full.")
@@ -17,7 +17,7 @@ enum SuiteDeclaration {
     static let command = CommandDeclaration(
         "suite", summary: "Runs every workload and every fault.",
         discussion: """
-            'quick' has 12 short runs. 'full' runs each workload with three faults in turn, and then 40 random pairs \
+            'quick' has 13 short runs. 'full' runs each workload with three faults in turn, and then 40 random pairs \
             of faults. Each result is printed with the command that repeats it.
             """,
         arguments: [name],
@@ -28,7 +28,7 @@ enum SuiteDeclaration {
         ],
         examples: [
             .init("suite quick", "Everything once"),
-            .init("suite full --jobs 4 --seed 1", "76 runs of a minute, four at a time"),
+            .init("suite full --jobs 4 --seed 1", "79 runs of a minute, four at a time"),
             .init("suite full --only lock,power-all", "The runs with locks or power cuts"),
         ])
 

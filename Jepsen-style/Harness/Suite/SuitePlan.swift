@@ -9,12 +9,12 @@ package enum SuitePlan {
         var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }
     }
 
-    /// Every workload once, and every specific fault once.
+    /// Every workload once, and every specific fault at least once.
     private static let quick: KeyValuePairs = [
         "register": "leader-alone power-all", "tree": "membership delay", "append": "kill-majority loss",
         "counter": "upgrade reset", "set": "rot disk-slow", "queue": "fsync one-way", "lock": "pause clock-rate",
         "lease": "clock-jump bridge cpu", "watch": "kill-all ring", "topic": "disk-full slow-link power-one",
-        "service": "disk-hang halves descriptors", "mix": "kill-one restart",
+        "service": "disk-hang halves descriptors", "mix": "kill-one restart", "zookeeper": "kill pause partition",
     ]
 
     /// Each fault gets a run of its own. `upgrade` needs a workload that old builds support.
@@ -24,6 +24,7 @@ package enum SuitePlan {
         "set": "power-all fsync disk-full", "queue": "halves power-one cpu", "lock": "pause ring clock-rate",
         "lease": "clock-jump kill-one disk-hang", "watch": "kill bridge slow-link",
         "topic": "one-way power-all restart", "service": "delay descriptors kill", "mix": "partition clock membership",
+        "zookeeper": "kill pause partition",
     ]
 
     private static let pairsCount = 40

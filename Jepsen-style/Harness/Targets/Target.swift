@@ -41,6 +41,8 @@ struct ConcordTarget: Target {
     let program: String
     /// A low threshold makes even short runs take snapshots.
     var snapshotAfter = "1MiB"
+    /// Only the workload that needs the listener asks for it, because older builds do not know its flags.
+    var servesZooKeeper = false
     var arguments: [String] = []
 
     func command(for member: MemberLaunch) -> [String] {
@@ -58,6 +60,10 @@ struct ConcordTarget: Target {
             command += ["--join", urls]
         }
         if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }
+        if servesZooKeeper {
+            command += ["--zookeeper-listen", "127.0.0.1:\(member.address.zooKeeperPort)"]
+            command += ["--zookeeper-session-min", "1s"]
+        }
         return command + arguments
     }
 

@@ -23,6 +23,7 @@ package final class WorkloadClient {
     package var random: RunRandom
     let recorder: HistoryRecorder
     private let ports: [UInt16]
+    private let zooKeeperPorts: [UInt16]
     /// Includes the client that sets up the run.
     package let clientsCount: Int
     private let http = HTTPClient()
@@ -43,12 +44,15 @@ package final class WorkloadClient {
 
     /// - Parameter ports: the members' client ports.
     /// - Parameter pause: the mean pause before each operation.
+    /// - Parameter zooKeeperPorts: in the same order as `ports`.
     package init(
-        _ index: Int, of clientsCount: Int, ports: [UInt16], recorder: HistoryRecorder, seed: UInt64, pause: Duration
+        _ index: Int, of clientsCount: Int, ports: [UInt16], recorder: HistoryRecorder, seed: UInt64, pause: Duration,
+        zooKeeperPorts: [UInt16] = []
     ) {
         self.index = index
         self.clientsCount = clientsCount
         self.ports = ports
+        self.zooKeeperPorts = zooKeeperPorts
         self.recorder = recorder
         self.pause = pause
         random = RunRandom(seed: seed, stream: UInt64(index) + 1000)
@@ -65,6 +69,14 @@ package final class WorkloadClient {
     }
 
     package func port(_ member: Int) -> UInt16 { ports[member % ports.count] }
+
+    /// The ZooKeeper port of the member that has the client port `port`.
+    func zooKeeperPort(of port: UInt16) -> UInt16 {
+        guard let found = zip(ports, zooKeeperPorts).first(where: { $0.0 == port }) else {
+            preconditionFailure("the client does not know the member's ZooKeeper port")
+        }
+        return found.1
+    }
 
     package var membersCount: Int { ports.count }
 

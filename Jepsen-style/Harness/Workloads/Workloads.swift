@@ -12,11 +12,12 @@ enum Workloads {
         "watch": "watchers follow changes and resume at any member",
         "topic": "publishers and subscribers of one topic",
         "service": "instances are registered, drained, taken over and looked up",
-        "mix": "all but tree, on one cluster",
+        "zookeeper": "ZooKeeper sessions pipeline ephemeral nodes, move, close or fall silent",
+        "mix": "all but tree and zookeeper, on one cluster",
     ]
 
     static let names = summaries.map(\.key)
-    private static let mixed = names.filter { $0 != "tree" && $0 != "mix" }
+    private static let mixed = names.filter { !["tree", "zookeeper", "mix"].contains($0) }
 
     /// Watches and topics need a reader and a writer.
     static func clientsMin(_ name: String) -> Int {
@@ -35,6 +36,7 @@ enum Workloads {
         case "watch": WatchWorkload()
         case "topic": TopicWorkload()
         case "service": ServiceWorkload()
+        case "zookeeper": ZooKeeperWorkload()
         case "mix": MixedWorkload(parts: mixed.map { ($0, named($0)) })
         default: RegisterWorkload()
         }

@@ -33,9 +33,11 @@ struct WatchTable {
     /// One-shot watches are apart from the others, so that a change visits only the watches that it fires.
     private var tables = [[Key: Set<UInt64>]](repeating: [:], count: 4)
     private var byConnection: [UInt64: [Key: WatchModes]] = [:]
+    private var abandoned: [(connection: UInt64, keys: ArraySlice<Key>)] = []
     private var bytes = 0
     private(set) var count = 0
 
+    var hasAbandoned: Bool { !abandoned.isEmpty }
     var connectionsCount: Int { byConnection.count }
     var pathsCount: Int { tables.reduce(0) { $0 + $1.count } }
 
@@ -61,8 +63,22 @@ struct WatchTable {
         if byConnection[connection]?.isEmpty == true { byConnection[connection] = nil }
     }
 
-    mutating func removeAll(of connection: UInt64) {
-        for key in byConnection[connection].map({ Array($0.keys) }) ?? [] { remove(.all, on: key, for: connection) }
+    /// Removes the watches of a closed connection: a few at once, and the rest in later turns.
+    mutating func abandon(by connection: UInt64) {
+        guard let keys = byConnection[connection].map({ ArraySlice($0.keys) }) else { return }
+        guard keys.count <= 16 else { return abandoned.append((connection, keys)) }
+        for key in keys { remove(.all, on: key, for: connection) }
+    }
+
+    mutating func removeAbandoned() {
+        for _ in 0..<ZooKeeperLimits.workPerTurn {
+            guard let connection = abandoned.last?.connection else { return }
+            if let key = abandoned[abandoned.count - 1].keys.popLast() {
+                remove(.all, on: key, for: connection)
+            } else {
+                abandoned.removeLast()
+            }
+        }
     }
 
     /// Returns the connections that have one of `modes` on `key`, and uses up their one-shot watches among these. A

@@ -21,8 +21,8 @@ extension ZooKeeperFrontEnd {
             refuse(connection, error == .authFailed ? "SASL is not supported" : "a request has an unknown type")
         case .setWatches(let zxid, let lists):
             // The notifications that are due precede the reply.
-            let failure = restoreWatches(lists, after: zxid, on: connection, member)
-            reply(to: pending, on: connection, member) { _ throws(ZooKeeperError) in if let failure { throw failure } }
+            restoreWatches(lists, after: zxid, on: connection, member)
+            if connection.stage == .open { reply(to: pending, on: connection, member) { _ in } }
         default:
             reply(to: pending, on: connection, member) { writer throws(ZooKeeperError) in
                 try writeBody(for: pending, on: connection, member, into: &writer)

@@ -11,10 +11,11 @@ extension ZooKeeperFrontEnd {
         guard let attachment = connection.attachment else { return }
         var write = SessionWrite(attachment: attachment, identities: connection.identities, requests: [])
         var records: [ZooKeeperAuditRecord] = []
-        var (stepsCount, bytesCount) = (0, 0)
+        var (stepsCount, bytesCount, work) = (0, 0, 0)
         for index in connection.queue.indices {
             guard case .write(let sent, _) = connection.queue[index].request, connection.queue[index].result == nil,
-                stepsCount + sent.count <= ModelLimits.stepsPerCommandMax, admitRequest(at: index, of: connection)
+                stepsCount + sent.count <= ModelLimits.stepsPerCommandMax, work < ModelLimits.extraWorkPerEntry,
+                admitRequest(at: index, of: connection)
             else { break }
             let delay = settings.containerDelayMilliseconds
             var steps = sent.map { $0.resolved(for: connection.identities, containerDelayMilliseconds: delay) }
@@ -25,6 +26,7 @@ extension ZooKeeperFrontEnd {
                 records += sent.map { auditRecord($0.code, $0.path, connection, request: write.requests.count) }
             }
             write.requests.append(steps)
+            work += steps.reduce(0) { $0 + $1.work }
             (stepsCount, bytesCount) = (stepsCount + sent.count, bytesCount + size)
         }
         workLeft -= stepsCount
@@ -75,7 +77,8 @@ extension ZooKeeperFrontEnd {
                 }
                 if steps.contains(where: { $0.code != .check }) { revision -= 1 }
             }
-        default: close(connection, .closing)
+        case (.failed(.noSpace), _): refuse(connection, "the disks are full")
+        default: refuse(connection, "a write has timed out, or its session has ended or moved")
         }
     }
 

@@ -29,8 +29,12 @@ package final class ZooKeeperFrontEnd {
     private(set) var connections: [UInt64: ZooKeeperConnection] = [:]
     private(set) var now: UInt64 = 0
     var watches = WatchTable()
-    /// Watchers have been told of all changes up to this revision.
+    /// The changes up to this revision have been read from the history.
     var notifiedRevision = Revision.zero
+    /// The changes whose watches have yet to fire. No request is served while there are any.
+    var unannounced: ArraySlice<ZNodeChange> = []
+    /// The restrictive ACLs of the nodes that `unannounced` deletes.
+    var deletedACLs: [Key: ACL] = [:]
     /// The connections whose sessions are to be renewed at the end of `advance`.
     var renewals: [ZooKeeperConnection] = []
     /// The buffers of all connections at the last sweep, plus the output since.
@@ -59,11 +63,11 @@ package final class ZooKeeperFrontEnd {
     package var watchesCount: Int { watches.count }
 
     /// Whether `advance` has nothing to do.
-    package var isIdle: Bool { connections.isEmpty && renewals.isEmpty }
+    package var isIdle: Bool { connections.isEmpty && !hasWork }
 
-    package var nextDeadline: UInt64 {
-        !requests.isEmpty || !runnable.isEmpty || !renewals.isEmpty ? 0 : connections.isEmpty ? .max : nextSweep
-    }
+    package var nextDeadline: UInt64 { hasWork || !requests.isEmpty ? 0 : connections.isEmpty ? .max : nextSweep }
+
+    private var hasWork: Bool { !runnable.isEmpty || !renewals.isEmpty || !unannounced.isEmpty || watches.hasAbandoned }
 
     // MARK: The server's side
 
@@ -123,7 +127,8 @@ package final class ZooKeeperFrontEnd {
         // Notifications go first, so that no reply shows a change before its watch has fired.
         notifyWatchers(member)
         if now >= nextSweep { sweep(member) }
-        while workLeft > 0, let connection = runnable.popFirst() {
+        watches.removeAbandoned()
+        while workLeft > 0, unannounced.isEmpty, let connection = runnable.popFirst() {
             connection.isRunnable = false
             run(connection, member)
         }
@@ -271,7 +276,7 @@ package final class ZooKeeperFrontEnd {
         (connection.stage, connection.input, connection.queue, connection.queuedBytes) = (stage, ByteQueue(), [], 0)
         connection.releaseNotifications()
         if stage == .closed { connection.output = ByteQueue() }
-        watches.removeAll(of: connection.key)
+        watches.abandon(by: connection.key)
         markDirty(connection)
     }
 

@@ -28,8 +28,10 @@ package enum ZooKeeperLimits {
     /// The memory of all watches on a member, each counting its path and `watchBytes`: about a million watches.
     static let watchedBytesMax = 256 << 20
     static let watchBytes = 192
-    /// The most events that one turn reads for watches. Only a snapshot brings more.
-    static let eventsPerTurnMax = 200_000
+    /// The changes that may wait for their watches to fire. A snapshot can bring more.
+    static let unannouncedChangesMax = 200_000
+    /// A turn fires watches for about 10 ms. The watchers of one change are never split across turns.
+    static let notificationsPerTurn = 20_000
     /// The work of one turn, in units of a plain read. It takes about 2 ms.
     static let workPerTurn = 2000
     /// The length of `user:password` in the `digest` scheme. The user accompanies each write in the log.

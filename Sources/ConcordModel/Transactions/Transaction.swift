@@ -102,7 +102,7 @@ extension Operation {
             transaction.comparisons.count
                 + max(transaction.success.reduce(0) { $0 + $1.work }, transaction.failure.reduce(0) { $0 + $1.work })
         case .topic(.retain), .topic(.delete), .topic(.expire): ModelLimits.extraWorkPerEntry
-        case .zooKeeper(let operation): max(operation.stepsCount - 1, 0)
+        case .zooKeeper(let operation): operation.extraWork
         default: 0
         }
     }

@@ -44,27 +44,10 @@ package struct ACLIdentity: Hashable, Sendable {
             var parts = id.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
             while parts.last?.isEmpty == true { parts.removeLast() }
             return parts.count == 2
-        case .ip: return network != nil
+        case .ip: return IPv4Network(id[...]) != nil
         case .x509: return id.contains(UInt8(ascii: "="))
         case .sasl: return true
         }
-    }
-
-    /// Returns whether an entry with this identity applies to a client that has `identities`.
-    fileprivate func matches(_ identities: [ACLIdentity]) -> Bool {
-        guard scheme == .ip else { return scheme == .world || identities.contains(self) }
-        guard let (address, mask) = network else { return false }
-        return identities.contains { $0.scheme == .ip && $0.network.map { $0.address & mask } == address & mask }
-    }
-
-    /// The id as an IPv4 address with an optional prefix length, such as `10.0.0.0/8`.
-    private var network: (address: UInt32, mask: UInt32)? {
-        func number(_ digits: ArraySlice<UInt8>) -> UInt8? { UInt8(String(decoding: digits, as: UTF8.self)) }
-        let parts = id.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
-        let octets = parts[0].split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false).map(number)
-        guard octets.count == 4, !octets.contains(nil), let bits = parts.count == 2 ? number(parts[1]) : 32, bits <= 32
-        else { return nil }
-        return (octets.reduce(0) { $0 << 8 | UInt32($1 ?? 0) }, ~(UInt32.max >> bits))
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -124,22 +107,62 @@ package struct ACL: Hashable, Sendable {
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         bytes = try reader.readBytes(limit: ZNodeLimits.aclBytesMax)
-        if !bytes.isEmpty { _ = try ACL.decodeEntries(bytes) }
+        try forEachEntry { _, _, _ in }
     }
 
-    package var entries: [Entry] { bytes.isEmpty ? [Entry(.all, .anyone)] : (try? ACL.decodeEntries(bytes)) ?? [] }
+    package var entries: [Entry] {
+        var entries = bytes.isEmpty ? [Entry(.all, .anyone)] : []
+        try? forEachEntry { entries.append(Entry($0, ACLIdentity($1, Array($2)))) }
+        return entries
+    }
 
     /// Returns whether a client with `identities` has at least one of `permissions`.
     package func grants(anyOf permissions: Permissions, to identities: [ACLIdentity]) -> Bool {
-        bytes.isEmpty
-            || entries.contains { !$0.permissions.isDisjoint(with: permissions) && $0.identity.matches(identities) }
+        guard !bytes.isEmpty else { return true }
+        let address = identities.first { $0.scheme == .ip }.flatMap { IPv4Network($0.id[...]) }
+        var isGranted = false
+        try? forEachEntry { granted, scheme, id in
+            guard !isGranted, !granted.isDisjoint(with: permissions) else { return }
+            switch scheme {
+            case .world: isGranted = true
+            case .ip: isGranted = address.flatMap { IPv4Network(id)?.contains($0) } ?? false
+            case .digest, .x509, .sasl: isGranted = identities.contains { $0.scheme == scheme && $0.id[...] == id }
+            }
+        }
+        return isGranted
     }
 
-    private static func decodeEntries(_ bytes: [UInt8]) throws(ByteError) -> [Entry] {
-        var (reader, entries) = (ByteReader(bytes), [Entry]())
+    /// Every step of a multi checks an ACL on every member, so this allocates nothing.
+    private func forEachEntry(_ body: (Permissions, ACLIdentity.Scheme, ArraySlice<UInt8>) -> Void) throws(ByteError) {
+        var reader = ByteReader(bytes)
         while reader.remaining > 0 {
-            entries.append(Entry(Permissions(rawValue: try reader.readUInt32()), try ACLIdentity(decoding: &reader)))
+            let permissions = Permissions(rawValue: try reader.readUInt32())
+            guard let scheme = ACLIdentity.Scheme(rawValue: try reader.readUInt8()) else { throw .invalid }
+            body(permissions, scheme, bytes[try reader.skipBytes(limit: ZNodeLimits.aclBytesMax)])
         }
-        return entries
     }
+}
+
+/// An IPv4 address with an optional prefix length, such as `10.0.0.0/8`.
+private struct IPv4Network {
+    private var address: UInt32 = 0
+    private var mask = UInt32.max
+
+    init?(_ text: ArraySlice<UInt8>) {
+        var (numbers, number): (Int, UInt32?) = (0, nil)
+        for byte in text {
+            if (0x30...0x39).contains(byte) {
+                number = min((number ?? 0) * 10 + UInt32(byte - 0x30), 256)
+                continue
+            }
+            guard let octet = number, octet < 256, numbers < 4, byte == UInt8(ascii: numbers < 3 ? "." : "/") else {
+                return nil
+            }
+            (address, numbers, number) = (address << 8 | octet, numbers + 1, nil)
+        }
+        guard let number, numbers == 3 && number < 256 || numbers == 4 && number <= 32 else { return nil }
+        if numbers == 3 { address = address << 8 | number } else { mask = ~(UInt32.max >> number) }
+    }
+
+    func contains(_ other: IPv4Network) -> Bool { other.address & mask == address & mask }
 }

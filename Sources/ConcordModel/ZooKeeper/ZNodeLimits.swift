@@ -3,6 +3,8 @@ package enum ZNodeLimits {
     package static let featureLevel: UInt16 = 3
     /// The encoded size of an ACL, which every version of its node carries. It holds about 80 digest entries.
     package static let aclBytesMax = 4096
+    /// This closes an entry at eight changes of an ACL, which copy 8 MiB if all values have the default maximum size.
+    static let workPerACLChange = 125
     /// The identities of one client, which accompany each of its writes in the log.
     package static let identitiesMax = 32
     /// The size of the SHA-256 digest that stands for a session's password.

@@ -18,6 +18,12 @@ package enum ZooKeeperOperation: Equatable, Sendable {
         }
     }
 
+    /// See `Operation.extraWork`.
+    var extraWork: Int {
+        guard case .write(let write) = self else { return stepsCount }
+        return max(write.requests.joined().reduce(-1) { $0 + $1.work }, 0)
+    }
+
     var needsDiskSpace: Bool {
         switch self {
         case .openSession, .importNodes: true
@@ -68,6 +74,9 @@ package enum ZNodeStep: Equatable, Sendable {
         case .delete, .check, .fail, .failToCreate: false
         }
     }
+
+    /// The work in `apply`, in units of a plain write. A new ACL copies the node's value, whose size only `apply` knows.
+    package var work: Int { if case .setACL = self { ZNodeLimits.workPerACLChange } else { 1 } }
 
     /// An upper bound on the step's encoded size.
     package var bytesCount: Int {

@@ -107,8 +107,11 @@ final class ZooKeeperServer {
     private func send(to client: Client) {
         let connection = client.connection
         if !connection.output.isEmpty {
-            if case .failed = client.socket.send(from: &connection.output) { return drop(client) }
-            if connection.hasWaitingRequests { frontEnd.wake(connection) }
+            switch client.socket.send(from: &connection.output) {
+            case .failed, .ended: return drop(client)
+            case .moved: if connection.hasWaitingRequests { frontEnd.wake(connection) }
+            case .blocked: break
+            }
         }
         guard connection.stage == .open || connection.stage == .closing && !connection.output.isEmpty else {
             if connection.stage == .closing { client.socket.shutdownWrite() }

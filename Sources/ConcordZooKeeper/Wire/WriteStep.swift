@@ -3,7 +3,11 @@ import ConcordModel
 
 /// A write or check as the client sent it.
 struct WriteStep {
-    private typealias Entry = (permissions: Int32, scheme: [UInt8]?, id: [UInt8])
+    private struct Entry: Hashable {
+        let permissions: Int32
+        let scheme: [UInt8]?
+        let id: [UInt8]
+    }
 
     /// The flags of a creation.
     private enum Mode: Int32 {
@@ -31,8 +35,9 @@ struct WriteStep {
         if isCreation || code == .setACL {
             for _ in 0..<(try reader.readCount()) {
                 // Some clients send an empty id as null.
+                let (permissions, scheme) = (try reader.readInt(), try reader.readOptionalBytes())
                 entries.append(
-                    (try reader.readInt(), try reader.readOptionalBytes(), try reader.readOptionalBytes() ?? []))
+                    Entry(permissions: permissions, scheme: scheme, id: try reader.readOptionalBytes() ?? []))
             }
         }
         if isCreation { mode = Mode(rawValue: try reader.readInt()) } else { version = try reader.readInt() }
@@ -103,28 +108,21 @@ struct WriteStep {
 
     /// Removes repeated entries, and replaces each entry of the scheme `auth` with the client's `digest` identities.
     private func acl(for identities: [ACLIdentity]) throws(ZooKeeperError) -> ACL {
-        // An entry takes at least nine bytes. The bound keeps the search for repeats short.
-        guard entries.count <= ZNodeLimits.aclBytesMax / 9 else { throw .invalidACL }
-        var resolved: [ACL.Entry] = []
-        for (index, entry) in entries.enumerated() {
-            guard let name = entry.scheme else { throw .invalidACL }
-            if entries[..<index].contains(where: {
-                $0.permissions == entry.permissions && $0.scheme == name && $0.id == entry.id
-            }) {
-                continue
-            }
-            let permissions = ACL.Permissions(rawValue: UInt32(bitPattern: entry.permissions))
-            if name.elementsEqual("auth".utf8) {
-                let authenticated = identities.filter { $0.scheme == .digest }
-                guard !authenticated.isEmpty else { throw .invalidACL }
-                resolved += authenticated.map { ACL.Entry(permissions, $0) }
+        var (resolved, seen, idsBytes) = ([ACL.Entry](), Set<Entry>(), 0)
+        for entry in entries where entries.count == 1 || seen.insert(entry).inserted {
+            let named: [ACLIdentity]
+            if entry.scheme?.elementsEqual("auth".utf8) == true {
+                named = identities.filter { $0.scheme == .digest }
+            } else if let scheme = ACLIdentity.Scheme(name: entry.scheme ?? []), scheme != .x509, scheme != .sasl {
+                named = [ACLIdentity(scheme, entry.id)]
             } else {
-                // No client could match an entry of the two other schemes.
-                guard let scheme = ACLIdentity.Scheme(name: name), scheme != .x509, scheme != .sasl else {
-                    throw .invalidACL
-                }
-                resolved.append(ACL.Entry(permissions, ACLIdentity(scheme, entry.id)))
+                // This includes the two schemes whose entries no client could match.
+                named = []
             }
+            // The expansion could be thousands of times larger than the request.
+            idsBytes += named.reduce(0) { $0 + $1.id.count }
+            guard !named.isEmpty, idsBytes <= ZNodeLimits.aclBytesMax else { throw .invalidACL }
+            resolved += named.map { ACL.Entry(ACL.Permissions(rawValue: UInt32(bitPattern: entry.permissions)), $0) }
         }
         guard let acl = ACL(resolved) else { throw .invalidACL }
         return acl

@@ -50,6 +50,31 @@ import Testing
         #expect(stranger.takePackets().map(\.error) == [-115] && !stranger.isOpen)
     }
 
+    @Test func `a watcher that loses its right is disconnected instead of left waiting`() {
+        enableAccess(anonymous: [Right(.leases, .write), Right(.kv, .read)])
+        let client = harness.connect(at: 0)
+        _ = harness.call(client, .read(.exists, "/a", watches: true))
+        harness.apply(
+            .access(.setRole(AccessRole(name: AccessRole.anonymous, rights: [Right(.leases, .write)]))), as: .local)
+        harness.apply(.put(PutOperation(key: Key(text: "/a"), value: [])), as: .local)
+        #expect(!client.isOpen && client.takePackets().isEmpty)
+    }
+
+    @Test func `few changes of an ACL share a log entry, because each copies a value`() {
+        let client = harness.connect(at: harness.leader)
+        let index = harness.cluster.members.replicas[harness.leader].lastIndex.rawValue
+        let change = ZooKeeperClient.Request(code: .setACL) {
+            $0.writeBuffer([0x2F])
+            for number: Int32 in [1, 31] { $0.writeInt(number) }
+            for text in ["world", "anyone"] { $0.writeBuffer(ArraySlice(text.utf8)) }
+            $0.writeInt(-1)
+        }
+        for _ in 0..<80 { client.send(change) }
+        harness.pass(50)
+        #expect(client.takePackets().map(\.error) == [Int32](repeating: 0, count: 80))
+        #expect(harness.cluster.members.replicas[harness.leader].lastIndex.rawValue == index + 10)
+    }
+
     @Test func `a rate limit delays requests and loses none`() {
         let client = harness.connect(at: 0)
         _ = harness.call(client, .auth("app:" + Self.token))

@@ -74,6 +74,32 @@ import Testing
         #expect(watcher.takePackets().map(\.summary) == ["event 1 /public"])
     }
 
+    @Test func `a burst of notifications is spread over turns, and a reply still follows them all`() {
+        let watchers = (0..<60).map { _ in harness.connect(at: harness.leader, timeout: 40_000) }
+        for watcher in watchers { watcher.send(.path(.addWatch, "/", 1)) }
+        harness.pass(10)
+        let puts = (0..<1000).map { Transaction.Step.write(.put(PutOperation(key: Key(text: "/\($0)"), value: nil))) }
+        harness.cluster.members.request(
+            1 << 40, at: harness.leader, .write(.transaction(Transaction(success: puts)), .none))
+        harness.pass(1)
+        #expect((1..<60_000).contains(harness.frontEnds[harness.leader].counters.notifications))
+        watchers[0].send(.ping)
+        harness.pass(5)
+        let xids = watchers[0].takePackets().map(\.xid)
+        #expect(xids == [1] + [Int32](repeating: -1, count: 1000) + [2])
+    }
+
+    @Test func `the front end comes to rest after its last connection, however many watches that had`() {
+        let (client, frontEnd) = (harness.connect(at: 0), harness.frontEnds[0])
+        for number in 0..<100 { client.send(.read(.exists, "/\(number)", watches: true)) }
+        harness.pass(10)
+        frontEnd.wake(client.connection)
+        frontEnd.remove(client.connection)
+        #expect(!frontEnd.isIdle)
+        harness.pass(5)
+        #expect(frontEnd.isIdle && frontEnd.nextDeadline == .max && frontEnd.watchesCount == 0)
+    }
+
     @Test func `a connection's watches end with it`() {
         let client = harness.connect(at: 0)
         _ = harness.call(client, .path(.addWatch, "/", 1))

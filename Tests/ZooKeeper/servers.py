@@ -47,14 +47,14 @@ def needs(*packages, unless=None):
         subprocess.run(["bash", ROOT / ".ci/needs", *packages], check=True, stdin=subprocess.DEVNULL)
 
 
-def virtual_environment(name, *requirements):
+def virtual_environment(name, *requirements, python=sys.executable):
     """Returns a directory under .build in which the pinned requirements are installed."""
     directory = ROOT / ".build" / name
     stamp = directory / "requirements.txt"
     if not stamp.exists() or stamp.read_text().split() != list(requirements):
-        if subprocess.run([sys.executable, "-c", "import ensurepip"], capture_output=True).returncode:
+        if subprocess.run([python, "-c", "import ensurepip"], capture_output=True).returncode:
             needs("python3-venv")
-        subprocess.run([sys.executable, "-m", "venv", directory], check=True)
+        subprocess.run([python, "-m", "venv", directory], check=True)
         subprocess.run([directory / "bin/pip", "install", "-q", *requirements], check=True)
         stamp.write_text("\n".join(requirements))
     return directory
@@ -156,6 +156,11 @@ class Ensemble:
         leader = wait_for(lambda: next((s for s in self.servers if s.mode() == "leader"), None), "a leader")
         leader.sandbox.kill(leader.process)
         return leader
+
+    def read(self, target):
+        """Reads from Concord's tree over HTTP."""
+        url = next(server.url for server in self.servers if server.process.poll() is None)
+        return wait_for(lambda: http_get(f"{url}/v1/kv{target}"), f"{target} over HTTP", 10)
 
     def restart(self, server):
         server.start()

@@ -6,8 +6,10 @@ from wire import CLOSED, Long, Request
 
 CREDENTIALS = [b"ann:secret", b"bob:secret", b"ann:other", b"no-colon", "zoë:a:b".encode()]
 NAMES = ["a", "b", "c", "ab"]
-ODD_NAMES = ["a b", "a.b", "...", ".a", "é", "e\u0301", "節点", "%2F", "a?b#c", "a\\b", "~", "\u00a0", "\uf900", "n" * 245]
-BAD_ENDINGS = ["/", "//a", "/.", "/..", "/./a", "/../a", "/a\0", "/\x01", "/\x7f", "/\x9f", "/\ue000", "/\ufff0", "/😀"]
+ODD_NAMES = ["a b", "a.b", "...", ".a", "%2F", "a?b#c", "a\\b", "~", "n" * 245]
+ODD_NAMES += ["é", "e\u0301", "節点", "\u00a0", "\uf900"]
+BAD_ENDINGS = ["/", "//a", "/.", "/..", "/./a", "/../a", "/a\0"]
+BAD_ENDINGS += ["/\x01", "/\x7f", "/\x9f", "/\ue000", "/\ufff0", "/😀"]
 BAD_PATHS = ["", "a", "a/b", "//", "//a", "/.", " /a", None]
 BUILT_IN = ["/", "/", "/", "/zookeeper", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"]
 OPEN = (31, "world", "anyone")
@@ -151,7 +153,9 @@ class Generator:
 
     def version(self, path):
         version = self.versions.get(path, 0)
-        return self.one_of(version + 1, version - 1, 0, 1, -2, 2**31 - 1) if self.chance(0.15) else self.one_of(-1, version)
+        if self.chance(0.15):
+            return self.one_of(version + 1, version - 1, 0, 1, -2, 2**31 - 1)
+        return self.one_of(-1, version)
 
     def acl_entry(self):
         permissions = self.one_of(0, 32, 63, -1) if self.chance(0.04) else self.one_of(31, self.random.randrange(32))
@@ -180,6 +184,8 @@ class Generator:
             name = self.one_of("create", "create2", "createContainer", "createTTL")
             flags = self.one_of(-1, 0, 2, 4, 5, 6, 7, 256, *[1, 3] * (name != "createContainer"))
         path = self.path(new=0.9)
+        if path and len(path.rpartition("/")[2]) > 245:
+            path = self.new_path()  # With a sequence number, the name would exceed Concord's 255 bytes.
         if flags in (2, 3, 6) and self.chance(0.1):
             path = child(self.one_of("/", self.known_path(), self.known_path()), "")
         fields = [path, self.data(), [OPEN] if path == self.base else self.acl(), flags]
@@ -211,7 +217,8 @@ class Generator:
         if self.chance(0.25):
             return Request("multi", *self.life_cycle())
         count = self.one_of(0, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4, 8)
-        return Request("multi", *(self.one_of(self.create, self.setData, self.delete, self.check)() for _ in range(count)))
+        makers = self.random.choices([self.create, self.setData, self.delete, self.check], k=count)
+        return Request("multi", *(make() for make in makers))
 
     def life_cycle(self):
         """Returns operations on one node and its child that depend on each other, and mostly succeed."""
@@ -224,7 +231,8 @@ class Generator:
                 parts.append(Request("setData", path, self.data(), version))
                 version += 1
             elif self.chance(0.2):
-                parts.append(self.one_of(Request("check", path, version), Request("create", path + "/", b"", [OPEN], 2)))
+                sequential = Request("create", path + "/", b"", [OPEN], 2)
+                parts.append(self.one_of(Request("check", path, version), sequential))
             elif has_child or self.chance(0.4):
                 below = child(path, "a")
                 parts.append(Request("delete", below, 0) if has_child else Request("create", below, b"", [OPEN], 0))

@@ -265,7 +265,7 @@ class Generator:
         path, mode = self.one_of(self.path(), self.path(), self.base), self.random.randrange(2)
         while path in self.watches and path not in (self.watches.recursive if mode else self.watches.persistent):
             path = self.path()
-        return Request("addWatch", path, 2 if self.chance(0.02) else mode)
+        return self.addWatch() if path is None else Request("addWatch", path, 2 if self.chance(0.02) else mode)
 
     def watch_query(self, name):
         while True:

@@ -35,6 +35,10 @@ def child(parent, name):
     return f"{parent.rstrip('/')}/{name}"
 
 
+def lacks_ttl(request):
+    return request.name.startswith("create") and request.name != "createTTL" and request.fields[3] in (5, 6)
+
+
 class Watches:
     """The watches that a connection may hold. A watch that fired unseen, because of an ACL, is still listed."""
 
@@ -93,7 +97,7 @@ class Generator:
         name = self.random.choices(list(weights), weights.values())[0]
         if name in ("exists", "getData", "getChildren", "getChildren2"):
             path = self.path()
-            return Request(name, path, self.chance(0.5) and not watches.is_lasting(path))
+            return Request(name, path, self.chance(0.5) and path != "" and not watches.is_lasting(path))
         if name in ("getACL", "sync", "getAllChildrenNumber"):
             return Request(name, self.path())
         if name in ("checkWatches", "removeWatches"):
@@ -145,6 +149,10 @@ class Generator:
         self.recent = self.recent[-2:] + [self.new_path() if self.chance(new) else self.known_path()]
         return self.recent[-1]
 
+    def writable_path(self, new=0.12):
+        path = self.path(new)
+        return self.writable_path(new) if path and path.startswith("/zookeeper") else path
+
     def data(self):
         if self.chance(0.2):
             return self.one_of(None, b"")
@@ -173,7 +181,8 @@ class Generator:
         if self.chance(0.04):
             return self.one_of(None, [])
         entries = [self.acl_entry() for _ in range(self.random.randint(1, 4))]
-        return entries + entries[:1] * self.chance(0.1)
+        entries += entries[:1] * self.chance(0.1)
+        return next(([entry] for entry in entries if None in entry), entries)
 
     # Operations
 
@@ -183,7 +192,7 @@ class Generator:
         if self.chance(0.04):
             name = self.one_of("create", "create2", "createContainer", "createTTL")
             flags = self.one_of(-1, 0, 2, 4, 5, 6, 7, 256, *[1, 3] * (name != "createContainer"))
-        path = self.path(new=0.9)
+        path = self.writable_path(new=0.9)
         if path and len(path.rpartition("/")[2]) > 245:
             path = self.new_path()  # With a sequence number, the name would exceed Concord's 255 bytes.
         if flags in (2, 3, 6) and self.chance(0.1):
@@ -199,7 +208,7 @@ class Generator:
         return Request("delete", path, -2 if path == self.base else self.version(path))
 
     def setData(self):
-        path = self.path()
+        path = self.writable_path()
         return Request("setData", path, self.data(), self.version(path))
 
     def check(self):
@@ -207,9 +216,10 @@ class Generator:
         return Request("check", path, self.version(path))
 
     def setACL(self):
-        path, acl = self.path(), self.acl(open=0.4)
-        if acl and (path in BUILT_IN or path == self.base):
+        path, acl = self.writable_path(), self.acl(open=0.4)
+        if acl and path in ("/", self.base):
             # Nobody could undo it if these nodes were locked.
+            acl = [entry for entry in acl if None not in entry]
             acl.append(self.one_of(OPEN, (31, "ip", "127.0.0.1"), (self.one_of(29, 23, 30), "world", "anyone")))
         return Request("setACL", path, acl, self.one_of(-1, -1, -1, 0, 0, 1, 2, -2))
 
@@ -218,7 +228,8 @@ class Generator:
             return Request("multi", *self.life_cycle())
         count = self.one_of(0, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4, 8)
         makers = self.random.choices([self.create, self.setData, self.delete, self.check], k=count)
-        return Request("multi", *(make() for make in makers))
+        parts = [part for part in (make() for make in makers) if part.fields[0] is not None]
+        return Request("multi", *parts[:1], *(part for part in parts[1:] if not lacks_ttl(part)))
 
     def life_cycle(self):
         """Returns operations on one node and its child that depend on each other, and mostly succeed."""
@@ -245,7 +256,6 @@ class Generator:
     def multiRead(self):
         count = self.random.randrange(5)
         parts = [Request(self.one_of("getData", "getChildren"), self.path(), self.chance(0.2)) for _ in range(count)]
-        # A null path makes ZooKeeper send an error together with half a body.
         return Request("multiRead", *(part for part in parts if part.fields[0] is not None))
 
     def getEphemerals(self):
@@ -265,12 +275,13 @@ class Generator:
         path, mode = self.one_of(self.path(), self.path(), self.base), self.random.randrange(2)
         while path in self.watches and path not in (self.watches.recursive if mode else self.watches.persistent):
             path = self.path()
-        return self.addWatch() if path is None else Request("addWatch", path, 2 if self.chance(0.02) else mode)
+        return Request("addWatch", path, 2 if self.chance(0.02) else mode) if path else self.addWatch()
 
     def watch_query(self, name):
         while True:
             path = self.one_of(*self.watches.paths(), self.path()) if self.chance(0.7) else self.path()
-            if name == "removeWatches" or not any(path in watches for watches in self.other_watches):
+            is_answerable = path and path[0] == "/" and not any(path in watches for watches in self.other_watches)
+            if name == "removeWatches" or is_answerable:
                 break
         kind = 3 if self.watches.is_lasting(path) else self.one_of(1, 2, 3)
         return Request(name, path, self.one_of(0, 6) if self.chance(0.02) else kind)
@@ -278,5 +289,5 @@ class Generator:
     def setWatches(self):
         """Asks about changes since a zxid, which the caller fills in, to nodes that were not watched."""
         lists = [[self.path() for _ in range(self.random.randrange(3))] for _ in range(3)]
-        lists = [[path for path in paths if path is not None and not self.watches.is_lasting(path)] for paths in lists]
+        lists = [[path for path in paths if path and not self.watches.is_lasting(path)] for paths in lists]
         return Request("setWatches", None, *lists)

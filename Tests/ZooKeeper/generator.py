@@ -6,7 +6,7 @@ from wire import CLOSED, Long, Request
 
 CREDENTIALS = [b"ann:secret", b"bob:secret", b"ann:other", b"no-colon", "zoë:a:b".encode()]
 NAMES = ["a", "b", "c", "ab"]
-ODD_NAMES = ["a b", "a.b", "...", ".a", "%2F", "a?b#c", "a\\b", "~", "n" * 245]
+ODD_NAMES = ["a b", "a.b", "...", ".a", "%2F", "a?b#c", "a\\b", "~", "n" * 300]
 ODD_NAMES += ["é", "e\u0301", "節点", "\u00a0", "\uf900"]
 BAD_ENDINGS = ["/", "//a", "/.", "/..", "/./a", "/../a", "/a\0"]
 BAD_ENDINGS += ["/\x01", "/\x7f", "/\x9f", "/\ue000", "/\ufff0", "/😀"]
@@ -98,8 +98,10 @@ class Generator:
         if name in ("exists", "getData", "getChildren", "getChildren2"):
             path = self.path()
             return Request(name, path, self.chance(0.5) and path != "" and not watches.is_lasting(path))
-        if name in ("getACL", "sync", "getAllChildrenNumber"):
+        if name in ("getACL", "sync"):
             return Request(name, self.path())
+        if name == "getAllChildrenNumber":
+            return Request(name, self.path() or "/")
         if name in ("checkWatches", "removeWatches"):
             return self.watch_query(name)
         return Request(name) if name in ("whoAmI", "ping") else getattr(self, name)()
@@ -193,8 +195,8 @@ class Generator:
             name = self.one_of("create", "create2", "createContainer", "createTTL")
             flags = self.one_of(-1, 0, 2, 4, 5, 6, 7, 256, *[1, 3] * (name != "createContainer"))
         path = self.writable_path(new=0.9)
-        if path and len(path.rpartition("/")[2]) > 245:
-            path = self.new_path()  # With a sequence number, the name would exceed Concord's 255 bytes.
+        if path is None:
+            return Request("create", path, self.data(), [OPEN], 0)
         if flags in (2, 3, 6) and self.chance(0.1):
             path = child(self.one_of("/", self.known_path(), self.known_path()), "")
         fields = [path, self.data(), [OPEN] if path == self.base else self.acl(), flags]

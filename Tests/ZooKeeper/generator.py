@@ -99,7 +99,7 @@ class Generator:
             path = self.path()
             return Request(name, path, self.chance(0.5) and path != "" and not watches.is_lasting(path))
         if name in ("getACL", "sync"):
-            return Request(name, self.path())
+            return Request(name, self.echoed_path() if name == "sync" else self.path())
         if name == "getAllChildrenNumber":
             return Request(name, self.path() or "/")
         if name in ("checkWatches", "removeWatches"):
@@ -154,6 +154,10 @@ class Generator:
     def writable_path(self, new=0.12):
         path = self.path(new)
         return self.writable_path(new) if path and path.startswith("/zookeeper") else path
+
+    def echoed_path(self):
+        path = self.path()
+        return path and path.replace("😀", "\uffff")
 
     def data(self):
         if self.chance(0.2):
@@ -290,6 +294,6 @@ class Generator:
 
     def setWatches(self):
         """Asks about changes since a zxid, which the caller fills in, to nodes that were not watched."""
-        lists = [[self.path() for _ in range(self.random.randrange(3))] for _ in range(3)]
+        lists = [[self.echoed_path() for _ in range(self.random.randrange(3))] for _ in range(3)]
         lists = [[path for path in paths if path and not self.watches.is_lasting(path)] for paths in lists]
         return Request("setWatches", None, *lists)

@@ -203,15 +203,15 @@ struct Endpoint: Sendable {
     /// All routes. HEAD works wherever GET does, but is listed only for nodes, whose responses are designed for it.
     static let all: [Endpoint] = [
         Endpoint(.get, .node, .readNode, .inState(.kv, .read), .reading),
-        Endpoint(.put, .node, .putNode, .inState(.kv, .write), [.parents, .directory, .lease, .timeout]),
+        Endpoint(.put, .node, .putNode, .inState(.kv, .write), [.parents, .directory, .owning, .timeout]),
         Endpoint(.delete, .node, .deleteNode, .inState(.kv, .write), [.recursive, .batch, .timeout]),
         Endpoint(
             .post, .node, .createSequential, .inState(.kv, .write),
-            [.sequential, .parents, .directory, .lease, .timeout]),
+            [.sequential, .parents, .directory, .owning, .timeout]),
         Endpoint(.patch, .node, .increment, .inState(.kv, .write), [.timeout]),
         Endpoint(.head, .node, .readNode, .inState(.kv, .read), .reading),
         Endpoint(.get, .root, .readNode, .inState(.kv, .read), .reading),
-        Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .lease, .timeout]),
+        Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .owning, .timeout]),
         Endpoint(.post, .transaction, .transact, .inState(.kv, .read), [.timeout]),
         Endpoint(.post, .topic, .publish, .inState(.topics, .write), [.timeout]),
         Endpoint(

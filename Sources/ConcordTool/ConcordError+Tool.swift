@@ -31,7 +31,7 @@ extension ConcordError {
         ("GET /v1/cluster", "'concord member list'"),
         ("POST /v1/leases grants one", "'concord lease list' shows the leases"),
         ("returned by POST /v1/leases", "shown by 'concord lease list'"),
-        ("send ?lease=ID to set its owner, or ?lease=none to make it permanent", "delete it first with 'concord rm'"),
+        ("send ?lease=ID to set its owner, or ?lease=none to make it permanent", "delete it first with 'concord rm', or use --persistent"),
         (#"send "wait":"30s""#, "use --wait"),
         ("; use min_revision to wait for one", ""),
         ("send it again with the same key to learn the outcome", "read before you try again"),

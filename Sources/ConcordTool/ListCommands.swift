@@ -16,7 +16,7 @@ extension Tool {
             ])
             for node in nodes {
                 table.append([
-                    Tool.sanitized(Tool.name(of: node.path)), node.kind, "\(node.revision)", "\(node.createRevision)",
+                    Tool.sanitized(Tool.name(of: node.path)), Tool.kind(of: node), "\(node.revision)", "\(node.createRevision)",
                     "\(node.version)", "\(node.childrenCount)",
                 ])
             }
@@ -65,6 +65,12 @@ extension Tool {
     private func printListing(_ nodes: [ConcordNode], _ revision: UInt64) {
         let documents = nodes.map { NodeDocument($0, withValue: false) }
         console.print(ToolJSON.text(of: ListOutput(path: root, revision: revision, nodes: documents)))
+    }
+
+    /// Returns the kind as one word, with its time if it has one: `container`, `container:10s` or `ttl:30s`.
+    private static func kind(of node: ConcordNode) -> String {
+        guard let ttl = node.ttl, ttl > .zero else { return node.kind }
+        return "\(node.kind):\(DurationText.text(milliseconds: UInt64(clamping: ttl.wholeMilliseconds)))"
     }
 
     static func name(of path: String) -> String {

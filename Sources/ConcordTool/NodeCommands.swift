@@ -37,6 +37,11 @@ extension Tool {
         if text != nil, parsed[ToolDeclaration.noValue] {
             return failUsage("'--no-value' and VALUE cannot be combined")
         }
+        let (ttl, isContainer) = (parsed[ToolDeclaration.nodeTTL], parsed[ToolDeclaration.container])
+        if parsed[ToolDeclaration.persistent], ttl != nil || isContainer {
+            return failUsage("'--persistent' cannot be combined with '--ttl' or '--container'")
+        }
+        if ttl == .zero, !isContainer { return failUsage("'--ttl' must be at least 1ms, except for a container") }
         let value: ConcordValue?
         do throws(FileReadError) {
             value = try text.map(readValue)
@@ -96,8 +101,15 @@ extension Tool {
     }
 
     private func write(_ value: ConcordValue?, if condition: Condition) async throws(ConcordError) -> WriteResult {
-        try await client.put(
-            parsed[ToolDeclaration.path], value, if: condition, createsParents: parsed[ToolDeclaration.parents])
+        let (path, parents) = (parsed[ToolDeclaration.path], parsed[ToolDeclaration.parents])
+        guard let lifetime else { return try await client.put(path, value, if: condition, createsParents: parents) }
+        return try await client.put(path, value, lifetime: lifetime, if: condition, createsParents: parents)
+    }
+
+    private var lifetime: ConcordLifetime? {
+        let ttl = parsed[ToolDeclaration.nodeTTL]
+        if parsed[ToolDeclaration.container] { return .container(delay: ttl ?? .zero) }
+        return parsed[ToolDeclaration.persistent] ? .persistent : ttl.map { .ttl($0) }
     }
 
     func remove() async throws(ConcordError) -> ExitCode {
@@ -130,6 +142,12 @@ extension Tool {
             console.print(isJSON ? ToolJSON.text(of: output) : "\(output.revision)")
         } catch {
             progress.clear()
+            // The cluster removes a container or TTL node itself once a batch has taken its last child.
+            let isGone = error.code == .notFound || error.code == .revisionMismatch && error.node == nil
+            if isGone, count > 0, let position = error.position {
+                let output = WriteOutput(revision: position.revision, epoch: position.epoch, deletedCount: count)
+                return console.print(isJSON ? ToolJSON.text(of: output) : "\(output.revision)")
+            }
             throw ConcordError(
                 error.code, status: error.status, detail: "\(error.detail); earlier batches deleted \(count) nodes",
                 path: path, outcomeUnknown: count > 0 || error.exitCode == .unavailable)

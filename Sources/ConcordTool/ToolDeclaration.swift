@@ -1,5 +1,6 @@
 import ConcordAPI
 package import ConcordCommandLine
+import ConcordModel
 
 /// The command line of `concord`.
 package enum ToolDeclaration {
@@ -33,6 +34,12 @@ package enum ToolDeclaration {
     static let create = Switch("create", help: "Fail if the node already exists.")
     static let noValue = Switch("no-value", help: "Erase the node's value, but keep the node and its children.")
     static let parents = Switch("parents", short: "p", help: "Create missing parents as nodes without a value.")
+    static let nodeTTL = OptionalFlag(
+        "ttl", .duration(in: .zero ... .milliseconds(ModelLimits.nodeTTLMillisecondsMax)),
+        help: "Remove the node once it has had no children and no write for this long.")
+    static let container = Switch(
+        "container", help: "Remove the node with its last child or, with --ttl, that much later.")
+    static let persistent = Switch("persistent", help: "Make a container, TTL node or ephemeral node persistent.")
     static let recursive = Switch("recursive", short: "r", help: "Delete the whole subtree.")
     static let long = Switch("long", short: "l", help: "Show each node's kind, revision, version and child count.")
     static let inFlight = Flag(
@@ -90,7 +97,9 @@ package enum ToolDeclaration {
 
     private static let put = CommandDeclaration(
         "put", summary: "Creates a node or replaces its value.",
-        arguments: [path, value], flags: [ifMatch, create, noValue, parents, fencingTokens],
+        discussion: "Without --ttl, --container or --persistent, a node keeps its kind, and its TTL starts again.",
+        arguments: [path, value],
+        flags: [ifMatch, create, noValue, parents, nodeTTL, container, persistent, fencingTokens],
         examples: [
             .init("put /config/db host=a", "Write a string"),
             .init("put /config/db @db.conf --parents", "Write a file's contents, creating /config if needed"),
@@ -98,6 +107,8 @@ package enum ToolDeclaration {
             .init("put /offset -- -1", "Write a value that begins with a dash"),
             .init("put /leader me --create", "Write only if the node does not exist"),
             .init("put /config/db host=b --if-match 42", "Write only if the node is still at revision 42"),
+            .init("put /results/7 done --ttl 1h", "Write a node that is removed after an hour"),
+            .init("put /jobs --container", "Create a node that is removed with its last child"),
             .init("put /billing/7 paid --fencing-token 500@/billing", "Write to a guarded path with token 500"),
         ])
 

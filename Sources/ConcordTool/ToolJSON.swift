@@ -16,7 +16,8 @@ extension NodeDocument {
         self.init(
             path: node.path, value: value, kind: node.kind, revision: node.revision,
             createRevision: node.createRevision, version: node.version, lease: node.lease,
-            childRevision: node.childRevision, childrenCount: node.childrenCount)
+            childRevision: node.childRevision, childrenCount: node.childrenCount,
+            ttlMilliseconds: node.ttl.map { UInt64(clamping: $0.wholeMilliseconds) })
     }
 }
 

@@ -17,6 +17,8 @@ package struct NodeDocument: Equatable, Sendable {
     package var value: Value
     /// `persistent`, `ephemeral`, `container` or `ttl`.
     package var kind: String
+    /// The time after which a childless container or TTL node is removed; `nil` for the other kinds.
+    package var ttlMilliseconds: UInt64?
     /// The revision at which the value was last modified.
     package var revision: UInt64
     package var createRevision: UInt64
@@ -30,11 +32,13 @@ package struct NodeDocument: Equatable, Sendable {
 
     package init(
         path: String, value: Value = .omitted, kind: String = "persistent", revision: UInt64, createRevision: UInt64,
-        version: UInt64, lease: String? = nil, childRevision: UInt64, childrenCount: UInt64 = 0
+        version: UInt64, lease: String? = nil, childRevision: UInt64, childrenCount: UInt64 = 0,
+        ttlMilliseconds: UInt64? = nil
     ) {
         self.path = path
         self.value = value
         self.kind = kind
+        self.ttlMilliseconds = ttlMilliseconds
         self.revision = revision
         self.createRevision = createRevision
         self.version = version
@@ -60,6 +64,7 @@ extension NodeDocument: Codable {
         case path, value
         case valueBase64 = "value_base64"
         case kind, revision
+        case ttlMilliseconds = "ttl_ms"
         case createRevision = "create_revision"
         case version, lease
         case childRevision = "child_revision"
@@ -76,7 +81,8 @@ extension NodeDocument: Codable {
             version: try members.decode(UInt64.self, forKey: .version),
             lease: try members.decodeIfPresent(String.self, forKey: .lease),
             childRevision: try members.decode(UInt64.self, forKey: .childRevision),
-            childrenCount: try members.decode(UInt64.self, forKey: .childrenCount))
+            childrenCount: try members.decode(UInt64.self, forKey: .childrenCount),
+            ttlMilliseconds: try members.decodeIfPresent(UInt64.self, forKey: .ttlMilliseconds))
     }
 
     private static func value(_ members: KeyedDecodingContainer<CodingKeys>) throws -> Value {
@@ -99,6 +105,7 @@ extension NodeDocument: Codable {
             }
         }
         try members.encode(kind, forKey: .kind)
+        try members.encodeIfPresent(ttlMilliseconds, forKey: .ttlMilliseconds)
         try members.encode(revision, forKey: .revision)
         try members.encode(createRevision, forKey: .createRevision)
         try members.encode(version, forKey: .version)

@@ -49,8 +49,10 @@ extension ByteWriter {
         switch node.kind {
         case .persistent: writeRaw(",\"kind\":\"persistent\",\"revision\":")
         case .ephemeral: writeRaw(",\"kind\":\"ephemeral\",\"revision\":")
-        case .container: writeRaw(",\"kind\":\"container\",\"revision\":")
-        case .ttl: writeRaw(",\"kind\":\"ttl\",\"revision\":")
+        case .container, .ttl:
+            writeRaw(node.kind == .ttl ? ",\"kind\":\"ttl\",\"ttl_ms\":" : ",\"kind\":\"container\",\"ttl_ms\":")
+            writeJSONNumber(node.ttlMilliseconds)
+            writeRaw(",\"revision\":")
         }
         writeJSONNumber(node.modifyRevision.rawValue)
         writeRaw(",\"create_revision\":")
@@ -78,6 +80,6 @@ extension NodeDocument {
             path: node.key.text, value: value, kind: node.kind.name, revision: node.modifyRevision.rawValue,
             createRevision: node.createRevision.rawValue, version: node.version,
             lease: node.lease.map { HexadecimalText.text($0.rawValue) }, childRevision: node.childRevision.rawValue,
-            childrenCount: node.childrenCount)
+            childrenCount: node.childrenCount, ttlMilliseconds: node.hasLifetime ? node.ttlMilliseconds : nil)
     }
 }

@@ -14,8 +14,14 @@ package struct NodeReader {
 
     private mutating func document() -> Document? {
         guard take(#"{"path":"#), let path = string(), let value = value(),
-            take(#","kind":"#), let kind = string(),
-            take(#","revision":"#), let revision = number(),
+            take(#","kind":"#), let kind = string()
+        else { return nil }
+        var ttl: UInt64?
+        if !take(#","revision":"#) {
+            guard take(#","ttl_ms":"#), let milliseconds = number(), take(#","revision":"#) else { return nil }
+            ttl = milliseconds
+        }
+        guard let revision = number(),
             take(#","create_revision":"#), let createRevision = number(),
             take(#","version":"#), let version = number(),
             take(#","lease":"#)
@@ -36,7 +42,7 @@ package struct NodeReader {
         guard take("}\n") || take("}"), position == bytes.count else { return nil }
         let node = NodeDocument(
             path: path, value: value, kind: kind, revision: revision, createRevision: createRevision, version: version,
-            lease: lease, childRevision: childRevision, childrenCount: childrenCount)
+            lease: lease, childRevision: childRevision, childrenCount: childrenCount, ttlMilliseconds: ttl)
         return (node, deletedCount)
     }
 

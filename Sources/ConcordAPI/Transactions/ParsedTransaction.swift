@@ -73,7 +73,7 @@ extension Problem {
 
 private struct StepMembers {
     private enum Member: String, CaseIterable {
-        case op, path, value, parents, lease, sequential, recursive, by, values, limit, tokens
+        case op, path, value, parents, lease, ttl, container, sequential, recursive, by, values, limit, tokens
         case valueBase64 = "value_base64"
         case ifExists = "if_exists"
         case ifRevision = "if_revision"
@@ -81,7 +81,7 @@ private struct StepMembers {
         func isValid(for name: StepName) -> Bool {
             switch self {
             case .op, .path: true
-            case .value, .valueBase64, .parents, .lease: name == .put || name == .create
+            case .value, .valueBase64, .parents, .lease, .ttl, .container: name == .put || name == .create
             case .sequential: name == .create
             case .recursive: name == .delete || name == .list
             case .by: name == .increment
@@ -97,6 +97,7 @@ private struct StepMembers {
     private var value: [UInt8]?
     private var createsParents = false
     private var owner = NodeOwner.unspecified
+    private var lifetime = LifetimeOptions()
     private var prefix: [UInt8]?
     private var isRecursive = false
     private var amount: Int64 = 1
@@ -125,6 +126,7 @@ private struct StepMembers {
         if key.isRoot, members.prefix == nil, name != .get, name != .list {
             throw Problem(.invalidPath, "the root cannot be written or deleted")
         }
+        members.owner = try members.lifetime.applied(to: members.owner)
         return (name, try members.step(name, key))
     }
 
@@ -136,6 +138,8 @@ private struct StepMembers {
         case .valueBase64: value = try cursor.base64()
         case .parents: createsParents = try cursor.bool()
         case .lease: owner = try cursor.lease().map { .lease($0) } ?? .permanent
+        case .ttl: try lifetime.setTTL(try cursor.string()[...])
+        case .container: lifetime.isContainer = try cursor.bool()
         case .sequential: prefix = try cursor.string()
         case .recursive: isRecursive = try cursor.bool()
         case .by: amount = try cursor.integer()

@@ -87,6 +87,7 @@ extension ConcordNode {
         self.init(
             path: document.path, value: document.bytes.map { ConcordValue($0) }, kind: document.kind,
             revision: document.revision, createRevision: document.createRevision, version: document.version,
-            childRevision: document.childRevision, childrenCount: document.childrenCount, lease: document.lease)
+            childRevision: document.childRevision, childrenCount: document.childrenCount, lease: document.lease,
+            ttl: document.ttlMilliseconds.map { .milliseconds($0) })
     }
 }

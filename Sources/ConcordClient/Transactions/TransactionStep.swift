@@ -4,7 +4,7 @@ import ConcordAPI
 public struct TransactionStep: Hashable, Sendable {
     private var members: TransactionElement
     private var tokens: [TransactionElement] = []
-    private var isPermanent = false
+    private var lifetime: ConcordLifetime?
     private(set) var lease: ConcordLease?
 
     private init(
@@ -22,7 +22,9 @@ public struct TransactionStep: Hashable, Sendable {
     }
 
     var element: TransactionElement {
-        members.with("lease", text: isPermanent ? "none" : lease?.id).with("tokens", list: tokens)
+        let element = members.with("lease", text: lifetime == .persistent ? "none" : lease?.id)
+            .with("tokens", list: tokens).with("ttl", text: lifetime?.ttlText)
+        return lifetime?.isContainer == true ? element.with("container", flag: true) : element
     }
 
     /// Creates a node or replaces its value.
@@ -88,9 +90,12 @@ public struct TransactionStep: Hashable, Sendable {
     }
 
     /// Makes a put detach an ephemeral node from its lease.
-    public func permanent() -> Self {
+    public func permanent() -> Self { lifetime(.persistent) }
+
+    /// Gives the node of a put or a creation this lifetime, in place of any lease.
+    public func lifetime(_ lifetime: ConcordLifetime) -> Self {
         var step = self
-        (step.isPermanent, step.lease) = (true, nil)
+        (step.lifetime, step.lease) = (lifetime, nil)
         return step
     }
 

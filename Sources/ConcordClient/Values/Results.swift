@@ -20,6 +20,8 @@ public struct ConcordNode: Hashable, Sendable {
     public let value: ConcordValue?
     /// `persistent`, `ephemeral`, `container` or `ttl`.
     public let kind: String
+    /// The time of a TTL node or the delay of a container, as it was set; `nil` for the other kinds.
+    public let ttl: Duration?
     /// The revision of the node's last modification. `Condition.revision` compares against this.
     public let revision: UInt64
     /// The revision at which the node was created.
@@ -38,6 +40,17 @@ public struct ConcordNode: Hashable, Sendable {
         path: String, value: ConcordValue?, kind: String, revision: UInt64, createRevision: UInt64, version: UInt64,
         childRevision: UInt64, childrenCount: UInt64, lease: String?
     ) {
+        self.init(
+            path: path, value: value, kind: kind, revision: revision, createRevision: createRevision, version: version,
+            childRevision: childRevision, childrenCount: childrenCount, lease: lease, ttl: nil)
+    }
+
+    /// Creates a node that may be a container or have a TTL.
+    public init(
+        path: String, value: ConcordValue?, kind: String, revision: UInt64, createRevision: UInt64, version: UInt64,
+        childRevision: UInt64, childrenCount: UInt64, lease: String?, ttl: Duration?
+    ) {
+        self.ttl = ttl
         self.path = path
         self.value = value
         self.kind = kind

@@ -53,6 +53,6 @@ public struct NodeChange: Hashable, Sendable {
 public enum WatchUpdate: Hashable, Sendable {
     /// The full watched state, which replaces any earlier state. Sent first, and again after a gap in the history.
     case state([ConcordNode], revision: UInt64)
-    /// All watched changes made by one revision.
+    /// All watched changes made by one revision, in order. A ZooKeeper multi may change one path several times.
     case changes([NodeChange], revision: UInt64)
 }

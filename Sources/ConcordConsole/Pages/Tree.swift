@@ -3,8 +3,8 @@ let treeJS: StaticString = #"""
     import { nodeURL } from './api.js';
     import { explain } from './dialogs.js';
     import {
-      address, badge, button, card, count, empty, facts, h, heading, leaseLink, link, muted, plural, searchBox, table,
-      text, update,
+      address, badge, button, card, count, duration, empty, facts, h, heading, leaseLink, link, muted, plural,
+      searchBox, table, text, update,
     } from './dom.js';
     import { createNode, deleteNode, editNode } from './editing.js';
     import { historyOf } from './history.js';
@@ -76,6 +76,7 @@ let treeJS: StaticString = #"""
         valueView(node, format, choose),
         facts({
           Revision: node.revision, 'Created at revision': node.create_revision, Version: node.version, Kind: node.kind,
+          [node.kind === 'ttl' ? 'TTL' : 'Removal delay']: node.ttl_ms > 0 && duration(node.ttl_ms),
           Lease: node.lease && leaseLink(node.lease),
         }));
 

@@ -14,7 +14,8 @@ let historyJS: StaticString = #"""
 
     function change(event) {
       if (event.type === 'put') return event.version === 1 ? badge('created', 'good') : badge('changed');
-      return badge(event.cause === 'client' ? 'deleted' : event.cause.replace('_', ' '), 'bad');
+      const labels = { client: 'deleted', ttl: 'TTL expired', container: 'container emptied' };
+      return badge(labels[event.cause] ?? event.cause.replace('_', ' '), 'bad');
     }
 
     async function showChange(view, event, older, node) {

@@ -32,9 +32,10 @@ enum Parameter: UInt8, CaseIterable, Sendable {
     case progress
     case history
     case follow
-    // These are part of the API but are not implemented yet.
-    case kind
     case ttl
+    case container
+    // This name is reserved.
+    case kind
 
     var name: StaticString {
         switch self {
@@ -55,6 +56,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
         case .timeout: "timeout"
         case .kind: "kind"
         case .ttl: "ttl"
+        case .container: "container"
         case .lease: "lease"
         case .wait: "wait"
         case .after: "after"
@@ -127,9 +129,9 @@ struct ParameterSet: OptionSet, Sendable {
     ]
     /// The parameters that are valid only for a listing.
     static let listing: ParameterSet = [.values, .recursive, .count, .limit, .next]
-    static let unsupported: ParameterSet = [
-        ParameterSet(.kind), ParameterSet(.ttl),
-    ]
+    /// The parameters that set the kind of a written node.
+    static let owning: ParameterSet = [.lease, ParameterSet(.ttl), ParameterSet(.container)]
+    static let unsupported = ParameterSet(.kind)
 
     var members: [Parameter] { Parameter.allCases.filter { contains(ParameterSet($0)) } }
 }

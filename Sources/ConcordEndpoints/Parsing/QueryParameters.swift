@@ -16,8 +16,9 @@ struct QueryParameters {
     private(set) var batch: UInt32?
     private(set) var next: [UInt8]?
     private(set) var sequential: [UInt8]?
-    /// The `lease` parameter of a write.
+    /// The `lease`, `ttl` and `container` parameters of a write.
     private(set) var owner = NodeOwner.unspecified
+    private var lifetime = LifetimeOptions()
     private(set) var waitMilliseconds: UInt64?
     private(set) var after: Revision?
     private(set) var token: Revision?
@@ -41,6 +42,7 @@ struct QueryParameters {
             try read(query[start..<end], endpoint: endpoint)
             start = end + 1
         }
+        owner = try lifetime.applied(to: owner)
     }
 
     private mutating func read(_ piece: ArraySlice<UInt8>, endpoint: Endpoint) throws(Problem) {
@@ -108,7 +110,9 @@ struct QueryParameters {
                 EndpointLimits.progressRange.contains(milliseconds)
             else { throw QueryParameters.malformed(parameter, "a duration from 100ms to 10s") }
             progressMilliseconds = milliseconds
-        case .kind, .ttl:
+        case .ttl: try lifetime.setTTL(value ?? [])
+        case .container: lifetime.isContainer = try QueryParameters.flag(value, parameter)
+        case .kind:
             throw QueryParameters.malformed(parameter, "omitted: it is not supported yet")
         }
     }
@@ -214,7 +218,7 @@ struct QueryParameters {
         let name = parameter.name.description
         let isTree = endpoint.resource == .node || endpoint.resource == .root
         if isTree && ParameterSet.unsupported.contains(ParameterSet(parameter)) {
-            return Problem(.unsupported, "the parameter \(name) is not supported by this version yet; leave it out")
+            return Problem(.unsupported, "the parameter \(name) is not supported; a write takes container, ttl or lease")
         }
         let known = endpoint.parameters.members.map(\.name.description)
         let list = known.isEmpty ? "it takes none" : "it takes " + known.joined(separator: ", ")

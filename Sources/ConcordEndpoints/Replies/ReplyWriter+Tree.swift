@@ -143,6 +143,7 @@ extension ReplyWriter {
         writer.writeHeader("Concord-Child-Revision", decimal: node.childRevision.rawValue)
         writer.writeHeader("Concord-Children-Count", decimal: node.childrenCount)
         writer.writeHeader("Concord-Kind", [UInt8](node.kind.name.utf8))
+        if node.hasLifetime { writer.writeHeader("Concord-TTL-Ms", decimal: node.ttlMilliseconds) }
         if let lease = node.lease {
             writer.writeHeader("Concord-Lease", [UInt8](HexadecimalText.text(lease.rawValue).utf8))
         }

@@ -121,6 +121,8 @@ let package = Package(
             [
                 "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
                 .target(name: "ConcordLinux", condition: socketsOnly),
+                .target(name: "ConcordBytes", condition: socketsOnly),
+                .target(name: "ConcordZooKeeper", condition: socketsOnly),
             ]),
         module(
             "ConcordBench",
@@ -213,7 +215,7 @@ let package = Package(
             "ConcordSystemTests",
             [
                 "ConcordClient", "ConcordTool", "ConcordCommandLine", "ConcordAPI", "ConcordModel", "ConcordHTTP",
-                "ConcordLinux", "ConcordBytes", "ConcordHarness", "ConcordTrials", "ConcordChecker",
+                "ConcordLinux", "ConcordBytes", "ConcordHarness", "ConcordTrials", "ConcordChecker", "ConcordZooKeeper",
             ]),
     ],
     swiftLanguageModes: [.v6]

@@ -19,7 +19,13 @@ info:
 
     **Query parameters** that are unknown or repeated are rejected, and the error suggests the closest valid name. A
     flag is written `?raw`, `?raw=true` or `?raw=false`. A plus sign is not decoded as a space. Durations need a unit:
-    `250ms`, `2s`, `1m`. The tree parameters `kind` and `ttl` are rejected as `unsupported`.
+    `250ms`, `2s`, `1m`. The tree parameter `kind` is reserved, and rejected as `unsupported`.
+
+    **Containers and TTL nodes** are removed by the cluster, but never while they have children. A node written with
+    `ttl=30s` goes once it has had no children and no write for that long. A node written with `container` goes with
+    its last child, in the next revision; with `container&ttl=10s`, that much later. A container that never had a child
+    stays. A write without `ttl`, `container` or `lease` keeps the node's kind and restarts its time, and `lease=none`
+    makes it persistent. Both kinds need feature level 3.
 
     **JSON** must conform strictly to RFC 8259: UTF-8, at most 64 levels deep, no unknown or duplicate fields, and
     integers below 2^53. JSON responses end with a newline.
@@ -53,7 +59,8 @@ info:
     **Console.** `/` and `/console/` serve the web console (docs/console.md), which is not part of this API.
 
     **HTTP.** Members support HTTP/1.1 with keep-alive and pipelining, and HTTP/1.0 with one request per connection.
-    Bodies use `Content-Length` or `chunked` encoding and are limited to 1,114,112 bytes regardless of the settings.
+    Bodies use `Content-Length` or `chunked` encoding and are limited to 1,114,112 bytes regardless of the settings,
+    or 4 MiB for a transaction or an import.
     `Host` must be an IP address, `localhost` or a name configured on the member. A request with an `Origin` other than
     the member's own is rejected. HEAD works wherever GET does. Invalid or ambiguous request framing returns 400 and
     closes the connection. `/livez` and `/readyz` need no `Host` in HTTP/1.0, and are answered even at the connection
@@ -216,7 +223,8 @@ paths:
           description: |
             `raw` was requested and the node has no value. As in every raw response, the node's metadata is in the
             headers `Concord-Modify-Revision`, `Concord-Create-Revision`, `Concord-Version`, `Concord-Child-Revision`,
-            `Concord-Children-Count`, `Concord-Kind` and, for an ephemeral node, `Concord-Lease`.
+            `Concord-Children-Count`, `Concord-Kind`, `Concord-Lease` for an ephemeral node, and `Concord-TTL-Ms` for a
+            container or TTL node.
         "304": {description: The node has one of the tags in `If-None-Match`.}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -259,6 +267,8 @@ paths:
         - $ref: "#/components/parameters/parents"
         - $ref: "#/components/parameters/directory"
         - $ref: "#/components/parameters/nodeLease"
+        - $ref: "#/components/parameters/nodeTTL"
+        - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatchAny"
@@ -336,6 +346,8 @@ paths:
         - $ref: "#/components/parameters/parents"
         - $ref: "#/components/parameters/directory"
         - $ref: "#/components/parameters/nodeLease"
+        - $ref: "#/components/parameters/nodeTTL"
+        - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -524,6 +536,8 @@ paths:
         - $ref: "#/components/parameters/sequential"
         - $ref: "#/components/parameters/directory"
         - $ref: "#/components/parameters/nodeLease"
+        - $ref: "#/components/parameters/nodeTTL"
+        - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -567,6 +581,64 @@ paths:
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/LeaseExpired"}
+        "412": {$ref: "#/components/responses/FailedCondition"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/NoSpace"}
+  /v1/import:
+    post:
+      tags: [tree]
+      operationId: importNodes
+      summary: Write nodes with their ZooKeeper metadata
+      description: |
+        `concord import-zookeeper` uses this. All nodes are written in one revision, in order, so a parent must exist or
+        come before its children. If a node fails, nothing changes and the response is its error with its `index`. An
+        ephemeral node is never replaced. The body has at most 4 MiB. It needs the right `kv:admin` on every path, and
+        feature level 3.
+
+        Only ZooKeeper clients see the metadata and the value of the root, and only they are bound by ACLs. Creating a
+        child raises its parent's `next_sequence`, so send the parent again with `overwrite` after its children.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Import"}
+            example:
+              overwrite: true
+              nodes:
+                - path: /queue
+                  value: null
+                  acl: [{scheme: world, id: anyone, permissions: 31}]
+                  created_ms: 1700000000000
+                  modified_ms: 1700000000000
+                  next_sequence: 17
+      responses:
+        "200":
+          description: All nodes were written.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [revision, imported_count]
+                properties:
+                  revision: {type: integer}
+                  imported_count: {type: integer}
+              example: {revision: 72, imported_count: 1}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/ForbiddenWrite"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
         "412": {$ref: "#/components/responses/FailedCondition"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "422": {$ref: "#/components/responses/IdempotencyConflict"}
@@ -778,8 +850,9 @@ paths:
 
         - `initial`: a node as of the start of the watch. Sent only with the `initial` parameter.
         - `synced`: all `initial` documents have been sent. Changes after this revision follow.
-        - `events`: the watched changes made by one revision. Above 1 MiB they are split across documents, marked with
-          `part` (starting at 1) and `last`.
+        - `events`: the watched changes made by one revision, in order. Above 1 MiB they are split across documents,
+          marked with `part` (starting at 1) and `last`. A ZooKeeper multi may change one path several times in a
+          revision, and each change is an event.
         - `progress`: all changes up to this revision have been sent. Sent when the stream has been idle for the
           `progress` interval.
         - `no_leader`: replaces `progress` while this member knows of no leader. The stream stays open, but another
@@ -2361,6 +2434,20 @@ components:
       description: The lease that owns the node, or `none` for a persistent node.
       schema: {type: string, pattern: "^([0-9a-fA-F]{16}|none)$"}
       example: "00000000000003e8"
+    nodeTTL:
+      name: ttl
+      in: query
+      description: |
+        Makes the node a TTL node, with a time from 1 ms to 2^40 - 1 ms. With `container`, the delay of its removal,
+        which may be 0. Excludes `lease`.
+      schema: {type: string, pattern: "^[0-9]+(ms|s|m|h)$"}
+      example: 30s
+    container:
+      name: container
+      in: query
+      description: Makes the node a container, which is removed after its last child. Excludes `lease`.
+      schema: {type: boolean}
+      allowEmptyValue: true
     ownerLease:
       name: lease
       in: query
@@ -2467,6 +2554,7 @@ components:
         value: {type: [string, "null"], description: The value when it is UTF-8; null when there is none.}
         value_base64: {type: string, contentEncoding: base64}
         kind: {type: string, enum: [persistent, ephemeral, container, ttl]}
+        ttl_ms: {type: integer, description: "Only for `ttl` and `container`: the time as it was set, not what is left."}
         revision: {type: integer, description: The revision at which the value was last written.}
         create_revision: {type: integer}
         version: {type: integer, description: Starts at 1 and increases with each write.}
@@ -2607,7 +2695,8 @@ components:
         token: {type: integer, minimum: 0}
     Step:
       type: object
-      description: Only `put` and `create` take `lease` and `parents`, and they need `value` or `value_base64`.
+      description: |
+        Only `put` and `create` take `lease`, `ttl`, `container` and `parents`, and they need `value` or `value_base64`.
       additionalProperties: false
       required: [op, path]
       properties:
@@ -2616,6 +2705,8 @@ components:
         value: {type: [string, "null"]}
         value_base64: {type: string, contentEncoding: base64}
         lease: {type: [string, "null"], pattern: "^([0-9a-f]{16}|none)$"}
+        ttl: {type: string, pattern: "^[0-9]+(ms|s|m|h)$", description: "As the query parameter. Excludes `lease`."}
+        container: {type: boolean, description: "As the query parameter. Excludes `lease`."}
         parents: {type: boolean}
         sequential: {type: string, description: "For `create`, the prefix of a sequential child of `path`."}
         recursive: {type: boolean, description: "For `delete` and `list`."}
@@ -2625,6 +2716,45 @@ components:
         if_exists: {type: boolean, description: "For `put`, `delete` and `increment`, as is `if_revision`."}
         if_revision: {type: [integer, array], minimum: 0, minItems: 1, maxItems: 64, items: {type: integer, minimum: 0}}
         tokens: {type: array, maxItems: 64, items: {$ref: "#/components/schemas/StepToken"}}
+    Import:
+      type: object
+      additionalProperties: false
+      required: [nodes]
+      properties:
+        overwrite: {type: boolean, description: "Replaces existing nodes, instead of failing. The root always exists."}
+        nodes: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/ImportedNode"}}
+    ImportedNode:
+      type: object
+      description: A node needs `value` or `value_base64`. Its numbers are 0 by default.
+      additionalProperties: false
+      required: [path]
+      properties:
+        path: {type: string}
+        value: {type: [string, "null"]}
+        value_base64: {type: string, contentEncoding: base64}
+        acl:
+          type: array
+          description: At most 4096 bytes, of which an entry takes 9 and its id. By default, anyone may do anything.
+          minItems: 1
+          items:
+            type: object
+            additionalProperties: false
+            required: [scheme, id, permissions]
+            properties:
+              scheme: {type: string, enum: [world, digest, ip, x509, sasl]}
+              id: {type: string}
+              permissions: {type: integer, format: int32, description: "1 read, 2 write, 4 create, 8 delete, 16 admin."}
+        created_ms: {type: integer, minimum: 0, description: "ZooKeeper's `ctime`."}
+        modified_ms: {type: integer, minimum: 0, description: "ZooKeeper's `mtime`."}
+        version: {type: integer, format: int32, description: "ZooKeeper's `version`, which starts at 0."}
+        acl_version: {type: integer, format: int32, description: "ZooKeeper's `aversion`."}
+        next_sequence:
+          type: integer
+          minimum: 0
+          maximum: 4294967295
+          description: The number of a ZooKeeper client's next sequential child, which is (cversion + numChildren) / 2.
+        ttl: {type: string, pattern: "^[0-9]+(ms|s|m|h)$", description: As the query parameter of a write.}
+        container: {type: boolean, description: As the query parameter of a write.}
     StepToken:
       type: object
       description: A fencing token for one write.

@@ -49,6 +49,7 @@ package struct PendingReply: Sendable {
         case watch([WatchedSubject])
         case access(AccessReply)
         case transaction(TransactionShape)
+        case nodeImport
         /// A read that `waits` is not refused if the topic does not exist yet.
         case topic(waits: Bool)
         case history(withValues: Bool)

@@ -29,6 +29,7 @@ enum Resource: UInt8, Sendable {
     case draining
     case identity, accessInit, roles, role, tokens, token, rotation
     case transaction
+    case nodeImport
     case topics
     case topic
     case watch
@@ -67,6 +68,7 @@ enum Resource: UInt8, Sendable {
         case .token: "/v1/auth/tokens/{id}"
         case .rotation: "/v1/auth/tokens/{id}/rotate"
         case .transaction: "/v1/txn"
+        case .nodeImport: "/v1/import"
         case .topics: "/v1/topics"
         case .topic: "/v1/topics/{name}"
         }
@@ -81,7 +83,7 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -136,6 +138,7 @@ enum Action: UInt8, Sendable {
     case checkReady
     case readMetrics
     case transact
+    case importNodes
     case publish
     case readTopic
     case setRetention
@@ -169,7 +172,8 @@ enum Action: UInt8, Sendable {
         case .changeAccess: true
         case .readAccess, .removeAccess: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
-            .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention:
+            .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
+            .importNodes:
             true
         case .readNode, .deleteNode, .readCluster, .cancelMemberChange, .readSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .releaseLock,
@@ -213,6 +217,7 @@ struct Endpoint: Sendable {
         Endpoint(.get, .root, .readNode, .inState(.kv, .read), .reading),
         Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .owning, .timeout]),
         Endpoint(.post, .transaction, .transact, .inState(.kv, .read), [.timeout]),
+        Endpoint(.post, .nodeImport, .importNodes, .inState(.kv, .admin), [.timeout]),
         Endpoint(.post, .topic, .publish, .inState(.topics, .write), [.timeout]),
         Endpoint(
             .get, .topic, .readTopic, .inState(.topics, .read),

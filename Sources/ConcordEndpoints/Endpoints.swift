@@ -58,6 +58,7 @@ package struct Endpoints: Sendable {
         case .increment: return try increment(request, parameters)
         case .deleteNode: return try delete(request, parameters)
         case .transact: return try transact(request, parameters)
+        case .importNodes: return try importNodes(request, parameters)
         case .publish: return try publish(request, parameters)
         case .readTopic: return try readTopic(request, parameters)
         case .setRetention: return try setRetention(request, parameters)

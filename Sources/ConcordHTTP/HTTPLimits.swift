@@ -31,13 +31,13 @@ package struct HTTPLimits: Equatable, Sendable {
     }
 }
 
-/// A path whose POST requests have their own body limit.
+/// The paths whose POST requests have their own body limit.
 package struct HTTPLargeBody: Sendable {
-    let path: StaticString
+    let paths: [StaticString]
     let bytesMax: Int
 
-    package init(path: StaticString, bytesMax: Int) {
-        self.path = path
+    package init(paths: [StaticString], bytesMax: Int) {
+        self.paths = paths
         self.bytesMax = bytesMax
     }
 }

@@ -124,9 +124,9 @@ package struct HTTPRequestParser: Sendable {
     }
 
     private func bodyLimits(_ headers: HTTPHeaders) -> HTTPLimits {
-        guard line.method == .post, let largeBody, headers.head.matches(largeBody.path, in: line.path) else {
-            return limits
-        }
+        guard line.method == .post, let largeBody,
+            largeBody.paths.contains(where: { headers.head.matches($0, in: line.path) })
+        else { return limits }
         var limits = limits
         limits.bodyBytesMax = largeBody.bytesMax
         return limits

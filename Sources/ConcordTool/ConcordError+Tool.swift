@@ -19,6 +19,7 @@ extension ConcordError {
         ("send a valid one as Authorization: Bearer TOKEN", "give a valid one with --token-file or CONCORD_TOKEN"),
         ("GET /v1/auth/whoami", "'concord token whoami'"),
         ("send ?parents", "use --parents"),
+        (#"send "overwrite":true"#, "use --overwrite"),
         ("send ?recursive", "use --recursive"),
         ("If-None-Match: * was sent", "--create was given"),
         ("If-Match was sent", "--if-match was given"),
@@ -31,7 +32,10 @@ extension ConcordError {
         ("GET /v1/cluster", "'concord member list'"),
         ("POST /v1/leases grants one", "'concord lease list' shows the leases"),
         ("returned by POST /v1/leases", "shown by 'concord lease list'"),
-        ("send ?lease=ID to set its owner, or ?lease=none to make it permanent", "delete it first with 'concord rm', or use --persistent"),
+        (
+            "send ?lease=ID to set its owner, or ?lease=none to make it permanent",
+            "delete it first with 'concord rm', or use --persistent"
+        ),
         (#"send "wait":"30s""#, "use --wait"),
         ("; use min_revision to wait for one", ""),
         ("send it again with the same key to learn the outcome", "read before you try again"),

@@ -16,7 +16,8 @@ extension Tool {
             ])
             for node in nodes {
                 table.append([
-                    Tool.sanitized(Tool.name(of: node.path)), Tool.kind(of: node), "\(node.revision)", "\(node.createRevision)",
+                    Tool.sanitized(Tool.name(of: node.path)), Tool.kind(of: node), "\(node.revision)",
+                    "\(node.createRevision)",
                     "\(node.version)", "\(node.childrenCount)",
                 ])
             }

@@ -9,6 +9,7 @@ package struct Tool: Sendable {
     let transport: ToolTransport
     let parsed: ParsedArguments
     let console: Console
+    let environment: [String: String]
     /// The locks inherited from enclosing `concord lock` commands.
     let locks: LockEnvironment
     let options: ConcordClient.Options
@@ -71,7 +72,7 @@ package struct Tool: Sendable {
         var options = ConcordClient.Options()
         let defaultSeconds =
             switch parsed.command.first {
-            case "import", "export": 60
+            case "import", "import-zookeeper", "export": 60
             case "snapshot": 30
             default: 10
             }
@@ -100,6 +101,7 @@ package struct Tool: Sendable {
         client = try ConcordClient(endpoints: endpoints, transport: self.transport, options: options)
         self.parsed = parsed
         self.console = console
+        self.environment = environment
     }
 
     private static func writeError(about error: ConcordError, _ parsed: ParsedArguments, _ console: Console) {
@@ -136,6 +138,7 @@ package struct Tool: Sendable {
         case "lease": try await lease()
         case "service": try await service()
         case "import": try await importFiles()
+        case "import-zookeeper": try await importZooKeeper()
         case "export": try await exportFiles()
         default: preconditionFailure("a declared command has no implementation")
         }

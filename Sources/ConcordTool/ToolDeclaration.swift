@@ -50,7 +50,7 @@ package enum ToolDeclaration {
             + "such as 'imported 500', and 'auto' means 'line' on a terminal and 'none' otherwise.")
     static let progressEvery = Flag(
         "progress-every", .integer(in: 1...Int.max), default: "100",
-        help: "With --progress lines, print a line every N files.")
+        help: "With --progress lines, print a line every N files or nodes.")
 
     static let memberID = Argument("ID", .text.named("ID"), help: "The new member's id, as shown in its log.")
     static let memberName = Argument("NAME", .text.named("NAME"), help: "The new member's name.")
@@ -81,7 +81,7 @@ package enum ToolDeclaration {
             get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, elect, semaphore, guardPath,
             lease, service, status, top, member,
             leader, snapshot,
-            importFiles, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role, completion,
+            importFiles, importZooKeeper, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role, completion,
         ])
 
     private static let get = CommandDeclaration(

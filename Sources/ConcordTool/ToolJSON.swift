@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordClient
+import ConcordCommandLine
 import Foundation
 
 /// Encodes the output of `--json`.

@@ -219,10 +219,8 @@ import Testing
     }
 
     @Test func `unimplemented parameters are reported as unsupported`() {
-        for parameter in ["kind=container", "ttl=10m"] {
-            for line in ["GET /v1/kv/a?\(parameter)", "PUT /v1/kv/a?\(parameter)", "GET /v1/kv?children&\(parameter)"] {
-                #expect(api.answer(line)?.problem?.code == .unsupported, "\(line)")
-            }
+        for line in ["GET /v1/kv/a?kind=container", "PUT /v1/kv/a?kind=container", "GET /v1/kv?children&kind=ttl"] {
+            #expect(api.answer(line)?.problem?.code == .unsupported, "\(line)")
         }
         #expect(api.answer("GET /v1/status?wait=5s")?.problem?.code == .invalidRequest)
     }

@@ -54,6 +54,7 @@ import Testing
                 #" {"then":[{"op":"delete","path":"/a/old","tokens":[{"lock":"/a","token":1}]}]}"#,
                 needs: [write, readLock], status: 409),
         ],
+        "POST /v1/import": [#" {"overwrite":true,"nodes":[{"path":"/a/imported","value":"v"}]}"#],
         "GET /v1/watch": ["?path=/a&scope=subtree&initial", "?path=/a&from=1"],
         "POST /v1/watch": [#" {"watches":[{"id":"w","path":"/a","from":1}]}"#],
         "POST /v1/leases": [#" {"ttl":"10s"}"#],

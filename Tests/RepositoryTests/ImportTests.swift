@@ -36,7 +36,7 @@ import Testing
         "ConcordCommandLine": [],
         "ConcordTool": [
             "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
-            "ConcordLinux",
+            "ConcordLinux", "ConcordBytes", "ConcordZooKeeper",
         ],
         "ConcordBench": ["ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"],
         "ConcordSimulator": [

@@ -18,7 +18,8 @@ package struct LifetimeOptions: Sendable {
     package func applied(to owner: NodeOwner) throws(Problem) -> NodeOwner {
         guard isContainer || milliseconds != nil else { return owner }
         guard owner == .unspecified else {
-            throw Problem(.invalidRequest, "lease and \(isContainer ? "container" : "ttl") exclude each other; send one")
+            throw Problem(
+                .invalidRequest, "lease and \(isContainer ? "container" : "ttl") exclude each other; send one")
         }
         guard let lifetime = NodeLifetime(isContainer ? .container : .ttl, milliseconds: milliseconds ?? 0) else {
             throw Problem(

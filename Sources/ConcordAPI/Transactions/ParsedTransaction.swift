@@ -60,7 +60,7 @@ package struct ParsedTransaction: Sendable {
 }
 
 extension Problem {
-    /// Returns this error as that of an element of a transaction's `if`, `then` or `else`.
+    /// Returns this error as that of an element of a list in the request, such as a transaction's `then`.
     package func at(_ index: Int, of list: String) -> Problem {
         var problem = self
         problem.index = index
@@ -244,12 +244,12 @@ extension JSONCursor {
         return comparison
     }
 
-    fileprivate mutating func key() throws(Problem) -> Key {
+    mutating func key() throws(Problem) -> Key {
         let text = String(decoding: try string(), as: UTF8.self)
         do { return Key(try NodePath(text).bytes) } catch { throw Problem(.invalidPath, error.detail) }
     }
 
-    fileprivate mutating func base64() throws(Problem) -> [UInt8] {
+    mutating func base64() throws(Problem) -> [UInt8] {
         guard let data = Data(base64Encoded: Data(try string())) else {
             throw Problem(.invalidRequest, "value_base64 is not padded base64")
         }

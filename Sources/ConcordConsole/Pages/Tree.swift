@@ -76,7 +76,7 @@ let treeJS: StaticString = #"""
         valueView(node, format, choose),
         facts({
           Revision: node.revision, 'Created at revision': node.create_revision, Version: node.version, Kind: node.kind,
-          [node.kind === 'ttl' ? 'TTL' : 'Removal delay']: node.ttl_ms > 0 && duration(node.ttl_ms),
+          [node.kind === 'ttl' ? 'TTL' : 'Removal delay']: node.ttl_ms ? duration(node.ttl_ms) : null,
           Lease: node.lease && leaseLink(node.lease),
         }));
 

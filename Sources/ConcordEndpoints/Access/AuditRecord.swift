@@ -44,6 +44,9 @@ package final class AuditRecord: Sendable {
                 guard result.steps?.contains(position) ?? true, case .write(let write, _) = step else { return nil }
                 return AuditRecord.detail(ofStep: write)
             }
+        case .zooKeeper(.importNodes(let nodes, let overwrites)):
+            guard result.revision != nil || result.steps == nil else { return [] }
+            return nodes.map { "\(overwrites ? "overwrite" : "import") \($0.key.text)" }
         case .access(.initialize(let id, _, let start)): return ["\(start) \(String(decoding: id, as: UTF8.self))"]
         case .access(.setRole(let role)): return role.rights.map(\.text)
         case .access(.createToken(_, .certificate(let name), let settings)):

@@ -31,8 +31,8 @@ extension Endpoints {
         case .listServices: return try listServices(request, parameters)
         case .watch: return try watch(request, parameters)
         case .watchMany: return try watchMany(request, parameters)
-        case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .publish, .readTopic,
-            .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
+        case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .importNodes, .publish,
+            .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")

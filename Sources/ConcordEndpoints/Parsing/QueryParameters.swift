@@ -218,7 +218,8 @@ struct QueryParameters {
         let name = parameter.name.description
         let isTree = endpoint.resource == .node || endpoint.resource == .root
         if isTree && ParameterSet.unsupported.contains(ParameterSet(parameter)) {
-            return Problem(.unsupported, "the parameter \(name) is not supported; a write takes container, ttl or lease")
+            return Problem(
+                .unsupported, "the parameter \(name) is not supported; a write takes container, ttl or lease")
         }
         let known = endpoint.parameters.members.map(\.name.description)
         let list = known.isEmpty ? "it takes none" : "it takes " + known.joined(separator: ", ")

@@ -227,7 +227,7 @@ extension Problem {
         case .sequential:
             "the next sequential names are already taken, or the client has already marked this seq as done"
         case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings,
-            .memberChange, .access, .coordination, .watch, .transaction, .topic, .history:
+            .memberChange, .access, .coordination, .watch, .transaction, .nodeImport, .topic, .history:
             "the client has already marked this seq as done; never reuse a seq"
         }
     }

@@ -11,6 +11,7 @@ extension ReplyWriter {
 
     func write(_ outcome: Outcome, for pending: PendingReply, into writer: inout ByteWriter) {
         if case .transaction(let shape) = pending.kind { return write(outcome, shape, for: pending, into: &writer) }
+        if case .nodeImport = pending.kind { return write(import: outcome, for: pending, into: &writer) }
         if case .topic = pending.kind { return write(topic: outcome, for: pending, into: &writer) }
         switch outcome.verdict {
         case .refused(let refusal) where refusal.code == .lockHeld:
@@ -62,7 +63,7 @@ extension ReplyWriter {
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
         case .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
             .coordination,
-            .watch, .transaction, .topic, .history:
+            .watch, .transaction, .nodeImport, .topic, .history:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         }
     }

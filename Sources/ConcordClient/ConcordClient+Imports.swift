@@ -1,0 +1,27 @@
+import ConcordAPI
+
+// The requests of `concord import-zookeeper`.
+
+extension ConcordClient {
+    /// Writes all the nodes or none. Retries never apply the import twice.
+    /// - Parameter nodes: the JSON object of each node.
+    /// - Throws: an error whose `detail` begins with `nodes[` if one node is to blame.
+    package func importNodes(_ nodes: [[UInt8]], overwrites: Bool) async throws(ConcordError) {
+        var body = [UInt8](#"{"overwrite":\#(overwrites),"nodes":["#.utf8)
+        for (index, node) in nodes.enumerated() {
+            if index > 0 { body.append(UInt8(ascii: ",")) }
+            body += node
+        }
+        body += "]}".utf8
+        let call = RequestExecutor.Call(
+            request: .json("POST", "/v1/import", body), isWrite: true, needsNewerBuild: true)
+        _ = try await executor.run(call).decodeAfterWrite(ImportDocument.self)
+    }
+
+    /// Returns the cluster's settings by name.
+    package func settings(within timeout: Duration) async throws(ConcordError) -> [String: UInt64] {
+        let request = TransportRequest(method: "GET", target: "/v1/cluster/settings")
+        let reply = try await executor.limited(to: timeout).run(RequestExecutor.Call(request: request, isWrite: false))
+        return try reply.decode(SettingsDocument.self).settings
+    }
+}

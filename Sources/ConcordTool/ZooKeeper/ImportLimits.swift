@@ -1,0 +1,58 @@
+#if SocketTransport
+    import ConcordAPI
+    import ConcordModel
+
+    /// The limits of `concord import-zookeeper`, and those of the cluster that it writes to.
+    struct ImportLimits {
+        /// The requests sent before any reply is read. They fit the socket's buffers, so neither side can block the other.
+        static let requestBytesMax = 32 << 10
+        /// One reply, which holds the names of several million children.
+        static let replyBytesMax = 256 << 20
+        /// A connect response has 37 bytes. Anything long comes from another kind of server.
+        static let greetingBytesMax = 1024
+        /// The session timeout to ask for, within ZooKeeper's default range. Replies are awaited for two thirds of it.
+        static let sessionMilliseconds: Int32 = 30_000
+        /// The time for one server to accept a connection or close the session.
+        static let connectMilliseconds: UInt64 = 5000
+        /// The shortest session that ZooKeeper grants by default is 4 s. If one does expire, a new one is opened.
+        static let pingInterval = Duration.seconds(1)
+        static let credentialsBytesMax = 64 << 10
+        /// The JSON of one batch, unless a single node has more. Larger batches would delay the cluster's other clients.
+        static let batchBytesMax = 1 << 20
+        /// The JSON of one node, which leaves space for the rest of the request. It holds a value of almost 3 MiB.
+        static let nodeBytesMax = ParsedImport.bytesMax - 64
+        /// The skipped nodes that `--json` lists. Standard error names all of them.
+        static let listedSkipsMax = 10_000
+
+        let batchNodesMax: Int
+        private let valueBytesMax: UInt64
+        private let pathBytesMax: UInt64
+        private let levelsMax: UInt64
+
+        init(_ value: (Setting) -> UInt64) {
+            batchNodesMax = max(1, min(ParsedImport.nodesMax, Int(clamping: value(.nodesChangedMax))))
+            (valueBytesMax, pathBytesMax, levelsMax) = (
+                value(.valueBytesMax), value(.keyBytesMax), value(.keyLevelsMax)
+            )
+        }
+
+        func check(_ node: ImportedNode) throws(SkipReason) {
+            let levels = node.key.bytes.count { $0 == Key.separator }
+            let sizes: [(Int, String, UInt64, Setting)] = [
+                (node.value?.count ?? 0, "bytes in its value", valueBytesMax, .valueBytesMax),
+                (node.key.bytes.count, "bytes in its path", pathBytesMax, .keyBytesMax),
+                (levels, "levels in its path", levelsMax, .keyLevelsMax),
+            ]
+            for (count, unit, limit, setting) in sizes where count > limit {
+                throw SkipReason("it has \(count) \(unit), more than the setting \(setting.name) (\(limit))")
+            }
+        }
+    }
+
+    /// Why a node is not copied.
+    struct SkipReason: Error {
+        let text: String
+
+        init(_ text: String) { self.text = text }
+    }
+#endif

@@ -1,0 +1,141 @@
+import ConcordAPI
+import ConcordClient
+import ConcordCommandLine
+import ConcordModel
+import Foundation
+
+#if SocketTransport
+    import ConcordLinux
+#endif
+
+extension ToolDeclaration {
+    fileprivate static let ensemble = Argument(
+        "HOST:PORT", .list(of: .hostPort()), help: "The ZooKeeper servers, separated by commas.")
+    fileprivate static let subtree = OptionalArgument("PATH", .text, help: "The subtree to copy. Defaults to /.")
+    static let overwrite = Switch("overwrite", help: "Replace the nodes that already exist, instead of skipping them.")
+    static let dryRun = Switch(
+        "dry-run", help: "Write nothing, and report the nodes that cannot be read or do not fit.")
+    fileprivate static let digestFile = OptionalFlag(
+        "digest-file", environment: "CONCORD_ZOOKEEPER_DIGEST_FILE", .path(),
+        help: "A file with one USER:PASSWORD per line, for ZooKeeper's digest scheme. Without it, they are taken from "
+            + "CONCORD_ZOOKEEPER_DIGEST.")
+    fileprivate static let sourceTLS = Switch(
+        "source-tls", help: "Connect to ZooKeeper with TLS. The next three flags imply this.")
+    fileprivate static let sourceCAFile = OptionalFlag(
+        "source-ca-file", .path(), help: "The authorities that verify ZooKeeper. Defaults to those of the system.")
+    fileprivate static let sourceCertificateFile = OptionalFlag(
+        "source-cert-file", .path(), help: "A client certificate for ZooKeeper.")
+    fileprivate static let sourceKeyFile = OptionalFlag(
+        "source-key-file", .path(), help: "The private key of --source-cert-file.")
+    static let readWindow = Flag(
+        "in-flight", short: "n", .integer(in: 1...1000), default: "64",
+        help: "Maximum number of nodes to read from ZooKeeper at a time.")
+
+    static let importZooKeeper = CommandDeclaration(
+        "import-zookeeper", summary: "Copies the tree of a running ZooKeeper ensemble.",
+        discussion: """
+            Nodes keep their paths, values, ACLs, times, versions and sequence counters. Ephemeral nodes and \
+            /zookeeper are left out. ZooKeeper does not reveal which nodes are containers or have a TTL, so these \
+            become persistent. Missing ancestors of PATH are created without a value, open to anyone. If PATH is /, \
+            the root's value, ACL and counter are always replaced. Nodes that already exist, cannot be read or do not \
+            fit are reported and skipped, and the exit code is 3. The copy is not atomic: stop the ensemble's writers \
+            first. A warning tells if it changed meanwhile.
+            """,
+        arguments: [ensemble, subtree],
+        flags: [
+            overwrite, dryRun, digestFile, sourceTLS, sourceCAFile, sourceCertificateFile, sourceKeyFile, readWindow,
+            progress, progressEvery, fencingTokens,
+        ],
+        examples: [
+            .init("import-zookeeper zk1:2181,zk2:2181 --dry-run", "Check that everything can be copied"),
+            .init("import-zookeeper zk1:2181,zk2:2181", "Copy the whole tree"),
+            .init("import-zookeeper zk1:2181 /kafka --digest-file zk.secret", "Copy a subtree that has ACLs"),
+        ])
+}
+
+extension Tool {
+    #if SocketTransport
+        func importZooKeeper() async throws(ConcordError) -> ExitCode {
+            let path = parsed[ToolDeclaration.subtree] ?? "/"
+            let top: Key
+            do { top = Key(try NodePath(path).bytes) } catch {
+                throw ConcordError(.invalidPath, detail: error.detail, path: path)
+            }
+            guard top != TreeCopy.builtInKey, !top.isBelow(TreeCopy.builtInKey) else {
+                return failUsage("/zookeeper describes the ensemble itself, and is never copied")
+            }
+            guard
+                (parsed[ToolDeclaration.sourceCertificateFile] == nil) == (parsed[ToolDeclaration.sourceKeyFile] == nil)
+            else { return failUsage("'--source-cert-file' and '--source-key-file' must be given together") }
+            let servers = parsed[ToolDeclaration.ensemble].map { HostAndPort(host: $0.host, port: $0.port) }
+            let source = Ensemble(
+                EnsembleSession(
+                    servers: servers, tls: try sourceContext(), credentials: try digestCredentials(),
+                    timeoutMilliseconds: UInt64(options.timeout.wholeMilliseconds)))
+            var copy = TreeCopy(of: top, from: source, limits: try await importLimits(), self)
+            return try await copy.run()
+        }
+
+        private func sourceContext() throws(ConcordError) -> TLSContext? {
+            var files = TLSFiles(authorities: parsed[ToolDeclaration.sourceCAFile])
+            if let certificate = parsed[ToolDeclaration.sourceCertificateFile],
+                let key = parsed[ToolDeclaration.sourceKeyFile]
+            {
+                files.identity = (certificate, key)
+            }
+            guard parsed[ToolDeclaration.sourceTLS] || files.authorities != nil || files.identity != nil else {
+                return nil
+            }
+            do { return try TLSContextSource(.client, files: files).current } catch {
+                throw ConcordError(.invalidArgument, detail: "\(error)")
+            }
+        }
+
+        private func digestCredentials() throws(ConcordError) -> [[UInt8]] {
+            let (variable, file) = ("CONCORD_ZOOKEEPER_DIGEST", parsed[ToolDeclaration.digestFile])
+            var bytes = [UInt8]((environment[variable] ?? "").utf8)
+            if let file {
+                do {
+                    bytes = []
+                    try console.read(file) { chunk in
+                        bytes += chunk
+                        if bytes.count > ImportLimits.credentialsBytesMax { throw CocoaError(.fileReadTooLarge) }
+                    }
+                } catch {
+                    throw ConcordError(.invalidArgument, detail: "\(file) cannot be read: \(Tool.reason(error))")
+                }
+            }
+            if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { bytes.removeFirst(3) }
+            let lines = bytes.split { $0 == 0x0A || $0 == 0x0D }.map { Array($0) }
+            guard file == nil || !lines.isEmpty, lines.count <= ZNodeLimits.identitiesMax,
+                lines.allSatisfy({ $0.contains(UInt8(ascii: ":")) })
+            else {
+                throw ConcordError(
+                    .invalidArgument,
+                    detail: "\(file ?? variable) must have 1 to \(ZNodeLimits.identitiesMax) lines of USER:PASSWORD")
+            }
+            return lines
+        }
+
+        /// Reads the cluster's limits. An import can do without them, because the cluster refuses what does not fit. A
+        /// dry run needs no cluster at all.
+        private func importLimits() async throws(ConcordError) -> ImportLimits {
+            let isDryRun = parsed[ToolDeclaration.dryRun]
+            do throws(ConcordError) {
+                let settings = try await client.settings(within: isDryRun ? options.attemptTimeout : options.timeout)
+                return ImportLimits { settings[$0.name] ?? $0.defaultValue }
+            } catch  where isDryRun {
+                let reason = Tool.sanitized(error.translated.description)
+                console.writeError("warning: the cluster's limits cannot be read, so the defaults apply: \(reason)\n")
+                return ImportLimits { $0.defaultValue }
+            } catch {
+                guard error.status == 403 else { throw error }
+                return ImportLimits { $0.range.upperBound }
+            }
+        }
+    #else
+        func importZooKeeper() async throws(ConcordError) -> ExitCode {
+            fail("this build cannot connect to ZooKeeper; it needs the SocketTransport trait")
+        }
+    #endif
+}

@@ -1,0 +1,231 @@
+#if SocketTransport
+    import ConcordAPI
+    import ConcordClient
+    import ConcordCommandLine
+    import ConcordModel
+    import ConcordZooKeeper
+
+    /// Walks an ensemble's tree and writes it to the cluster in batches.
+    ///
+    /// Creating a child raises its parent's sequence counter. A parent is therefore read and written a second time after
+    /// its children, which sets the counter exactly and spares keeping its value in memory.
+    struct TreeCopy {
+        static let builtInKey = Key(text: "/zookeeper")
+
+        private struct Visit {
+            let key: Key
+            let isSecond: Bool
+        }
+
+        private struct Write {
+            let key: Key
+            let json: [UInt8]
+            let valueCount: Int
+            let hasChildren: Bool
+            let hasForeignEntries: Bool
+        }
+
+        private struct Batch {
+            var writes: [Write] = []
+            var bytes = 0
+        }
+
+        private let top: Key
+        private let source: Ensemble
+        private let limits: ImportLimits
+        private let tool: Tool
+        private var report: CopyReport
+        /// The parents whose children are being visited, each with its remaining names in descending order.
+        private var parents: [(key: Key, names: [[UInt8]])] = []
+        private var firstWrites = Batch()
+        private var secondWrites = Batch()
+        /// The parents that the cluster has refused, so that their second write must not happen.
+        private var refusedParents: Set<Key> = []
+        /// Halves after a refusal and doubles after a success, so that a run of refused nodes costs one request each.
+        private var batchNodes: Int
+
+        init(of top: Key, from source: Ensemble, limits: ImportLimits, _ tool: Tool) {
+            (self.top, self.source, self.limits, self.tool) = (top, source, limits, tool)
+            (report, batchNodes) = (CopyReport(tool), limits.batchNodesMax)
+        }
+
+        mutating func run() async throws(ConcordError) -> ExitCode {
+            let firstZxid = try await currentZxid()
+            let pinger = Task { [source] in await source.keepAlive() }
+            var failure: ConcordError?
+            do throws(ConcordError) {
+                var visits = [Visit(key: top, isSecond: false)]
+                while !visits.isEmpty {
+                    try await perform(visits)
+                    visits = nextVisits()
+                }
+                try await flush(includingSecondWrites: true)
+                report.output.sourceChanged = try await currentZxid() != firstZxid
+            } catch {
+                failure = error
+            }
+            pinger.cancel()
+            await source.close()
+            return try report.finish(failure)
+        }
+
+        // MARK: Reading
+
+        /// The sync makes a follower catch up with its leader.
+        private func currentZxid() async throws(ConcordError) -> Int64 {
+            try await source.exchange([EnsembleSession.Request(code: .sync, path: [Key.separator])])[0].zxid
+        }
+
+        private mutating func nextVisits() -> [Visit] {
+            var (visits, bytes, window) = ([Visit](), 0, tool.parsed[ToolDeclaration.readWindow])
+            while visits.count < window, bytes < ImportLimits.requestBytesMax, let parent = parents.last?.key {
+                if let name = parents[parents.count - 1].names.popLast() {
+                    guard let key = key(of: name, in: parent) else { continue }
+                    visits.append(Visit(key: key, isSecond: false))
+                } else {
+                    parents.removeLast()
+                    visits.append(Visit(key: parent, isSecond: true))
+                }
+                bytes += SourceNode.requestCodes.count * (visits[visits.count - 1].key.bytes.count + 20)
+            }
+            return visits
+        }
+
+        /// Returns `nil` for a child that is not copied.
+        private mutating func key(of name: [UInt8], in parent: Key) -> Key? {
+            let key = Key(parent.bytes + [Key.separator] + name)
+            guard key != TreeCopy.builtInKey else { return nil }
+            do throws(PathError) {
+                guard !name.isEmpty else { throw .emptyComponent }
+                guard !name.contains(Key.separator) else { throw .slashInName }
+                guard UTF8Text.isValid(name) else { throw .notUTF8 }
+                _ = try NodePath(key.text)
+                return key
+            } catch {
+                report.skip(key, andBelow: true, error.detail)
+                return nil
+            }
+        }
+
+        private mutating func perform(_ visits: [Visit]) async throws(ConcordError) {
+            let codes = SourceNode.requestCodes
+            let replies = try await source.exchange(
+                visits.flatMap { visit in
+                    codes.map { EnsembleSession.Request(code: $0, path: [UInt8](visit.key.text.utf8)) }
+                })
+            for (index, visit) in visits.enumerated() {
+                switch SourceNode.read(Array(replies[(index * codes.count)...].prefix(codes.count))) {
+                case .missing where visit.key == top && !visit.isSecond:
+                    throw ConcordError(.notFound, detail: "ZooKeeper has no such node", path: top.text)
+                case .missing: if !visit.isSecond { report.output.vanished += 1 }
+                case .unreadable(let reason): skip(visit, andBelow: true, reason)
+                case .node(let node) where node.isEphemeral: if !visit.isSecond { report.output.ephemeral += 1 }
+                case .node(let node):
+                    if visit.key == top, !visit.isSecond { try await createAncestors() }
+                    enqueue(node, visit)
+                }
+                if isFull(firstWrites) || isFull(secondWrites) {
+                    try await flush(includingSecondWrites: isFull(secondWrites))
+                }
+            }
+        }
+
+        private mutating func skip(_ visit: Visit, andBelow: Bool, _ reason: SkipReason) {
+            let prefix = visit.isSecond && !visit.key.isRoot ? "it was copied, but its counter may be too high: " : ""
+            report.skip(visit.key, andBelow: andBelow && !visit.isSecond, prefix + reason.text)
+        }
+
+        private mutating func enqueue(_ source: SourceNode, _ visit: Visit) {
+            // The root always exists, so its children do not depend on it, and its second write is enough.
+            if !visit.key.isRoot || visit.isSecond {
+                do throws(SkipReason) {
+                    let write = try write(of: source, at: visit.key)
+                    if visit.isSecond {
+                        TreeCopy.add(write, to: &secondWrites)
+                    } else {
+                        TreeCopy.add(write, to: &firstWrites)
+                    }
+                } catch {
+                    return skip(visit, andBelow: !source.children.isEmpty, error)
+                }
+            }
+            guard !visit.isSecond, visit.key.isRoot || !source.children.isEmpty else { return }
+            parents.append((visit.key, source.children.sorted { $1.lexicographicallyPrecedes($0) }))
+        }
+
+        private func write(of source: SourceNode, at key: Key) throws(SkipReason) -> Write {
+            let node = try source.imported(as: key)
+            try limits.check(node)
+            let (json, valueCount) = (TransactionElement(importing: node).json, node.value?.count ?? 0)
+            guard json.count <= ImportLimits.nodeBytesMax else {
+                throw SkipReason("its value of \(valueCount) bytes is too large for a request")
+            }
+            return Write(
+                key: key, json: json, valueCount: valueCount, hasChildren: !source.children.isEmpty,
+                hasForeignEntries: node.acl.entries.contains { [.sasl, .x509].contains($0.identity.scheme) })
+        }
+
+        // MARK: Writing
+
+        private static func add(_ write: Write, to batch: inout Batch) {
+            batch.writes.append(write)
+            batch.bytes += write.json.count
+        }
+
+        private func isFull(_ batch: Batch) -> Bool {
+            batch.writes.count >= limits.batchNodesMax || batch.bytes >= ImportLimits.batchBytesMax
+        }
+
+        private func createAncestors() async throws(ConcordError) {
+            guard let parent = top.parent, !parent.isRoot, !tool.parsed[ToolDeclaration.dryRun] else { return }
+            do throws(ConcordError) {
+                try await tool.client.put(parent.text, nil, if: .absent, createsParents: true)
+            } catch {
+                // A token may have rights only from the top down. If the parent is missing, the import will say so.
+                guard error.code == .alreadyExists || error.status == 403 else { throw error }
+            }
+        }
+
+        private mutating func flush(includingSecondWrites: Bool) async throws(ConcordError) {
+            let first = firstWrites.writes
+            firstWrites = Batch()
+            try await send(first[...], areSecond: false)
+            guard includingSecondWrites else { return }
+            var second: [Write] = []
+            for write in secondWrites.writes where refusedParents.remove(write.key) == nil { second.append(write) }
+            secondWrites = Batch()
+            try await send(second[...], areSecond: true)
+        }
+
+        private mutating func send(_ writes: ArraySlice<Write>, areSecond: Bool) async throws(ConcordError) {
+            var rest = writes
+            while let head = rest.first {
+                var bytes = 0
+                let fitting = rest.prefix(batchNodes).prefix {
+                    bytes += $0.json.count + 1
+                    return bytes <= ImportLimits.nodeBytesMax
+                }
+                let batch = rest.prefix(max(fitting.count, 1))
+                do throws(ConcordError) {
+                    if !tool.parsed[ToolDeclaration.dryRun] {
+                        let overwrites = areSecond || tool.parsed[ToolDeclaration.overwrite]
+                        try await tool.client.importNodes(batch.map(\.json), overwrites: overwrites)
+                    }
+                    for write in batch where !areSecond || write.key.isRoot {
+                        report.add(write.key, bytes: write.valueCount, hasForeignEntries: write.hasForeignEntries)
+                    }
+                    rest = rest.dropFirst(batch.count)
+                    batchNodes = min(batchNodes * 2, limits.batchNodesMax)
+                } catch {
+                    guard error.detail.hasPrefix("nodes["), error.code != .noSpace else { throw error }
+                    batchNodes = max(batch.count / 2, 1)
+                    guard batch.count == 1 else { continue }
+                    let reason = SkipReason(error.translated.detail.replacing("nodes[0]: ", with: ""))
+                    skip(Visit(key: head.key, isSecond: areSecond), andBelow: false, reason)
+                    if head.hasChildren, !areSecond { refusedParents.insert(head.key) }
+                    rest = rest.dropFirst()
+                }
+            }
+        }
+    }
+#endif

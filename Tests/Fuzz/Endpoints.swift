@@ -79,7 +79,8 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
                 status: .deleted, key: delete.key, node: delete.batch == 1 ? nil : ApiFixture.node(delete.key),
                 number: 3))
     case .write(.lease(.expire), _, _), .write(.lock(.expireWaits), _, _), .write(.raiseFeatureLevel, _, _),
-        .write(.memberInfo, _, _), .write(.topic(.expire), _, _), .write(.access(.expire), _, _):
+        .write(.memberInfo, _, _), .write(.topic(.expire), _, _), .write(.access(.expire), _, _),
+        .write(.expireNodes, _, _):
         preconditionFailure("a client request produced a leader-only operation")
     case .write(.lease, _, _):
         return applied(OperationResult(status: .leaseGranted, key: .root, node: nil, number: 5000))
@@ -91,6 +92,8 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         let refusal = Refusal(.lockHeld, key: request.lock, number: 2, holder: holder)
         return .outcome(Outcome(revision: Revision(71), verdict: .refused(refusal)))
     case .write(.transaction, _, _): return applied(OperationResult(status: .comparisonsHeld, key: .root, node: nil))
+    case .write(.zooKeeper, _, _):
+        return applied(OperationResult(status: .nodesImported, key: .root, node: nil, number: 1))
     case .write(.access, _, _): return applied(OperationResult(status: .accessChanged, key: .root, node: nil))
     case .read(.access, _, _): return .answer(.access(.role(AccessRole(name: AccessRole.admin, rights: Right.all))))
     case .write(.topic, _, _): return applied(OperationResult(status: .published, key: .root, node: nil, number: 3))

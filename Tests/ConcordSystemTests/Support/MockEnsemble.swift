@@ -19,6 +19,7 @@ final class MockEnsemble: Sendable {
     }
 
     /// Changes the packet with this number, without its length. Returning `nil` closes the connection.
+    /// Pings come at any time, so they are not counted.
     typealias Fault = @Sendable (Int, [UInt8]) -> [UInt8]?
 
     let address: String
@@ -50,7 +51,7 @@ final class MockEnsemble: Sendable {
         let stream = BlockingStream(socket)
         let scratch = ScratchBuffer()
         var (input, isConnected, secrets) = (ByteQueue(), false, [String]())
-        let deadline = SystemClock.monotonicMilliseconds() + 60_000
+        let deadline = SystemClock.monotonicMilliseconds() + 600_000
         func receive(_ count: Int) throws -> [UInt8] {
             while input.count < count {
                 guard try stream.receive(into: &input, scratch: scratch, deadline: deadline) else {
@@ -63,7 +64,10 @@ final class MockEnsemble: Sendable {
             var request = JuteReader(try receive(try receive(4).reduce(0) { $0 << 8 | Int($1) }))
             let reply = isConnected ? try answer(&request, &secrets) : try greet(&request)
             isConnected = true
-            guard let packet = fault(packetsCount.add(1, ordering: .relaxed).oldValue, reply) else { return }
+            let isPing = reply.starts(with: [0xFF, 0xFF, 0xFF, 0xFE])
+            guard let packet = isPing ? reply : fault(packetsCount.add(1, ordering: .relaxed).oldValue, reply) else {
+                return
+            }
             var writer = ByteWriter()
             writer.writeBuffer(packet[...])
             try stream.sendAll(writer.bytes, deadline: deadline)

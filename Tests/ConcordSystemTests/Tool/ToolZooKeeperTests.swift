@@ -94,7 +94,7 @@ import Testing
         let bad = [
             "/secret": Node(secret: "u:p"), "/masked": Node(acl: [("digest", "u:x")]),
             "/scheme": Node(acl: [("custom", "u")]), "/time": Node(createdAt: -1),
-            "/large": Node(value: [UInt8](repeating: 0, count: 101)), "/" + String(repeating: "n", count: 256): Node(),
+            "/large": Node(value: [UInt8](repeating: 0, count: 101)), "/" + String(repeating: "n", count: 4096): Node(),
         ]
         let good = ["/good": Node(extraNames: [[], [0x2E], [0x61, 0x2F, 0x62], [0xFF]]), "/large/below": Node()]
         let run = try await run(bad.merging(good) { first, _ in first }, isDryRun ? ["--dry-run"] : [])

@@ -124,7 +124,8 @@ paths:
           description: |
             List the node's retained changes, newest first, even if it was deleted. `revision` is the newest one to
             include, `limit` and `next` page through them, and `values=false` omits the values. Cannot be combined with
-            `raw`, `children`, `recursive` or `count`.
+            `raw`, `children`, `recursive` or `count`. A page never splits a revision, so it exceeds `limit` if a
+            ZooKeeper multi changed the node several times.
           schema: {type: boolean}
           allowEmptyValue: true
         - $ref: "#/components/parameters/raw"

@@ -54,6 +54,22 @@ import Testing
         await eventually { transport.abandonedCount == 1 }
     }
 
+    @Test func `a cache ends at the last of several changes to a path in one revision`() async throws {
+        let events = [("put", "/a/b"), ("put", "/a/c"), ("delete", "/a/b"), ("put", "/a/b"), ("delete", "/a/c")]
+            .enumerated().map { number, event in
+                EventDocument(
+                    type: event.0, path: event.1, value: event.0 == "put" ? .bytes([UInt8(number)]) : .omitted,
+                    version: 1, createRevision: 8, previousRevision: nil)
+            }
+        let changes = line(.events(WatchEvents(revision: 8, events: events, part: nil, isLast: true)))
+        let transport = StreamingTransport([.init(lines: [node("/a"), line(.synced(revision: 7)), changes], end: nil)])
+        let client = try client(transport)
+        let snapshot = try await client.cache(of: "/a").snapshots.first { $0.revision == 8 }
+        #expect(snapshot?.entries.map(\.path) == ["/a", "/a/b"] && snapshot?.count == 2)
+        #expect(snapshot?["/a/b"]?.value?.bytes == [3])
+        client.shutdown()
+    }
+
     @Test func `an interrupted watch resumes on another member after the last complete revision`() async throws {
         let transport = StreamingTransport([
             .init(lines: [node("/a")]),

@@ -92,7 +92,7 @@ import Testing
 
     @Test func `invalid requests for sequential nodes are refused`() {
         #expect(api.answer("POST /v1/kv/jobs", body: "v")?.problem?.code == .invalidRequest)
-        for prefix in ["a%2Fb", "a/b", "%00", "%C0", String(repeating: "a", count: 236)] {
+        for prefix in ["a%2Fb", "a/b", "%00", "%C0", String(repeating: "a", count: 4071)] {
             #expect(
                 api.answer("POST /v1/kv/jobs?sequential=\(prefix)", body: "v")?.problem?.code == .invalidPath,
                 "\(prefix)")

@@ -29,6 +29,7 @@ enum Resource: UInt8, Sendable {
     case draining
     case identity, accessInit, roles, role, tokens, token, rotation
     case transaction
+    case nodeImport
     case topics
     case topic
     case watch
@@ -67,6 +68,7 @@ enum Resource: UInt8, Sendable {
         case .token: "/v1/auth/tokens/{id}"
         case .rotation: "/v1/auth/tokens/{id}/rotate"
         case .transaction: "/v1/txn"
+        case .nodeImport: "/v1/import"
         case .topics: "/v1/topics"
         case .topic: "/v1/topics/{name}"
         }
@@ -81,7 +83,7 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -136,6 +138,7 @@ enum Action: UInt8, Sendable {
     case checkReady
     case readMetrics
     case transact
+    case importNodes
     case publish
     case readTopic
     case setRetention
@@ -169,7 +172,8 @@ enum Action: UInt8, Sendable {
         case .changeAccess: true
         case .readAccess, .removeAccess: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
-            .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention:
+            .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
+            .importNodes:
             true
         case .readNode, .deleteNode, .readCluster, .cancelMemberChange, .readSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .releaseLock,
@@ -203,16 +207,17 @@ struct Endpoint: Sendable {
     /// All routes. HEAD works wherever GET does, but is listed only for nodes, whose responses are designed for it.
     static let all: [Endpoint] = [
         Endpoint(.get, .node, .readNode, .inState(.kv, .read), .reading),
-        Endpoint(.put, .node, .putNode, .inState(.kv, .write), [.parents, .directory, .lease, .timeout]),
+        Endpoint(.put, .node, .putNode, .inState(.kv, .write), [.parents, .directory, .owning, .timeout]),
         Endpoint(.delete, .node, .deleteNode, .inState(.kv, .write), [.recursive, .batch, .timeout]),
         Endpoint(
             .post, .node, .createSequential, .inState(.kv, .write),
-            [.sequential, .parents, .directory, .lease, .timeout]),
+            [.sequential, .parents, .directory, .owning, .timeout]),
         Endpoint(.patch, .node, .increment, .inState(.kv, .write), [.timeout]),
         Endpoint(.head, .node, .readNode, .inState(.kv, .read), .reading),
         Endpoint(.get, .root, .readNode, .inState(.kv, .read), .reading),
-        Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .lease, .timeout]),
+        Endpoint(.post, .root, .createSequential, .inState(.kv, .write), [.sequential, .directory, .owning, .timeout]),
         Endpoint(.post, .transaction, .transact, .inState(.kv, .read), [.timeout]),
+        Endpoint(.post, .nodeImport, .importNodes, .inState(.kv, .admin), [.timeout]),
         Endpoint(.post, .topic, .publish, .inState(.topics, .write), [.timeout]),
         Endpoint(
             .get, .topic, .readTopic, .inState(.topics, .read),

@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordClient
+import ConcordCommandLine
 import Foundation
 
 /// Encodes the output of `--json`.
@@ -16,7 +17,8 @@ extension NodeDocument {
         self.init(
             path: node.path, value: value, kind: node.kind, revision: node.revision,
             createRevision: node.createRevision, version: node.version, lease: node.lease,
-            childRevision: node.childRevision, childrenCount: node.childrenCount)
+            childRevision: node.childRevision, childrenCount: node.childrenCount,
+            ttlMilliseconds: node.ttl.map { UInt64(clamping: $0.wholeMilliseconds) })
     }
 }
 

@@ -25,7 +25,7 @@ info:
     **Containers and TTL nodes** are removed by the cluster, but never while they have children. A node written with
     `ttl=30s` goes once it has had no children and no write for that long. A node written with `container` goes with
     its last child, in the next revision; with `container&ttl=10s`, that much later. A container that never had a child
-    stays. A write without `ttl`, `container` or `lease` keeps the node's kind and restarts its time, and `lease=none`
+    stays. A write without `ttl`, `container` or `lease` keeps the node's kind and restarts a TTL, and `lease=none`
     makes it persistent. Both kinds need feature level 3.
 
     **JSON** must conform strictly to RFC 8259: UTF-8, at most 64 levels deep, no unknown or duplicate fields, and

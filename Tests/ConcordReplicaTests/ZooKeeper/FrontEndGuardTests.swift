@@ -1,6 +1,8 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordModel
+import ConcordRaft
+import ConcordReplica
 import ConcordState
 import ConcordZooKeeper
 import Testing

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordReplica
 import ConcordState
 import ConcordZooKeeper
 import Testing

@@ -104,7 +104,7 @@ extension StateMachine {
 
     /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.
     private mutating func removeEmptiedContainers(after command: Command) {
-        guard nextNodeDeadline == 0, command.operation != .expireNodes else { return }
+        guard tree.deadlines.next == 0, command.operation != .expireNodes else { return }
         enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: command.wallMilliseconds))
     }
 

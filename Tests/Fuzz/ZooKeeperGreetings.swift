@@ -15,7 +15,8 @@ func fuzz(_ input: [UInt8]) {
     }
     let packets = ZooKeeperFixture.takePackets(of: connection)
     var reader = JuteReader(input)
-    let asksForSession = (try? reader.readBytes()).map { $0.count >= 28 && $0[16..<24].allSatisfy { $0 == 0 } } ?? false
+    let request = (try? reader.readBytes()) ?? []
+    let asksForSession = request.count >= 28 && request[16..<24].allSatisfy { $0 == 0 }
     precondition(fixture.state.revision == revision || asksForSession, "the state changed without a session")
     precondition(packets.first.map { $0.count == 36 || $0.count == 37 } ?? true, "the first reply is not a session")
     precondition(!packets.isEmpty || connection.input.count <= 1028, "a stranger holds too much memory")

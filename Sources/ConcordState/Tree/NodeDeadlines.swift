@@ -21,23 +21,27 @@ struct DeadlineRecord: IndexedRecord {
 
 /// The deadlines of childless containers and TTL nodes. See docs/decisions/0044.
 struct NodeDeadlines: Sendable {
-    private(set) var records = OrderedIndex<DeadlineRecord>()
+    @Indirect private(set) var records = OrderedIndex<DeadlineRecord>()
     /// Derived, so neither hashed nor serialized.
-    private var queue = OrderedIndex<ExpiryRecord>()
+    @Indirect private var queue = OrderedIndex<ExpiryRecord>()
     private(set) var digest: UInt128 = 0
+    /// The deadline of `first`. It is stored because every command looks at it.
+    private(set) var next: UInt64?
 
-    var first: ExpiryRecord? { queue.count == 0 ? nil : queue.record(at: queue.start) }
+    var first: ExpiryRecord? { queue.record(at: queue.start) }
 
     mutating func insert(_ record: DeadlineRecord) {
         digest &+= StateHash.digest(of: record)
         records.insert(record)
         queue.insert(ExpiryRecord(key: record.queueKey))
+        next = min(next ?? .max, record.deadline)
     }
 
     mutating func remove(_ key: Key) {
-        guard records.count > 0, let record = records.remove(key.bytes) else { return }
+        guard next != nil, let record = records.remove(key.bytes) else { return }
         digest &-= StateHash.digest(of: record)
         queue.remove(record.queueKey)
+        if record.deadline == next { next = first?.clock }
     }
 }
 
@@ -73,7 +77,7 @@ extension Tree {
 
 extension StateMachine {
     /// The earliest time on the cluster clock at which a container or TTL node is due to be removed.
-    package var nextNodeDeadline: UInt64? { tree.deadlines.first?.clock }
+    package var nextNodeDeadline: UInt64? { tree.deadlines.next }
 
     /// Removes the nodes that are due at `time` in one revision, including the containers that this empties.
     /// - Returns: the number of nodes removed.

@@ -11,7 +11,7 @@ struct Tree: Sendable {
     var history = History()
     /// The leases, with the nodes, service instances and lock claims they own.
     var leases = LeaseTable()
-    @Indirect var deadlines = NodeDeadlines()
+    var deadlines = NodeDeadlines()
     /// The sum of `countedBytes` over all live nodes except the root.
     var bytes: UInt64 = 0
     /// The number of nodes that are not included in a parent's child counters.

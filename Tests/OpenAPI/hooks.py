@@ -27,6 +27,9 @@ def use_existing_objects(case):
     """Random leases, fencing tokens and paths would get nearly every request refused before it reaches the state."""
     for name in [name for name in case.headers if name.lower() != "authorization"]:
         del case.headers[name]
+    # These take no lease, and once access control is on, this hook would not be granted one.
+    if case.operation.path.startswith("/v1/auth/"):
+        return
     path = case.path_parameters or {}
     if "path" in path:
         path["path"] = "fixture"

@@ -36,16 +36,26 @@ extension ServerFlags {
         configuration.ioThreads = arguments[ioThreads]
         try readZooKeeper(from: arguments, into: &configuration)
         guard let dns = arguments[dnsListen] else { return }
-        guard let address = SocketAddress.literal(HostAndPort(host: dns.host, port: dns.port)) else {
-            throw usageError("--dns-listen '\(dns)' is not an IP address: use one such as 127.0.0.1:8600")
+        let address = try address(
+            dns, of: "--dns-listen", usualPort: 8600, exposing: "list the services", configuration)
+        configuration.dns = (address, arguments[dnsDomain])
+    }
+
+    /// Checks the address of a port that serves clients beside the client port.
+    /// - Parameter exposing: what other machines could do there.
+    static func address(
+        _ listen: HostPort, of flag: String, usualPort: Int, exposing: String, _ configuration: ServerConfiguration
+    ) throws(UsageError) -> ServerConfiguration.Address {
+        guard let address = SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port)) else {
+            throw usageError("\(flag) '\(listen)' is not an IP address: use one such as 127.0.0.1:\(usualPort)")
         }
-        // An exposed client port has its own check, which settles what anonymous callers may read.
+        // An exposed client port has its own check, which settles what anonymous callers may do on any port.
         let client = SocketAddress.literal(HostAndPort(host: configuration.listen.host, port: 0))
         guard address.isLoopback || client?.isLoopback != true || configuration.allowsUnauthenticated else {
             throw usageError(
-                "--dns-listen \(dns) lets other machines list the services: add --allow-unauthenticated if that is "
+                "\(flag) \(listen) lets other machines \(exposing): add --allow-unauthenticated if that is "
                     + "intended, or listen on 127.0.0.1")
         }
-        configuration.dns = (.init(host: dns.host, port: dns.port), arguments[dnsDomain])
+        return .init(host: listen.host, port: listen.port)
     }
 }

@@ -1,5 +1,4 @@
 internal import ConcordCommandLine
-internal import ConcordLinux
 internal import ConcordZooKeeper
 
 // The flags of the ZooKeeper port.
@@ -28,16 +27,8 @@ extension ServerFlags {
         from arguments: ParsedArguments, into configuration: inout ServerConfiguration
     ) throws(UsageError) {
         guard let listen = arguments[zooKeeperListen] else { return }
-        guard let address = SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port)) else {
-            throw usageError("--zookeeper-listen '\(listen)' is not an IP address: use one such as 127.0.0.1:2181")
-        }
-        // An exposed client port has its own check, and this port follows its TLS and tokens.
-        let client = SocketAddress.literal(HostAndPort(host: configuration.listen.host, port: 0))
-        guard address.isLoopback || client?.isLoopback != true || configuration.allowsUnauthenticated else {
-            throw usageError(
-                "--zookeeper-listen \(listen) lets other machines read and write everything: add "
-                    + "--allow-unauthenticated if that is intended, or listen on 127.0.0.1")
-        }
+        let address = try address(
+            listen, of: "--zookeeper-listen", usualPort: 2181, exposing: "read and write everything", configuration)
         let (shortest, longest) = (arguments[sessionMin].wholeMilliseconds, arguments[sessionMax].wholeMilliseconds)
         guard shortest <= longest else {
             throw usageError("--zookeeper-session-min is longer than --zookeeper-session-max: change one of them")
@@ -45,6 +36,6 @@ extension ServerFlags {
         var settings = ZooKeeperSettings()
         settings.sessionMilliseconds = UInt64(shortest)...UInt64(longest)
         settings.containerDelayMilliseconds = UInt64(arguments[containerDelay].wholeMilliseconds)
-        configuration.zooKeeper = (.init(host: listen.host, port: listen.port), settings)
+        configuration.zooKeeper = (address, settings)
     }
 }

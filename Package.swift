@@ -8,9 +8,31 @@ let strict: [SwiftSetting] = [
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
 
+/// The folders of `Sources`, and the targets in each.
+let folders = [
+    "Core": [
+        "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
+        "ConcordBackup", "CConcordChecksum",
+    ],
+    "Protocols": ["ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS", "ConcordZooKeeper"],
+    "Server": ["ConcordServer", "ConcordLinux", "CConcordLinux", "concordd"],
+    "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
+    "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
+    "Testing": ["ConcordSimulator", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
+]
+
+/// Returns the directory of a target. A target that no folder lists is in `Jepsen-style`.
+func path(_ name: String) -> String {
+    folders.first { $0.value.contains(name) }.map { "Sources/\($0.key)/\(name)" } ?? "Jepsen-style/\(name)"
+}
+
+func cModule(_ name: String, libraries: [String] = []) -> Target {
+    .target(name: name, path: path(name), linkerSettings: libraries.map { .linkedLibrary($0) })
+}
+
 /// A module of the product. `ImportTests` checks its dependencies.
 func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: strict)
+    .target(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict)
 }
 
 /// A module in `Jepsen-style` that checks the product from outside. Only `ConcordTrials` imports the client library,
@@ -22,7 +44,7 @@ func checker(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict)
+    .executableTarget(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict)
 }
 
 /// A program in `docs/examples`. Like any user's program, it sees only the library's public API.
@@ -70,10 +92,10 @@ let package = Package(
         .default(enabledTraits: ["SocketTransport", "URLSessionTransport"]),
     ],
     targets: [
-        .target(name: "CConcordLinux", linkerSettings: [.linkedLibrary("ssl"), .linkedLibrary("crypto")]),
-        .target(name: "CConcordProcess"),
-        .target(name: "CConcordTasks"),
-        .target(name: "CConcordChecksum"),
+        cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
+        cModule("CConcordProcess"),
+        cModule("CConcordTasks"),
+        cModule("CConcordChecksum"),
         module("ConcordBytes", ["CConcordChecksum"]),
         module("ConcordModel", ["ConcordBytes"]),
         module("ConcordAPI", ["ConcordModel", "ConcordBytes"]),

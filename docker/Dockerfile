@@ -27,7 +27,8 @@ RUN set -eu; \
     done; \
     for name in $(grep -oP 'example\("\K[\w-]+' Package.swift); do \
         mkdir -p "docs/examples/$name"; : >"docs/examples/$name/main.swift"; \
-    done
+    done; \
+    mkdir Jepsen-style/concord-jepsen; : >Jepsen-style/concord-jepsen/main.swift
 
 COPY Sources Sources
 # Leave out the URLSessionTransport trait: it depends on libcurl, which cannot be linked statically.

@@ -1,7 +1,7 @@
 import ConcordConsole
 import Testing
 
-/// Checks how the console is served. `Tests/Console` drives it in a browser.
+/// Checks how the console is served. `Tests/EndToEnd/Console` drives it in a browser.
 @Suite struct ConsoleTests {
     let api = EndpointFixture()
 

@@ -57,7 +57,7 @@ import Testing
 
     @Test func `an undocumented format change is flagged`() {
         let file = SourceText(
-            path: "Sources/ConcordStorage/a.swift",
+            path: "Sources/Core/ConcordStorage/a.swift",
             text: """
                 enum Record {
                     struct Part { var a = 1 }

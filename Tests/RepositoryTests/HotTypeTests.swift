@@ -5,21 +5,21 @@ import Testing
 @Suite struct HotTypeTests {
     /// Each hot type, with its file and the members that are exempt.
     static let types: [(name: String, path: String, cold: Set<String>)] = [
-        ("ByteReader", "Sources/ConcordBytes/ByteReader.swift", []),
-        ("ByteWriter", "Sources/ConcordBytes/ByteWriter.swift", []),
-        ("ByteQueue", "Sources/ConcordBytes/ByteQueue.swift", []),
+        ("ByteReader", "Sources/Core/ConcordBytes/ByteReader.swift", []),
+        ("ByteWriter", "Sources/Core/ConcordBytes/ByteWriter.swift", []),
+        ("ByteQueue", "Sources/Core/ConcordBytes/ByteQueue.swift", []),
         (
-            "Key", "Sources/ConcordModel/Tree/Key.swift",
+            "Key", "Sources/Core/ConcordModel/Tree/Key.swift",
             ["init(text", "parent", "name", "isBelow", "text", "separator"]
         ),
-        ("Revision", "Sources/ConcordModel/Tree/Revision.swift", []),
-        ("Epoch", "Sources/ConcordModel/Tree/Revision.swift", []),
-        ("Term", "Sources/ConcordRaft/Identity.swift", []),
-        ("LogIndex", "Sources/ConcordRaft/Identity.swift", []),
-        ("MemberID", "Sources/ConcordRaft/Identity.swift", []),
-        ("HTTPField", "Sources/ConcordHTTP/HTTPHeaders.swift", []),
-        ("HTTPHeaders", "Sources/ConcordHTTP/HTTPHeaders.swift", ["first", "count", "all", "subscript"]),
-        ("HTTPRequest", "Sources/ConcordHTTP/HTTPRequest.swift", ["isHTTP10"]),
+        ("Revision", "Sources/Core/ConcordModel/Tree/Revision.swift", []),
+        ("Epoch", "Sources/Core/ConcordModel/Tree/Revision.swift", []),
+        ("Term", "Sources/Core/ConcordRaft/Identity.swift", []),
+        ("LogIndex", "Sources/Core/ConcordRaft/Identity.swift", []),
+        ("MemberID", "Sources/Core/ConcordRaft/Identity.swift", []),
+        ("HTTPField", "Sources/Protocols/ConcordHTTP/HTTPHeaders.swift", []),
+        ("HTTPHeaders", "Sources/Protocols/ConcordHTTP/HTTPHeaders.swift", ["first", "count", "all", "subscript"]),
+        ("HTTPRequest", "Sources/Protocols/ConcordHTTP/HTTPRequest.swift", ["isHTTP10"]),
     ]
 
     @Test func `hot types can be inlined`() {

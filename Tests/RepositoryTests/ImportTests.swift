@@ -91,7 +91,7 @@ import Testing
 
     @Test func `a disallowed import is flagged`() {
         func imports(_ line: String, in target: String) -> Bool {
-            ImportTests.findings(SourceText(path: "Sources/\(target)/a.swift", text: line)).isEmpty
+            ImportTests.findings(SourceText(path: "Sources/Core/\(target)/a.swift", text: line)).isEmpty
         }
         #expect(imports("package import ConcordBytes", in: "ConcordRaft"))
         #expect(!imports("import ConcordModel", in: "ConcordRaft"))

@@ -21,16 +21,16 @@ import Testing
     static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux"]
     static let unsafeFiles: Set = [
         // Writes to the terminal, including on platforms without ConcordLinux.
-        "Sources/ConcordCommandLine/Output/StandardStream.swift",
+        "Sources/Tool/ConcordCommandLine/Output/StandardStream.swift",
         // Creates files exclusively and replaces them atomically, which Foundation cannot do.
-        "Sources/ConcordCommandLine/Output/AtomicFile.swift",
+        "Sources/Tool/ConcordCommandLine/Output/AtomicFile.swift",
         // The harness needs its own sockets because it must not import the code under test.
         "Jepsen-style/Harness/Sockets/LoopbackSocket.swift",
         // Spawns commands on every platform that the tool supports.
-        "Sources/ConcordTool/Processes/CommandCalls.swift",
+        "Sources/Tool/ConcordTool/Processes/CommandCalls.swift",
         // The standard library has no safe API for running an executor's jobs.
-        "Sources/ConcordClient/Leases/KeeperExecutor.swift",
-        "Sources/ConcordTestKit/Engine/SeededExecutor.swift",
+        "Sources/Client/ConcordClient/Leases/KeeperExecutor.swift",
+        "Sources/Client/ConcordTestKit/Engine/SeededExecutor.swift",
         // Receives a raw input buffer from libFuzzer.
         "Tests/Fuzz/Shared/EntryPoint.swift",
     ]
@@ -44,7 +44,7 @@ import Testing
 
     @Test func `every kind of side effect in a pure module is flagged`() {
         func findings(_ line: String, in target: String = "ConcordRaft") -> Int {
-            LanguageTests.effectFindings(SourceText(path: "Sources/\(target)/a.swift", text: line)).count
+            LanguageTests.effectFindings(SourceText(path: "Sources/Core/\(target)/a.swift", text: line)).count
         }
         for effect in LanguageTests.effects { #expect(findings("let a = \(effect)") == 1, "\(effect)") }
         #expect(findings("let a = Int.random(in: 0..<3)") == 1)
@@ -62,18 +62,20 @@ import Testing
             LanguageTests.unsafeFindings(SourceText(path: path, text: text))
         }
         let reasoned = "// Safe: the buffer outlives the call.\nunsafe a()"
-        #expect(findings(reasoned, in: "Sources/ConcordLinux/a.swift").isEmpty)
-        #expect(findings(reasoned, in: "Sources/ConcordRaft/a.swift").count == 1)
+        #expect(findings(reasoned, in: "Sources/Server/ConcordLinux/a.swift").isEmpty)
+        #expect(findings(reasoned, in: "Sources/Core/ConcordRaft/a.swift").count == 1)
         #expect(findings(reasoned, in: "Tests/Fuzz/Shared/EntryPoint.swift").isEmpty)
         #expect(findings(reasoned, in: "Tests/Fuzz/Paths.swift").count == 1)
-        #expect(findings("// A remark.\nunsafe a()", in: "Sources/ConcordLinux/a.swift").count == 1)
+        #expect(findings("// A remark.\nunsafe a()", in: "Sources/Server/ConcordLinux/a.swift").count == 1)
         let far = "// Safe: so it is.\n" + String(repeating: "\n", count: 24) + "unsafe a()"
-        #expect(findings(far, in: "Sources/ConcordLinux/a.swift").count == 1)
+        #expect(findings(far, in: "Sources/Server/ConcordLinux/a.swift").count == 1)
         let once = "// Safe here and below: a string lives as long as the call.\n"
         #expect(
-            findings(once + String(repeating: "\n", count: 90) + "unsafe a()", in: "Sources/ConcordLinux/a.swift")
-                .isEmpty)
-        #expect(findings("let a: UnsafeRawPointer // unsafe", in: "Sources/ConcordRaft/a.swift").isEmpty)
+            findings(
+                once + String(repeating: "\n", count: 90) + "unsafe a()", in: "Sources/Server/ConcordLinux/a.swift"
+            )
+            .isEmpty)
+        #expect(findings("let a: UnsafeRawPointer // unsafe", in: "Sources/Core/ConcordRaft/a.swift").isEmpty)
     }
 
     @Test func `the code has no banned shortcuts or to-do comments`() {
@@ -86,7 +88,7 @@ import Testing
     }
 
     @Test func `every banned shortcut is flagged`() {
-        func findings(_ text: String, in path: String = "Sources/ConcordRaft/a.swift") -> Int {
+        func findings(_ text: String, in path: String = "Sources/Core/ConcordRaft/a.swift") -> Int {
             LanguageTests.shortcutFindings(SourceText(path: path, text: text)).count
         }
         #expect(findings("let a = try! b()") == 1)

@@ -31,12 +31,12 @@ import Testing
 
     @Test func `events are recognised in every form of logging call`() {
         func names(_ text: String) -> [String] {
-            LoggedEvents.events(SourceText(path: "Sources/ConcordServer/a.swift", text: text)).map {
+            LoggedEvents.events(SourceText(path: "Sources/Server/ConcordServer/a.swift", text: text)).map {
                 "\($0.name) \($0.level)"
             }
         }
         func nonLiteralEvents(_ text: String) -> Int {
-            LoggedEvents.nonLiteralEvents(SourceText(path: "Sources/ConcordServer/a.swift", text: text)).count
+            LoggedEvents.nonLiteralEvents(SourceText(path: "Sources/Server/ConcordServer/a.swift", text: text)).count
         }
         let logWrapper = "func complain(_ who: String, _ event: StaticString) { log.warning(event, []) }\n"
         #expect(names("log.warning(\"a_b\")\n log.error(\n    \"c\", [])") == ["a_b warning", "c error"])
@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test func `every exit code is explained`() {
-        let source = Repository.text(of: "Sources/ConcordServer/ServerExit.swift")
+        let source = Repository.text(of: "Sources/Server/ConcordServer/ServerExit.swift")
         let codes = source.matches(of: /case (\w+) = ([0-9]+)/).map { String($0.output.2) }
         #expect(codes.count >= 8)
         let rows = OperationsTests.rows(of: Repository.text(of: OperationsTests.page))
@@ -68,7 +68,7 @@ import Testing
         let unit = Repository.text(of: "docker/concord.service")
         let line = unit.firstMatch(of: /(?m)^RestartPreventExitStatus=(.*)$/)
         let codes = line.map { $0.output.1.split(separator: " ").map(String.init) } ?? []
-        let source = Repository.text(of: "Sources/ConcordServer/ServerExit.swift")
+        let source = Repository.text(of: "Sources/Server/ConcordServer/ServerExit.swift")
         let known = source.matches(of: /case (\w+) = ([0-9]+)/).map { String($0.output.2) }
         #expect(source.firstMatch(of: /case removed = ([0-9]+)/).map { codes.contains(String($0.output.1)) } == true)
         #expect(codes.allSatisfy(known.contains))
@@ -78,8 +78,8 @@ import Testing
         let page = OperationsTests.joined(Repository.text(of: OperationsTests.page))
         var pieces: [String] = []
         for (path, type) in [
-            ("Sources/ConcordStorage/StorageError.swift", "StorageError"),
-            ("Sources/ConcordStorage/Log/RecoveredLog.swift", "RecoveryNote"),
+            ("Sources/Core/ConcordStorage/StorageError.swift", "StorageError"),
+            ("Sources/Core/ConcordStorage/Log/RecoveredLog.swift", "RecoveryNote"),
         ] {
             let found = CaseDescriptions.pieces(of: type, in: Repository.text(of: path))
             #expect(found.count >= 5, "\(path)")

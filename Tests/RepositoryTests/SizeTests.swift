@@ -17,8 +17,8 @@ import Testing
         #expect(SizeTests.findings(file("Sources/A/a.swift", lines: 400)).isEmpty)
         #expect(SizeTests.findings(file("Sources/A/a.swift", lines: 401)).count == 1)
         #expect(SizeTests.findings(file("Tests/A/a.swift", lines: 401)).count == 1)
-        #expect(SizeTests.findings(file("Sources/concord/main.swift", lines: 100)).isEmpty)
-        #expect(SizeTests.findings(file("Sources/concord/main.swift", lines: 101)).count == 1)
+        #expect(SizeTests.findings(file("Sources/Tool/concord/main.swift", lines: 100)).isEmpty)
+        #expect(SizeTests.findings(file("Sources/Tool/concord/main.swift", lines: 101)).count == 1)
     }
 
     @Test func `a function one line too long is flagged`() {

@@ -1,7 +1,7 @@
 /// A Swift file split into code and comments. String literals belong to neither, so their contents are never mistaken
 /// for keywords.
 struct SourceText {
-    /// The path from the repository root, such as `Sources/ConcordRaft/Log/Entry.swift`.
+    /// The path from the repository root, such as `Sources/Core/ConcordRaft/Log/Entry.swift`.
     let path: String
     let lines: [String]
     /// The lines with comments and literals blanked out.
@@ -18,11 +18,14 @@ struct SourceText {
         comments = SourceText.split(lexer.comments)
     }
 
-    /// The name of the target: the directory below `Sources` or `Tests`; `Jepsen-style/Checker` is ConcordChecker.
+    /// The name of the target: its directory in a folder of `Sources`, or in `Tests`. `Jepsen-style/Checker` is
+    /// ConcordChecker.
     var target: String {
         let parts = path.split(separator: "/")
         guard parts.count > 2 else { return "" }
-        return parts[0] == "Jepsen-style" ? "Concord\(parts[1])" : String(parts[1])
+        if parts[0] == "Sources" { return String(parts[2]) }
+        let isPrefixed = parts[0] == "Jepsen-style" && !parts[1].hasPrefix("concord")
+        return isPrefixed ? "Concord\(parts[1])" : String(parts[1])
     }
 
     var isProduct: Bool { path.hasPrefix("Sources/") || path.hasPrefix("Jepsen-style/") }

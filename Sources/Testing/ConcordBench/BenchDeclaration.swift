@@ -49,7 +49,8 @@ package enum BenchDeclaration {
     static let diskRounds = Flag("rounds", .integer(in: 1...1000), default: "5", help: "Number of rounds.")
     static let diskWriters = Flag("writers", .integer(in: 1...100), default: "8", help: "Number of concurrent writers.")
     static let preload = OptionalFlag(
-        "preload", .path(), help: "Library to LD_PRELOAD into the servers. docs/bench/no-fdatasync.c disables syncing.")
+        "preload", .path(),
+        help: "Library to LD_PRELOAD into the servers. Tests/Benchmarks/no-fdatasync.c disables syncing.")
 
     static let upgradeWriters = Flag(
         "writers", .integer(in: 1...1000), default: "8", help: "Number of concurrent writers.")
@@ -76,7 +77,7 @@ package enum BenchDeclaration {
         "peers", .list(of: .choice(of: ["etcd", "zk"])), default: "etcd",
         help: "Services to compare against: etcd, zk (ZooKeeper).")
     static let baselineScript = Flag(
-        "peers-script", .path(), default: "docs/bench/peers.sh",
+        "peers-script", .path(), default: "Tests/Benchmarks/peers.sh",
         help: "Script that starts the other services. Run it once with 'install' first.")
     static let baselinePrograms = Flag(
         "peers-bin", environment: "PEERS_BIN", .path("DIR"), default: "./peers-bin",
@@ -134,7 +135,7 @@ package enum BenchDeclaration {
         discussion: """
             Each service runs three local members with its default, durable settings and gets the same clients, values \
             and keys. Requests go to the leader, and the median of the rounds is reported. The other services come \
-            from Debian packages and use their native clients. To fetch and build them, run: docs/bench/peers.sh \
+            from Debian packages and use their native clients. To fetch and build them, run: Tests/Benchmarks/peers.sh \
             install
             """,
         flags: [
@@ -148,7 +149,7 @@ package enum BenchDeclaration {
         discussion: """
             Runs two local three-member clusters, one with --concordd and one with --old, using the same clients, \
             values and keys. Requests go to the leader, and the median of the rounds is reported. See \
-            Jepsen-style/rolling-upgrade for how to build an older commit.
+            Tests/EndToEnd/rolling-upgrade for how to build an older commit.
             """,
         flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, comparedBuild, plot],
         examples: [
@@ -239,7 +240,7 @@ package enum BenchDeclaration {
             it upgrades to this build (--concordd) with the feature level capped, rolls back, upgrades again and \
             finally removes the cap. No request may fail, and no acknowledged write may be lost or duplicated. The \
             feature level must rise once all members support it, after which the previous build must refuse to start. \
-            Jepsen-style/rolling-upgrade builds an older commit and runs this command.
+            Tests/EndToEnd/rolling-upgrade builds an older commit and runs this command.
             """,
         flags: [previousBuild, upgradeWriters, writesBetween],
         examples: [

@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-BUILD = HERE.parents[2] / ".build/zookeeper-suites"
+BUILD = HERE.parents[3] / ".build/zookeeper-suites"
 ZOOKEEPER_VERSION = "3.8.0"
 TEST_SECONDS_MAX = 180  # The limit in kazoo's pyproject.toml.
 

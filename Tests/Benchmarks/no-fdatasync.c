@@ -1,6 +1,6 @@
 /* A library that makes a server forget to synchronise: it shows that the check of durability can fail.
  *
- *   gcc -shared -fPIC -O2 -o no-fdatasync.so docs/bench/no-fdatasync.c
+ *   gcc -shared -fPIC -O2 -o no-fdatasync.so Tests/Benchmarks/no-fdatasync.c
  *   concord-bench durability --power-cut --rounds 1 --preload ./no-fdatasync.so
  *
  * Every call that asks for durability succeeds at once and does nothing. */

@@ -15,7 +15,7 @@ import urllib.request
 from pathlib import Path
 
 LOOPBACK = "127.0.0.1"
-ROOT = Path(__file__).resolve().parent.parent.parent
+ROOT = Path(__file__).resolve().parents[3]
 JARS = Path("/usr/share/java")
 SMALL_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 

@@ -37,6 +37,10 @@ enum ClientLimits {
     static let leaseRenewalsMax = 3
     /// How long an exiting scope waits for its release to be acknowledged. Retries then continue in the background.
     static let releaseMilliseconds: Int64 = 3000
+    /// The pause between two calls of a scope that waits for an absent cluster.
+    static let outagePauseMilliseconds: Int64 = 100
+    /// A lock request that fails after this long has been waiting, so its failure is that of a proxy or a connection.
+    static let lockWaitedMilliseconds: Int64 = 1000
     /// A waiting lock request is resent after this long, in case its connection has died silently.
     static let lockRequestMilliseconds: Int64 = 20_000
     /// The longest wait that one lock request asks for. Each resend extends the wait.

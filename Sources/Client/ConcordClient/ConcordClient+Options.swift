@@ -12,8 +12,13 @@ extension ConcordClient {
         public var tls = TLSOptions()
         /// The access token. `setToken` replaces it while the client runs.
         public var token: String?
-        /// A file with the access token, instead of `token`. It is read again every 10 s and after a 401 reply.
+        /// A file with the access token, instead of `token`. A regular file is read again every 10 s and after a
+        /// 401 reply.
         public var tokenFile: String?
+        /// Whether leases name this process's host, id, user and program, so that operators see who holds a lock.
+        public var describesProcess = true
+        /// The program that leases name, if not this one.
+        package var program: String?
 
         /// Creates the default options.
         public init() {}

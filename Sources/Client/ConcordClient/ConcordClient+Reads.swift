@@ -35,6 +35,15 @@ extension ConcordClient {
         let request = TransportRequest(method: "GET", target: target.text)
         return try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
     }
+
+    /// Sends a request that has no method of its own, with the retries of any call.
+    /// - Parameter awaitsUpgrade: whether to retry while the cluster's feature level is too low.
+    package func send(_ request: TransportRequest, awaitsUpgrade: Bool = true) async throws(ConcordError)
+        -> TransportReply
+    {
+        try await executor.run(
+            RequestExecutor.Call(request: request, isWrite: request.method != "GET", awaitsUpgrade: awaitsUpgrade))
+    }
 }
 
 extension RequestTarget {

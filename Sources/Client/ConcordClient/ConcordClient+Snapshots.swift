@@ -60,13 +60,13 @@ extension RequestExecutor {
         var lastError = ConcordError(.timeout, detail: "the call timed out before its first attempt")
         // Four shares reach a live member even if three of seven are frozen.
         let share = min(
-            options.timeout / min(ring.endpoints.count, 4), .milliseconds(ClientLimits.downloadIdleTimeoutMilliseconds))
+            options.timeout / min(ring.count, 4), .milliseconds(ClientLimits.downloadIdleTimeoutMilliseconds))
         let lastProgress = Mutex(environment.now())
         func remaining() -> Duration { lastProgress.withLock { $0 } + options.timeout - environment.now() }
-        for attempt in 1...(ClientLimits.downloadRoundsMax * ring.endpoints.count) {
+        for attempt in 1...(ClientLimits.downloadRoundsMax * ring.count) {
             let patience = min(share, remaining())
             guard patience > .zero else { break }
-            let step = try await downloadOnce(target, at: ring.endpoints[member], patience: patience) { part in
+            let step = try await downloadOnce(target, at: ring[member], patience: patience) { part in
                 defer { lastProgress.withLock { $0 = environment.now() } }
                 return take(part)
             }
@@ -78,7 +78,7 @@ extension RequestExecutor {
             case .retry(let error, let after): (lastError, backoff) = (error, after)
             }
             member = ring.next(after: member)
-            guard attempt % ring.endpoints.count == 0, attempt < ClientLimits.downloadRoundsMax * ring.endpoints.count
+            guard attempt % ring.count == 0, attempt < ClientLimits.downloadRoundsMax * ring.count
             else { continue }
             let pause = max(backoff, .milliseconds(ClientLimits.backoffMillisecondsMax))
             guard pause < remaining() else { break }

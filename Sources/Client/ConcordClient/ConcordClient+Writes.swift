@@ -73,13 +73,13 @@ extension ConcordClient {
     /// Sends a write with the fencing tokens of all locks that the current task holds.
     func write(
         _ method: String, _ target: RequestTarget, _ condition: Condition, body: [UInt8]?,
-        contentType: String = "application/octet-stream"
+        contentType: String = "application/octet-stream", lease: KeptLease? = nil
     ) async throws(ConcordError) -> WriteResult {
         var request = TransportRequest(method: method, target: target.text, body: body)
         if body != nil { request.headers.append((name: "Content-Type", value: contentType)) }
         if let header = try condition.header { request.headers.append(header) }
         if let header = fencingHeader { request.headers.append(header) }
-        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: true))
+        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: true, lease: lease))
         do throws(ConcordError) {
             return try WriteResult(reply)
         } catch {

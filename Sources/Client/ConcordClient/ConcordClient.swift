@@ -60,7 +60,7 @@ public final class ConcordClient: Sendable {
         self.tokens = try TokenTransport(transport, token: options.token, file: options.tokenFile)
         self.executor = RequestExecutor(
             ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),
-            options: try options.checked(), environment: environment)
+            options: try options.checked(), environment: environment, known: KnownCluster())
         self.leases = LeasePool(executor: executor, tokens: tokens)
     }
 

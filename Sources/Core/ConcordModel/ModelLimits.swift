@@ -3,7 +3,10 @@ package enum ModelLimits {
     package static let envelopeVersion: UInt8 = 1
     /// The highest feature level that this build supports. See `Operation.featureLevel` and `StateImage.version(at:)`
     /// for what each level adds.
-    package static let featureLevel: UInt16 = 3
+    package static let featureLevel: UInt16 = 4
+    /// The feature level from which leases can be evicted and name their process, and locks record when they were
+    /// granted.
+    package static let holdersFeatureLevel: UInt16 = 4
     /// The feature level of a new cluster.
     package static let initialFeatureLevel: UInt16 = 1
     /// The longest key that the disk and wire formats allow. The replicated setting defaults to a lower limit.
@@ -17,6 +20,8 @@ package enum ModelLimits {
     package static let settingsPerCommandMax = 256
     /// A TTL longer than a day would be useless as a liveness signal.
     package static let leaseTTLMillisecondsMax: UInt64 = 86_400_000
+    /// The longest description of a lease's process. A host, a user and a program name rarely need a tenth of it.
+    package static let leaseProcessBytesMax = 1024
     /// The longest TTL of a node, about 35 years, which is also ZooKeeper's.
     package static let nodeTTLMillisecondsMax: UInt64 = 1 << 40 - 1
     /// A client can wait longer than this by repeating its lock request.

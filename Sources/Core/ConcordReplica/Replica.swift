@@ -281,17 +281,12 @@ package struct Replica: Sendable {
         let deadline = now + request.timeoutMilliseconds
         switch request.body {
         case .write where consistencyCheck.isReadOnly: reply(request.id, .failed(.readOnly))
-        case .write, .transferLeadership: admit(request, deadline: deadline, isCurrent: false)
+        case .write, .keepAlive, .transferLeadership: admit(request, deadline: deadline, isCurrent: false)
         case .poll(let query, let subject, let after, let minimum, let waitMilliseconds):
             let poll = Poll(query: query, subject: subject, after: after, until: now + waitMilliseconds)
             reads.append(pendingRead(request, deadline: deadline, .poll(poll), minimum: minimum))
         case .watch(let watches):
             reads.append(pendingRead(request, deadline: deadline, .watch(watches)))
-        case .keepAlive where state.featureLevel < ReplicaLimits.leasesFeatureLevel:
-            reply(request.id, .outcome(unsupportedOutcome))
-        case .keepAlive(var keepAlive):
-            keepAlive.principal = request.principal
-            keepAlives.append(request.id, keepAlive, deadline: deadline)
         case .read(let query, let consistency, let minimum):
             enqueue(
                 pendingRead(request, deadline: deadline, .query(query), minimum: minimum),

@@ -71,6 +71,9 @@ package enum ReplicaLimits {
     package static let scrubbedBytesPerStep = 64 << 10
     /// The feature level that introduces leases and keep-alive messages.
     static let leasesFeatureLevel: UInt16 = 3
+    /// A request stops waiting for the feature level to rise this long before its timeout, so that its answer names
+    /// the level as the cause.
+    static let featureLevelAnswerMilliseconds: UInt64 = 200
     /// The feature level that introduces the `memberMet` message.
     package static let memberMetFeatureLevel: UInt16 = 3
     /// The maximum number of leases in one keep-alive request.

@@ -10,7 +10,7 @@ extension StateMachine {
     func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
         ChangeContext(
             revision: revision.rawValue + 1, wallMilliseconds: wallMilliseconds, cause: cause,
-            stateBytes: stateBytes, clock: clock)
+            stateBytes: stateBytes, clock: clock, featureLevel: featureLevel)
     }
 
     /// Checks that a write presents the required fencing tokens. Leader operations are exempt, so lease expiry deletes
@@ -38,22 +38,34 @@ extension StateMachine {
     mutating func perform(_ operation: LeaseOperation, of command: Command) throws(RefusalError) -> Outcome {
         let wallMilliseconds = command.wallMilliseconds
         switch operation {
-        case .grant(let ttlMilliseconds):
+        case .grant(let ttlMilliseconds, let process):
             let change = change(.client, wallMilliseconds: wallMilliseconds)
-            _ = try tree.leases.grant(ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), settings, change)
+            _ = try tree.leases.grant(
+                ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), process: process, settings, change)
             revision = Revision(change.revision)
             return outcome(.leaseGranted, number: ttlMilliseconds)
         case .revoke(let lease):
-            guard tree.leases.record(lease) != nil else {
-                throw RefusalError(lease.rawValue <= revision.rawValue ? .leaseExpired : .leaseNotFound)
-            }
+            try requireLease(lease)
             endLeases([lease], .leaseRevoked, wallMilliseconds: wallMilliseconds)
             return outcome(.leaseEnded, number: 1)
         case .expire(let leases):
             let living = leases.filter { tree.leases.record($0) != nil }
             endLeases(living, .leaseExpired, wallMilliseconds: wallMilliseconds)
             return outcome(.leaseEnded, number: UInt64(living.count))
+        case .evict(let lease, let ttlMilliseconds):
+            try requireLease(lease)
+            revision = revision.next
+            tree.leases.update(lease) { record in
+                record.isRenewable = false
+                record.ttlMilliseconds = Swift.min(record.ttlMilliseconds, ttlMilliseconds)
+            }
+            return outcome(.leaseEnded, number: 0)
         }
+    }
+
+    private func requireLease(_ lease: LeaseID) throws(RefusalError) {
+        guard tree.leases.record(lease) == nil else { return }
+        throw RefusalError(lease.rawValue <= revision.rawValue ? .leaseExpired : .leaseNotFound)
     }
 
     /// Removes leases and everything they own, in id order with one revision per lease. A released lock never passes to

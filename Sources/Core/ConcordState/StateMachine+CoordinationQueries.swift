@@ -56,9 +56,11 @@ extension StateMachine {
     }
 
     private func leaseView(_ record: LeaseRecord) -> LeaseView {
-        LeaseView(
+        var view = LeaseView(
             id: record.id, ttlMilliseconds: record.ttlMilliseconds, isRenewable: record.isRenewable,
             changeRevision: Revision(record.changeRevision), ownedCount: Int(record.ownedCount))
+        view.process = record.process
+        return view
     }
 
     package var leasesCount: UInt64 { tree.leases.records.count }
@@ -83,10 +85,19 @@ extension StateMachine {
                 lock: lock, holder: nil, queue: [], waitersCount: 0, changeRevision: Revision(locks.lastFreed))
         }
         return LockView(
-            lock: lock,
-            holder: LockHolder(lease: record.lease, token: Revision(record.token), value: record.value),
+            lock: lock, holder: holder(record),
             queue: locks.queue(of: lock, limit: StateMachine.shownWaitersMax).map(\.lease),
             waitersCount: record.waitersCount, changeRevision: Revision(record.changeRevision))
+    }
+
+    private func holder(_ record: LockRecord) -> LockHolder {
+        var holder = LockHolder(lease: record.lease, token: Revision(record.token), value: record.value)
+        holder.grantedAt = record.grantedAt
+        if let lease = tree.leases.record(record.lease) {
+            holder.process = lease.process
+            holder.isRenewable = lease.isRenewable
+        }
+        return holder
     }
 
     /// Returns the current status of a lock claim.

@@ -261,7 +261,7 @@ extension StateMachine {
     /// Hashes an operation, to detect an idempotency token that is reused for a different operation.
     private static func hash(of operation: Operation) -> UInt128 {
         var writer = ByteWriter()
-        operation.encode(into: &writer)
+        operation.essence.encode(into: &writer)
         return SipHash128.hash(writer.bytes)
     }
 }

@@ -20,6 +20,7 @@ enum Resource: UInt8, Sendable {
     case keepAlives
     case lease
     case keepAlive
+    case eviction
     case locks
     case lock
     case pathGuard
@@ -53,6 +54,7 @@ enum Resource: UInt8, Sendable {
         case .keepAlives: "/v1/leases/keepalive"
         case .lease: "/v1/leases/{id}"
         case .keepAlive: "/v1/leases/{id}/keepalive"
+        case .eviction: "/v1/leases/{id}/evict"
         case .locks: "/v1/locks"
         case .lock: "/v1/locks/{path}"
         case .pathGuard: "/v1/guards/{path}"
@@ -103,8 +105,12 @@ enum Resource: UInt8, Sendable {
             self = .topic
         } else if path.starts(with: "/v1/leases/") {
             let names = path.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).dropFirst(3)
-            guard names.count == 1 || names.count == 2 && names.last?.equals("keepalive") == true else { return nil }
-            self = names.count == 1 ? .lease : .keepAlive
+            switch names.count {
+            case 1: self = .lease
+            case 2 where names.last?.equals("keepalive") == true: self = .keepAlive
+            case 2 where names.last?.equals("evict") == true: self = .eviction
+            default: return nil
+            }
         } else if path.starts(with: "/v1/services/") {
             let names = path.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).dropFirst(3)
             switch names.count {
@@ -150,6 +156,7 @@ enum Action: UInt8, Sendable {
     case readLease
     case listLeases
     case endLease
+    case evictLease
     case acquireLock
     case releaseLock
     case readLock
@@ -176,7 +183,8 @@ enum Action: UInt8, Sendable {
             .importNodes:
             true
         case .readNode, .deleteNode, .readCluster, .cancelMemberChange, .readSettings, .readSnapshot, .readStatus,
-            .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .releaseLock,
+            .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .evictLease,
+            .releaseLock,
             .readLock, .listLocks, .readGuard, .removeGuard, .readTopic, .deleteTopic, .listTopics, .deregister,
             .readService, .listServices, .readMetrics,
             .watch:
@@ -243,6 +251,7 @@ struct Endpoint: Sendable {
         Endpoint(.post, .keepAlive, .keepAlive, .inState(.leases, .write), [.timeout]),
         Endpoint(.get, .lease, .readLease, .inState(.leases, .read), [.timeout]),
         Endpoint(.delete, .lease, .endLease, .inState(.leases, .write), [.timeout]),
+        Endpoint(.post, .eviction, .evictLease, .inState(.leases, .write), [ParameterSet(.ttl), .timeout]),
         Endpoint(.post, .lock, .acquireLock, .inState(.locks, .write), [.timeout]),
         Endpoint(
             .get, .lock, .readLock, .inState(.locks, .read),

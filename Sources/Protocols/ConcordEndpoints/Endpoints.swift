@@ -43,6 +43,7 @@ package struct Endpoints: Sendable {
         _ endpoint: Endpoint, _ request: HTTPRequest, localMember: LocalMember, _ caller: Caller
     ) throws(Problem) -> EndpointDecision {
         let parameters = try QueryParameters(request.query, endpoint: endpoint)
+        try checkCluster(request, localMember)
         if let barrier = try admit(request, parameters, to: endpoint.right, caller, localMember) { return barrier }
         guard endpoint.action.takesBody || request.body.isEmpty else {
             throw Problem(.invalidRequest, "\(endpoint.method.name) takes no body here; send none")
@@ -78,10 +79,27 @@ package struct Endpoints: Sendable {
         case .changeAccess, .removeAccess: return try changeAccess(endpoint.resource, request, parameters, caller)
         case .checkLive: return .respond(live(request))
         case .checkReady: return .respond(ready(request, localMember))
-        case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .acquireLock, .releaseLock,
+        case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
+            .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
             .listServices, .watch, .watchMany:
             return try coordinate(endpoint.action, request, parameters)
+        }
+    }
+
+    /// Refuses a request that names another cluster. Lease ids, fencing tokens and revisions mean something else there.
+    private func checkCluster(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
+        guard let text = request.headers.first("concord-cluster") else { return }
+        guard request.headers.count("concord-cluster") == 1, let named = HexadecimalText.number128(text) else {
+            throw Problem(
+                .invalidRequest, "Concord-Cluster must be sent once, with the 32 hexadecimal digits of a reply")
+        }
+        guard let own = localMember.status.clusterNumber else { throw Problem.notFormed }
+        guard named == own else {
+            throw Problem(
+                .otherCluster,
+                "this is cluster \(HexadecimalText.text(own)), not \(HexadecimalText.text(named)): it was rebuilt or "
+                    + "restored, or the address is wrong; the other's leases, tokens and revisions are void here")
         }
     }
 

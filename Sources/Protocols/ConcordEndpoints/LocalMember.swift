@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordHTTP
 package import ConcordReplica
@@ -16,7 +17,7 @@ package struct LocalMember: Sendable {
     /// Whether the limit of concurrent backups has been reached.
     package var isAtBackupLimit = false
     package var access = AccessGate()
-    /// The pre-encoded `Date`, `Concord-Member`, `Concord-Leader` and `Cache-Control` headers for every response.
+    /// The pre-encoded headers that every response has, and that rarely change.
     private(set) var headerLines: [UInt8] = []
     private var wallSeconds: UInt64?
 
@@ -28,7 +29,9 @@ package struct LocalMember: Sendable {
 
     /// Updates the status, and re-encodes the cached headers if they have changed.
     package mutating func refresh(status: StatusView, readiness: Readiness) {
-        let isOther = status.name != self.status.name || status.leaderClientURL != self.status.leaderClientURL
+        let isOther =
+            status.name != self.status.name || status.leaderClientURL != self.status.leaderClientURL
+            || status.clusterNumber != self.status.clusterNumber
         self.status = status
         self.readiness = readiness
         if isOther { encodeHeaders() }
@@ -44,6 +47,9 @@ package struct LocalMember: Sendable {
     private mutating func encodeHeaders() {
         var writer = ByteWriter()
         if let wallSeconds { writer.writeDateHeader(secondsSince1970: wallSeconds) }
+        if let cluster = status.clusterNumber {
+            writer.writeHeader("Concord-Cluster", [UInt8](HexadecimalText.text(cluster).utf8))
+        }
         writer.writeHeader("Concord-Member", [UInt8](status.name.utf8))
         if let leader = status.leaderClientURL { writer.writeHeader("Concord-Leader", [UInt8](leader.utf8)) }
         writer.writeHeader("Cache-Control", "no-store")

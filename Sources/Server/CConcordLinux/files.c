@@ -37,6 +37,11 @@ int concord_open_reading_at(int directory, const char *name) {
     return answer(descriptor);
 }
 
+int concord_is_regular(const char *path) {
+    struct stat status;
+    return stat(path, &status) == 0 ? S_ISREG(status.st_mode) : -errno;
+}
+
 int concord_open_reading(const char *path) {
     int descriptor;
     do descriptor = open(path, O_RDONLY | O_CLOEXEC);

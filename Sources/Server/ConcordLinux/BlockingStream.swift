@@ -9,12 +9,14 @@ package struct BlockingStream: ~Copyable, Sendable {
     }
 
     /// Tries the addresses of `target` in order until one connects or the timeout expires.
+    /// - Parameter addresses: the addresses, if the caller has resolved them.
     package static func connect(
-        to target: HostAndPort, timeoutMilliseconds: UInt64
+        to target: HostAndPort, at addresses: [SocketAddress]? = nil, timeoutMilliseconds: UInt64
     ) throws(SystemError) -> BlockingStream {
         let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
         var failure = SystemError(operation: "connect to \(target)", text: "no address is known for this host name")
-        for address in try SocketAddress.resolve(target) {
+        let addresses = if let addresses { addresses } else { try SocketAddress.resolve(target) }
+        for address in addresses {
             do throws(SystemError) {
                 let socket = try StreamSocket.connect(to: address)
                 guard try socket.descriptor.waitWritable(milliseconds: left(until: deadline)) else {
@@ -31,10 +33,11 @@ package struct BlockingStream: ~Copyable, Sendable {
 
     /// Connects and, given a context, completes a TLS handshake within the same timeout.
     package static func connect(
-        to target: HostAndPort, tls context: TLSContext?, timeoutMilliseconds: UInt64
+        to target: HostAndPort, at addresses: [SocketAddress]? = nil, tls context: TLSContext?,
+        timeoutMilliseconds: UInt64
     ) throws(SystemError) -> BlockingStream {
         let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
-        var socket = try connect(to: target, timeoutMilliseconds: timeoutMilliseconds).takeSocket()
+        var socket = try connect(to: target, at: addresses, timeoutMilliseconds: timeoutMilliseconds).takeSocket()
         guard let context else { return BlockingStream(socket) }
         try socket.startTLS(context, host: target.host)
         let scratch = ScratchBuffer()

@@ -40,6 +40,9 @@ package struct Descriptor: ~Copyable, Sendable {
         Descriptor(owning: try checked(unsafe concord_open_reading(path), "open \(path)"))
     }
 
+    /// Whether `path` exists, but is no regular file.
+    static func isSpecialFile(_ path: String) -> Bool { unsafe concord_is_regular(path) == 0 }
+
     /// Opens `path` for appending, creating the file if necessary.
     package static func appending(_ path: String) throws(SystemError) -> Descriptor {
         Descriptor(owning: try checked(unsafe concord_open_appending(path), "open \(path)"))

@@ -79,7 +79,7 @@ package struct ServerConfiguration: Sendable {
         self.minimumLogLevel = minimumLogLevel
     }
 
-    static let version = "0.1.0"
+    static let version = "0.3.0"
 
     /// The version, followed by the commit if the executable is stamped with one.
     package static let build = ProcessEnvironment.commit.isEmpty ? version : "\(version)+\(ProcessEnvironment.commit)"

@@ -5,9 +5,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -21,10 +23,14 @@ struct words {
 
 static struct words arguments, variables;
 static pid_t command, guard;
-static int guard_writer = -1;
+static int deadlines = -1, reports = -1;
 static int terminal = -1;
 static int had_terminal;
 static int64_t kill_time = INT64_MAX;
+// The latest signal to stop that was sent to all descendants, and whether SIGTERM was among them.
+static int stop_signal, is_terminated;
+// How the command has ended. Its descendants may still be running.
+static struct report ending = {.kind = STARTED};
 
 static void add(struct words *words, const char *word) {
     char **list = realloc(words->list, (words->count + 2) * sizeof *list);
@@ -47,10 +53,9 @@ static int is_replaced(const char *entry) {
     return 0;
 }
 
-static void tell_guard(int64_t kind, int64_t value) {
-    struct guard_message message = {.kind = kind, .value = value};
-    // The watchdog drains the pipe continuously. If it has exited, the message can be dropped.
-    if (guard_writer >= 0 && write(guard_writer, &message, sizeof message) < 0) return;
+static void tell_guard(void) {
+    // The watchdog drains the pipe continuously. If it has exited or is frozen, the deadline can be dropped.
+    if (deadlines >= 0 && write(deadlines, &kill_time, sizeof kill_time) < 0) return;
 }
 
 // Blocks SIGTTOU, which `tcsetpgrp` raises when called from a background process group.
@@ -64,88 +69,111 @@ static void give_terminal(pid_t group) {
 }
 
 // Runs in the child between fork and exec, so it may only call functions that are safe after a fork.
-static void become(int report) {
+static void become(int failure) {
     setpgid(0, 0);
-    tell_guard(GUARD_GROUP, getpid());
     if (had_terminal) give_terminal(getpid());
     // `exec` resets caught signals but not ignored ones, and the command must not inherit an ignored SIGPIPE.
     signal(SIGPIPE, SIG_DFL);
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+    // `execvp` takes the child's environment from `environ`.
+    environ = variables.list;
     execvp(arguments.list[0], arguments.list);
     int error = errno;
-    if (write(report, &error, sizeof error) < 0) _exit(126);
+    if (write(failure, &error, sizeof error) < 0) _exit(126);
     _exit(127);
 }
 
-static int make_pipe(int *ends) {
-    if (pipe(ends) < 0) return -errno;
-    fcntl(ends[0], F_SETFD, FD_CLOEXEC);
-    fcntl(ends[1], F_SETFD, FD_CLOEXEC);
-    return 0;
+static int start_guard(void) {
+    int down[2], up[2];
+    if (pipe2(down, O_CLOEXEC | O_NONBLOCK) < 0 || pipe2(up, O_CLOEXEC | O_NONBLOCK) < 0) return -errno;
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    guard = fork();
+    if (guard == 0) concord_guard(down[0], up[1], kill_time, become);
+    int error = errno;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    close(down[0]);
+    close(up[1]);
+    deadlines = down[1];
+    reports = up[0];
+    return guard < 0 ? -error : 0;
 }
 
-static int start_guard(void) {
-    int ends[2];
-    int result = make_pipe(ends);
-    if (result < 0) return result;
-    guard = fork();
-    if (guard == 0) {
-        close(ends[1]);
-        concord_guard(ends[0]);
+// Ends the watchdog. Any descendants that remain are left alone.
+static void dismiss_guard(void) {
+    if (guard > 0) {
+        kill(guard, SIGKILL);
+        while (waitpid(guard, NULL, 0) < 0 && errno == EINTR) {}
     }
-    int error = errno;
-    close(ends[0]);
-    guard_writer = ends[1];
-    return guard < 0 ? -error : 0;
+    guard = 0;
+}
+
+// Ends the descendants of a watchdog that was killed, which have become those of this process.
+static void end_orphans(void) {
+    dismiss_guard();
+    int64_t end = concord_clock_ms() + ORPHAN_GRACE_MS;
+    if (!is_terminated) concord_terminate_rest(getpid(), command, 0, 0);
+    for (pid_t child; (child = waitpid(-1, NULL, WNOHANG)) >= 0;) {
+        if (child > 0) continue;
+        int64_t now = concord_clock_ms();
+        if (now >= end || now >= kill_time) concord_signal_descendants(getpid(), command, SIGKILL);
+        poll(NULL, 0, 10);
+    }
+}
+
+// Takes the terminal from the command's group, which may be empty by now.
+static void take_terminal(void) {
+    if (terminal >= 0 && had_terminal && (command == 0 || tcgetpgrp(terminal) == command)) give_terminal(getpgrp());
 }
 
 int concord_command_start(void) {
     for (char **entry = environ; *entry; entry += 1)
         if (!is_replaced(*entry)) add(&variables, *entry);
-    int result = start_guard();
-    if (result < 0) return result;
-    int report[2];
-    result = make_pipe(report);
-    if (result < 0) return result;
     terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
     // Other processes in a pipeline may need the terminal, so there the child only gets it when it tries to use it.
     had_terminal = terminal >= 0 && isatty(0) && isatty(1) && tcgetpgrp(terminal) == getpgrp();
-    char **own = environ;
-    // `execvp` takes the child's environment from `environ`.
-    environ = variables.list;
-    pid_t child = fork();
-    if (child == 0) become(report[1]);
-    int error = errno;
-    environ = own;
-    close(report[1]);
-    if (child < 0) return -error;
-    command = child;
-    ssize_t count;
-    do count = read(report[0], &error, sizeof error);
-    while (count < 0 && errno == EINTR);
-    close(report[0]);
-    if (count != sizeof error) return 0;
-    concord_command_finish(0);
-    return -(10000 + error);
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    int result = start_guard();
+    if (result < 0) return result;
+    struct pollfd entry = {.fd = reports, .events = POLLIN};
+    while (poll(&entry, 1, -1) < 0 && errno == EINTR) {}
+    struct report report;
+    if (read(reports, &report, sizeof report) != sizeof report) {
+        end_orphans();
+        report = (struct report){.kind = NOT_STARTED, .value = ECHILD};
+    }
+    if (report.kind == STARTED) {
+        command = report.value;
+        return 0;
+    }
+    dismiss_guard();
+    take_terminal();
+    return report.kind == NOT_FOUND ? -(10000 + report.value) : -report.value;
 }
 
-void concord_command_allow(int64_t milliseconds) {
-    kill_time = concord_clock_ms() + milliseconds;
-    tell_guard(GUARD_DEADLINE, kill_time);
+void concord_command_allow(int64_t deadline) {
+    kill_time = deadline;
+    tell_guard();
 }
 
 void concord_command_limit(int64_t milliseconds) {
     int64_t now = concord_clock_ms();
     if (now + milliseconds < kill_time) kill_time = now + milliseconds;
-    tell_guard(GUARD_DEADLINE, kill_time);
+    tell_guard();
     // The deadline may already have passed if this process was suspended.
     if (kill_time <= now) concord_command_send(SIGKILL);
 }
 
 void concord_command_send(int number) {
-    if (command > 0) kill(-command, number);
+    if (guard <= 0) return;
+    int stops = number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGKILL;
+    if (stops) stop_signal = number;
+    if (number == SIGTERM || number == SIGKILL) is_terminated = 1;
+    if (stops || number == SIGCONT) concord_signal_descendants(guard, command, number);
+    else if (ending.kind == STARTED) kill(-command, number);
 }
 
 int concord_command_had_terminal(void) { return had_terminal; }
@@ -167,38 +195,52 @@ static void stopped(int number) {
     kill(-command, SIGCONT);
 }
 
-// When running as PID 1, this process inherits orphans and must reap them.
+// As PID 1, and as the subreaper of an earlier command, this process inherits orphans and must reap them.
 static void reap_orphans(void) {
     for (;;) {
         siginfo_t child = {0};
         if (waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) < 0 || child.si_pid == 0) return;
-        if (child.si_pid == command) return;
+        if (child.si_pid == guard) return;
         waitpid(child.si_pid, NULL, WNOHANG);
-        if (child.si_pid == guard) guard = 0;
     }
+}
+
+// Makes sure that all descendants have been asked to stop. Many programs abort their shutdown on a second signal.
+static void stop_rest(void) {
+    if (is_terminated) return;
+    int is_typed = had_terminal && ending.kind == KILLED && (ending.value == SIGINT || ending.value == SIGQUIT);
+    if (stop_signal) concord_terminate_rest(guard, command, stop_signal, 0);
+    else concord_terminate_rest(guard, command, is_typed ? ending.value : 0, command);
+}
+
+// Returns whether the job is over: all descendants have ended, or the command has exited of its own accord.
+static int take(struct report report) {
+    if (report.kind == ALL_ENDED) return 1;
+    if (report.kind == STOPPED) {
+        stopped(report.value);
+        return 0;
+    }
+    ending = report;
+    take_terminal();
+    if (report.kind == EXITED && !stop_signal) return 1;
+    stop_rest();
+    return 0;
 }
 
 int concord_command_poll(int *code) {
     reap_orphans();
-    siginfo_t child = {0};
-    if (waitid(P_PID, (id_t)command, &child, WSTOPPED | WNOHANG) == 0 && child.si_pid == command)
-        stopped(child.si_status);
-    child.si_pid = 0;
-    // WNOWAIT keeps the PID reserved until `concord_command_finish`, so a signal cannot hit a reused PID.
-    if (waitid(P_PID, (id_t)command, &child, WEXITED | WNOHANG | WNOWAIT) < 0 || child.si_pid != command) return 0;
-    *code = child.si_status;
-    return child.si_code == CLD_EXITED ? 1 : 2;
-}
-
-void concord_command_finish(int ends_group) {
-    pid_t group = command;
-    if (terminal >= 0 && tcgetpgrp(terminal) == group) give_terminal(getpgrp());
-    while (waitpid(group, NULL, 0) < 0 && errno == EINTR) {}
-    // A process group's id is not reused until its last process has exited.
-    if (ends_group) concord_end_group(group, kill_time);
-    command = 0;
-    tell_guard(GUARD_DONE, 0);
-    if (guard > 0) while (waitpid(guard, NULL, 0) < 0 && errno == EINTR) {}
+    struct report report;
+    ssize_t count;
+    while ((count = read(reports, &report, sizeof report)) == sizeof report && !take(report)) {}
+    if (count < 0) return 0;
+    if (count == 0) {
+        end_orphans();
+        take_terminal();
+        if (ending.kind == STARTED) ending = (struct report){.kind = KILLED, .value = SIGKILL};
+    }
+    dismiss_guard();
+    *code = ending.value;
+    return ending.kind == EXITED ? 1 : 2;
 }
 
 static void clear(struct words *words) {
@@ -210,10 +252,12 @@ static void clear(struct words *words) {
 void concord_command_reset(void) {
     clear(&arguments);
     clear(&variables);
-    if (guard_writer >= 0) close(guard_writer);
+    if (deadlines >= 0) close(deadlines);
+    if (reports >= 0) close(reports);
     if (terminal >= 0) close(terminal);
-    guard_writer = terminal = -1;
-    guard = had_terminal = 0;
+    deadlines = reports = terminal = -1;
+    command = guard = had_terminal = stop_signal = is_terminated = 0;
+    ending.kind = STARTED;
     kill_time = INT64_MAX;
 }
 

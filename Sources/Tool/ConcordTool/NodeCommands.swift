@@ -157,11 +157,10 @@ extension Tool {
     private func removeBatch(_ path: String) async throws(ConcordError) -> TransportReply {
         let encoded = String(decoding: NodePath.percentEncode([UInt8](path.utf8)), as: UTF8.self)
         var request = TransportRequest(method: "DELETE", target: "/v1/kv\(encoded)?recursive&batch")
-        request.headers.append(("Idempotency-Key", UUID().uuidString))
         if let revisions = parsed[ToolDeclaration.ifMatch] {
             request.headers.append(("If-Match", revisions.map { "\"\($0)\"" }.joined(separator: ", ")))
         }
-        return try await send(request)
+        return try await client.send(request)
     }
 
     private var matchCondition: Condition {

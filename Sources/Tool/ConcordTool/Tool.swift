@@ -6,6 +6,8 @@ package struct Tool: Sendable {
     let client: ConcordClient
     /// Whether requests carry a token or a client certificate.
     let hasCredentials: Bool
+    /// The token, unless a child command can read it from its file.
+    let fixedToken: String?
     let transport: ToolTransport
     let parsed: ParsedArguments
     let console: Console
@@ -45,6 +47,11 @@ package struct Tool: Sendable {
             if error.command == "concord put", case .unknownFlag = error.reason {
                 console.writeError("A value that begins with '-' must follow '--', as in: concord put /a -- -1\n")
             }
+            if error.command == "concord lock", arguments.contains(where: ToolDeclaration.locksCommands.contains),
+                !arguments.contains("--")
+            {
+                console.writeError("To list, show, release or evict locks, use: concord locks\n")
+            }
             return line.runsCommand ? wrapperFailure : ExitCode.usage.rawValue
         case .run(let parsed):
             if parsed.command == ["completion"] {
@@ -53,7 +60,7 @@ package struct Tool: Sendable {
             }
             var usedTransport: ToolTransport?
             do throws(ConcordError) {
-                let tool = try Tool(parsed, environment, console, transport)
+                let tool = try Tool(parsed, environment, console, transport, program: line.words.first)
                 usedTransport = tool.transport
                 defer { tool.client.shutdown() }
                 guard line.runsCommand else { return try await tool.dispatch().rawValue }
@@ -67,9 +74,10 @@ package struct Tool: Sendable {
 
     init(
         _ parsed: ParsedArguments, _ environment: [String: String], _ console: Console,
-        _ transport: (any ConcordTransport)?
+        _ transport: (any ConcordTransport)?, program: String? = nil
     ) throws(ConcordError) {
         var options = ConcordClient.Options()
+        options.program = program.map { String($0.split(separator: "/").last ?? "") }
         let defaultSeconds =
             switch parsed.command.first {
             case "import", "import-zookeeper", "export": 60
@@ -80,7 +88,8 @@ package struct Tool: Sendable {
         let endpoints = parsed[ToolDeclaration.endpoints].map(\.description)
         // One frozen member must not use up a short timeout. A leader move that times out is not retried, so it keeps
         // the full time.
-        if endpoints.count > 1, parsed.command != ["leader", "move"] {
+        let mayBeSeveral = endpoints.count > 1 || endpoints.contains { ConcordEndpoint($0)?.isName == true }
+        if mayBeSeveral, parsed.command != ["leader", "move"] {
             options.attemptTimeout = min(options.attemptTimeout, max(.milliseconds(1), options.timeout / 3))
         }
         options.tls = TLSOptions(parsed)
@@ -95,9 +104,10 @@ package struct Tool: Sendable {
         }
         let authenticated = try Tool.authenticated(base, parsed, environment)
         hasCredentials = (authenticated as? TokenTransport)?.identity != nil || options.tls.certificateFile != nil
+        fixedToken = (authenticated as? TokenTransport)?.fixedToken
         self.transport = ToolTransport(
             authenticated,
-            tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []))
+            tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []), cluster: locks.cluster)
         client = try ConcordClient(endpoints: endpoints, transport: self.transport, options: options)
         self.parsed = parsed
         self.console = console
@@ -134,6 +144,7 @@ package struct Tool: Sendable {
         case "role": try await role()
         case "snapshot": try await snapshot()
         case "watch": try await watch()
+        case "locks": try await manageLocks()
         case "guard": try await changeGuard()
         case "lease": try await lease()
         case "service": try await service()

@@ -70,7 +70,7 @@ package enum ToolDeclaration {
             skipped items listed on standard error; 4 cluster unavailable; 5 cluster out of space; 6 output \
             cannot be written. Automatic retries do not apply a write twice.
             """,
-        version: "0.1.0",
+        version: "0.3.0",
         flags: [endpoints, timeout, json, caFile, certificateFile, keyFile, AccessDeclaration.tokenFile],
         examples: [
             .init("put /greeting hello", "Write a value"),
@@ -78,9 +78,8 @@ package enum ToolDeclaration {
             .init("--endpoints http://10.0.0.1:7400,http://10.0.0.2:7400 status", "Check a remote cluster"),
         ],
         subcommands: [
-            get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, elect, semaphore, guardPath,
-            lease, service, status, top, member,
-            leader, snapshot,
+            get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, locks, elect, semaphore,
+            guardPath, lease, service, status, top, member, leader, snapshot,
             importFiles, importZooKeeper, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role, completion,
         ])
 

@@ -95,14 +95,14 @@ class Cluster:
             self.kill(name)
         shutil.rmtree(self.directory)
 
-    def call(self, method, target, body=None, member='a', status=(200, 201)):
+    def call(self, method, target, body=None, member='a', status=(200, 201), headers=None):
         address = ('127.0.0.1', self.ports[member])
         connection = (http.client.HTTPSConnection(*address, timeout=60, context=self.tls) if self.tls
                       else http.client.HTTPConnection(*address, timeout=60))
         body = json.dumps(body) if isinstance(body, dict) else body
         with contextlib.closing(connection):
             connection.request(method, target, body.encode() if isinstance(body, str) else body,
-                               {'Authorization': f'Bearer {self.token}'} if self.token else {})
+                               ({'Authorization': f'Bearer {self.token}'} if self.token else {}) | (headers or {}))
             response = connection.getresponse()
             content = response.read()
         assert response.status in status, (method, target, content)

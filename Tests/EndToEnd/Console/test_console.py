@@ -141,6 +141,7 @@ class ConsoleTests(BrowserTest):
         self.see(holder, f'Fencing token\n{token}', waiter)
         self.check_layout('lock')
         self.click('Release')
+        self.see('stops only at its next renewal', within='dialog')
         self.submit('Release')
         self.see('worker-2', 'Nobody is waiting')
         self.open('leases', '10 min')
@@ -151,6 +152,20 @@ class ConsoleTests(BrowserTest):
         self.click('Revoke')
         self.submit('Revoke')
         self.assertIsNone(self.call('GET', '/v1/locks/billing/run')['holder'])
+
+    def test_an_evicted_holder_is_named_and_keeps_its_lock_until_it_has_stopped(self):
+        process = {'Concord-Process': 'host=db1&pid=42&user=root&program=%3Cb%3Ebackup.sh'}
+        lease = self.cluster.call('POST', '/v1/leases', {'ttl': '10m'}, headers=process)['lease']
+        self.call('POST', '/v1/locks/caf%C3%A9', {'lease': lease})
+        self.open('locks', '<b>backup.sh (pid 42) of root@db1', time.strftime('%Y'))
+        self.click('/café')
+        self.click('Evict')
+        self.submit('Evict')
+        self.see('ending')
+        self.cluster.call('POST', f'/v1/leases/{lease}/keepalive', status=(410,))
+        self.assertEqual(self.call('GET', '/v1/locks/caf%C3%A9')['holder']['lease'], lease)
+        self.call('DELETE', f'/v1/leases/{lease}')
+        self.see('No lock is held')
 
     def test_services_appear_and_can_be_drained(self):
         self.open('services', 'Services')

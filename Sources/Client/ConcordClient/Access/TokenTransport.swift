@@ -24,7 +24,7 @@ package final class TokenTransport: ConcordTransport {
         }
         guard token == nil else { throw ConcordError(.invalidArgument, detail: "set either token or tokenFile") }
         let header = try TokenTransport.header(fromFile: file)
-        state.withLock { $0 = State(header: header, file: file) }
+        state.withLock { $0 = State(header: header, file: TokenTransport.isRegular(file) ? file : nil) }
     }
 
     func set(_ token: String?) throws(ConcordError) {
@@ -35,6 +35,11 @@ package final class TokenTransport: ConcordTransport {
 
     /// The current token without its secret, which stays the same across a rotation.
     package var identity: String? { header(rereads: false).map { String($0.dropLast(2 * TokenText.secretBytes)) } }
+
+    /// The token, unless it is in a file that can be read again.
+    package var fixedToken: String? {
+        state.withLock { $0.file == nil ? $0.header.map { String($0.dropFirst("Bearer ".count)) } : nil }
+    }
 
     package var streamsReplies: Bool { base.streamsReplies }
 
@@ -78,11 +83,18 @@ package final class TokenTransport: ConcordTransport {
             return (state.header, state.file)
         }
         // A file that is being rewritten may be missing or empty for a moment.
-        guard let dueFile, let header = try? TokenTransport.header(fromFile: dueFile) else { return known }
+        guard let dueFile, TokenTransport.isRegular(dueFile), let header = try? TokenTransport.header(fromFile: dueFile)
+        else { return known }
         return state.withLock { state in
             if state.file != nil { state.header = header }
             return state.header
         }
+    }
+
+    /// A pipe or a terminal is read only once, because opening it again could block for ever.
+    private static func isRegular(_ path: String) -> Bool {
+        let target = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
+        return (try? FileManager.default.attributesOfItem(atPath: target))?[.type] as? FileAttributeType == .typeRegular
     }
 
     private static func header(fromFile path: String) throws(ConcordError) -> String {

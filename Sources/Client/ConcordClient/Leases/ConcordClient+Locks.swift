@@ -1,5 +1,3 @@
-import ConcordAPI
-
 extension ConcordClient {
     /// Runs `body` under its own lease. If renewals fail, `body` is cancelled while a fifth of the TTL still remains.
     ///
@@ -15,23 +13,33 @@ extension ConcordClient {
         ttl: Duration = .seconds(10), isolation: isolated (any Actor)? = #isolation,
         _ body: (ConcordLease) async throws -> sending Result
     ) async throws -> sending Result {
-        let kept = try await leases.take(ttl)
+        try await withLease(ttl: ttl, until: nil, isolation: isolation, body)
+    }
+
+    /// - Parameter deadline: until when to wait for a cluster that is unavailable.
+    func withLease<Result>(
+        ttl: Duration, until deadline: Duration?, isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordLease) async throws -> sending Result
+    ) async throws -> sending Result {
+        let kept = try await leases.take(ttl, until: deadline)
         let lease = ConcordLease(kept, client: self)
         let scope = LeaseScope(lease: lease, lock: nil, endpoints: endpoints)
         return try await scope.run(isolation: isolation) {
             try await body(lease)
         } finally: {
-            await leases.endAndWait(kept)
+            await leases.release(kept, reuses: false)
         }
     }
 
     /// Acquires the lock in FIFO order, runs `body`, and releases the lock. If renewals fail, `body` is cancelled
-    /// before the lock can pass to another client.
+    /// before the lock can pass to another client. If somebody else releases the lock, `body` is cancelled at the next
+    /// renewal, within a third of the TTL.
     ///
     /// Writes made by `body` carry the lock's fencing token automatically. The rules of `withLease` also apply.
     /// - Parameters:
     ///   - value: published to other clients through `holders(of:)`, for example the holder's address.
-    ///   - wait: how long to wait for the lock; `nil` waits indefinitely.
+    ///   - wait: how long to wait for the lock, and for a cluster that is unavailable; `nil` waits indefinitely for
+    ///     the lock.
     /// - Throws: `lockTimeout`; `invalidArgument` if the current task already holds the lock; or the same errors as
     ///   `withLease`.
     @discardableResult
@@ -39,8 +47,7 @@ extension ConcordClient {
         _ path: String, value: ConcordValue? = nil, ttl: Duration = .seconds(10), wait: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation, _ body: (ConcordLock) async throws -> sending Result
     ) async throws -> sending Result {
-        let deadline = wait.map { executor.environment.now() + $0 }
-        guard let lock = try await claim(path, value, ttl, until: deadline, triesOnce: false) else {
+        guard let lock = try await claim(path, value, ttl, wait: wait, triesOnce: false) else {
             throw ConcordError(.lockTimeout, detail: "\(path) was not free in time", path: path)
         }
         return try await run(lock, isolation: isolation, body)
@@ -53,7 +60,7 @@ extension ConcordClient {
         _ path: String, value: ConcordValue? = nil, ttl: Duration = .seconds(10),
         isolation: isolated (any Actor)? = #isolation, _ body: (ConcordLock) async throws -> sending Result
     ) async throws -> sending Result? {
-        guard let lock = try await claim(path, value, ttl, until: nil, triesOnce: true) else { return nil }
+        guard let lock = try await claim(path, value, ttl, wait: nil, triesOnce: true) else { return nil }
         return try await run(lock, isolation: isolation, body)
     }
 
@@ -64,15 +71,15 @@ extension ConcordClient {
         return try await scope.run(isolation: isolation) {
             try await body(lock)
         } finally: {
-            await release(lock)
+            await leases.release(lock.lease.kept, reuses: true)
         }
     }
 
-    // MARK: Claim and release
+    // MARK: Claim
 
     /// Acquires the lock under its own lease. If the lease is lost while waiting, rejoins the queue with a new one.
     private func claim(
-        _ path: String, _ value: ConcordValue?, _ ttl: Duration, until deadline: Duration?, triesOnce: Bool
+        _ path: String, _ value: ConcordValue?, _ ttl: Duration, wait: Duration?, triesOnce: Bool
     ) async throws(ConcordError) -> ConcordLock? {
         _ = try RequestTarget("/v1/locks", path: path)
         guard !LeaseScope.locks(in: endpoints).contains(where: { $0.path == path }) else {
@@ -80,12 +87,11 @@ extension ConcordClient {
                 .invalidArgument, detail: "this task already holds the lock \(path) and would deadlock",
                 path: path)
         }
-        let now = executor.environment.now
-        var earlyLosses = 0
+        var patience = WaitPatience(ttl: ttl, wait: wait, executor.environment)
+        let deadline = patience.deadline
         while true {
             try LeaseScope.requireValid()
-            let lease = try await leases.take(ttl, within: deadline.map { max(.seconds(1), $0 - now()) })
-            let begun = now()
+            let lease = try await leases.take(ttl, until: deadline, endsAtDeadline: true)
             let claim = LockClaim(
                 executor: executor, path: path, value: value, lease: lease, deadline: deadline, triesOnce: triesOnce)
             do throws(ConcordError) {
@@ -96,38 +102,12 @@ extension ConcordClient {
                     leases.giveBack(lease)
                     return nil
                 }
+                lease.hold(Holding(kind: .lock, path: path, revision: UInt64(token.rawValue)))
                 return ConcordLock(path: path, token: token, lease: ConcordLease(lease, client: self))
             } catch {
                 if error.code == .lockTimeout { leases.giveBack(lease) } else { leases.end(lease) }
-                guard error.code == .leaseExpired else { throw error }
-                if now() - begun < ttl / 2 { earlyLosses += 1 }
-                guard earlyLosses < ClientLimits.leaseRenewalsMax, deadline.map({ now() < $0 }) ?? true else {
-                    throw error
-                }
+                guard error.code == .leaseExpired, patience.startsOver() else { throw error }
             }
         }
-    }
-
-    /// Releases the lock. If the outcome is unclear, revokes the lease instead of reusing it, which also frees the
-    /// lock.
-    private func release(_ lock: ConcordLock) async {
-        let lease = lock.lease.kept
-        // The lease is already lost, so do not make the caller wait for the revocation.
-        guard !lease.isLost else { return leases.end(lease) }
-        guard lease.isReusable, await hasReleased(lock) else { return await leases.endAndWait(lease) }
-        leases.giveBack(lease)
-    }
-
-    /// Tries once to release the lock, in a detached task so that cancelling the caller cannot leave the lock held.
-    private func hasReleased(_ lock: ConcordLock) async -> Bool {
-        guard var target = try? RequestTarget("/v1/locks", path: lock.path) else { return false }
-        target.add("lease", lock.lease.id)
-        target.add("token", "\(lock.token.rawValue)")
-        let request = TransportRequest(method: "DELETE", target: target.text)
-        let executor = executor
-        return await Task.detached {
-            let endpoint = executor.ring.endpoints[executor.ring.first]
-            return (try? await executor.runOnce(request, at: endpoint)) != nil
-        }.value
     }
 }

@@ -19,6 +19,25 @@ public final class ConcordLease: Sendable {
         isClosed.load(ordering: .acquiring) ? .zero : kept.remaining
     }
 
+    /// The id of the cluster that granted the lease; `nil` for a cluster of release 0.2.0. Fencing tokens of different
+    /// clusters cannot be compared.
+    public var cluster: String? { kept.cluster }
+
+    /// Why the scope was cancelled, if it was.
+    package var lossCause: String? { kept.lossCause }
+
+    /// Keeps the lease and its lock for `duration` from now, even if the scope ends earlier; `nil` undoes that.
+    /// - Parameter duration: at most the TTL, so that not even a crash ends the lease earlier.
+    package func keep(for duration: Duration?) async throws(ConcordError) {
+        let end = duration.map { client.executor.environment.now() + $0 }
+        if end != nil {
+            // The lease has aged while it waited in the queue.
+            let request = TransportRequest(method: "POST", target: "/v1/leases/\(id)/keepalive")
+            _ = try await client.executor.run(RequestExecutor.Call(request: request, isWrite: false, lease: kept))
+        }
+        kept.keptUntil = end
+    }
+
     /// Checks that the lease will last at least `work` longer. Uses only the local clock.
     /// - Throws: `leaseExpired` if that cannot be guaranteed.
     public func requireValid(for work: Duration = .zero) throws(ConcordError) {
@@ -38,7 +57,7 @@ public final class ConcordLease: Sendable {
         target.add("lease", id)
         // The node would outlive this scope if the lease were reused.
         kept.preventReuse()
-        let result = try await client.write("PUT", target, condition, body: value.bytes)
+        let result = try await client.write("PUT", target, condition, body: value.bytes, lease: kept)
         guard !hasEnded else { throw expired().withUnknownOutcome(true) }
         return result
     }
@@ -57,7 +76,7 @@ public final class ConcordLease: Sendable {
         if createsParents { target.add("parents") }
         target.add("lease", id)
         kept.preventReuse()
-        let result = try await client.write("POST", target, .none, body: value.bytes)
+        let result = try await client.write("POST", target, .none, body: value.bytes, lease: kept)
         guard !hasEnded else { throw expired().withUnknownOutcome(true) }
         return result
     }
@@ -77,13 +96,7 @@ public final class ConcordLease: Sendable {
     }
 
     func expired(_ bodyOutcome: ConcordError.BodyOutcome? = nil) -> ConcordError {
-        let detail =
-            switch bodyOutcome {
-            case nil: "the lease \(id) may have expired; another client may now hold its locks"
-            case .returned: "the lease \(id) was lost before the body returned; the result is discarded"
-            case .threw(let error): "the lease \(id) was lost before the body ended with: \(error)"
-            }
-        return ConcordError(.leaseExpired, detail: detail, bodyOutcome: bodyOutcome)
+        kept.expired(bodyOutcome)
     }
 }
 

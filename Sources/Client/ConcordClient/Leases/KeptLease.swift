@@ -18,7 +18,15 @@ final class KeptLease: Sendable {
 
     private struct State {
         var end: Duration
-        var isLost = false
+        /// Why the lease is lost; `nil` until then.
+        var lossCause: String?
+        var isLost: Bool { lossCause != nil }
+        /// Why the latest keep-alive failed, if it did.
+        var failure: String?
+        var cluster: String?
+        /// What the scope depends on, and the revision up to which it is known to be held.
+        var holding: (what: Holding, confirmed: UInt64)?
+        var keptUntil: Duration?
         /// The revision of the last change to anything the lease owns.
         var revision: UInt64
         /// Whether all requests under the lease were answered and it owns nothing that would outlive its scope.
@@ -37,13 +45,16 @@ final class KeptLease: Sendable {
     }
 
     /// - Parameter sent: the time at which the grant request was first sent.
-    init(id: String, ttl: Duration, owner: String?, sent: Duration, revision: UInt64, environment: ClientEnvironment) {
+    init(
+        id: String, ttl: Duration, owner: String?, cluster: String?, sent: Duration, revision: UInt64,
+        environment: ClientEnvironment
+    ) {
         self.id = id
         self.ttl = ttl
         self.owner = owner
         self.now = environment.now
         self.usesThreads = environment.usesThreads
-        self.state = Mutex(State(end: sent + ttl, revision: revision))
+        self.state = Mutex(State(end: sent + ttl, cluster: cluster, revision: revision))
     }
 
     /// The guaranteed remaining lifetime; zero once the lease is lost.
@@ -61,6 +72,11 @@ final class KeptLease: Sendable {
     /// The revision of the last change to anything the lease owns, as of the latest keep-alive.
     var revision: UInt64 { state.withLock { $0.revision } }
 
+    /// The cluster that granted the lease; `nil` if no member has named it. Another one may use the same id.
+    var cluster: String? { state.withLock { $0.cluster } }
+
+    var lossCause: String? { state.withLock { $0.lossCause } }
+
     /// The time at which the lease is treated as lost unless it is renewed.
     var cutoff: Duration { state.withLock { $0.cutoff(ttl) } }
 
@@ -68,13 +84,16 @@ final class KeptLease: Sendable {
     func loseIfDue() {
         let now = now()
         guard state.withLock({ !$0.isLost && now >= $0.cutoff(ttl) }) else { return }
-        lose()
+        lose(
+            because: "the lease could not be renewed in time" + (state.withLock { $0.failure }.map { ": \($0)" } ?? ""))
     }
 
     /// Marks the lease as lost and calls its handlers.
-    func lose() {
-        let handlers = state.withLock { state in
-            state.isLost = true
+    /// - Parameter holding: if given, nothing happens unless the scope still depends on it.
+    func lose(because cause: String, of holding: Holding? = nil) {
+        let handlers = state.withLock { state -> [(@Sendable () -> Void)?] in
+            guard holding == nil || holding == state.holding?.what else { return [] }
+            state.lossCause = state.lossCause ?? cause
             defer { (state.onLoss, state.onChange) = (nil, nil) }
             return [state.onLoss, state.onChange]
         }
@@ -94,10 +113,17 @@ final class KeptLease: Sendable {
     }
 
     /// Extends the lease after a member acknowledges the keep-alive sent at time `sent`.
-    func renew(sent: Duration, revision: UInt64) {
+    /// - Parameter confirmed: what was found to be held after that keep-alive.
+    func renew(sent: Duration, revision: UInt64, cluster: String?, confirmed: Holding?) {
         let onChange = state.withLock { state -> (@Sendable () -> Void)? in
             guard !state.isLost else { return nil }
             state.end = max(state.end, sent + ttl)
+            state.failure = nil
+            // The cluster may have been upgraded since the grant.
+            state.cluster = state.cluster ?? cluster
+            if let holding = state.holding, holding.what == confirmed {
+                state.holding?.confirmed = max(holding.confirmed, revision)
+            }
             guard revision > state.revision else { return nil }
             state.revision = revision
             return revision > state.changeKnown ? state.onChange : nil
@@ -128,6 +154,45 @@ final class KeptLease: Sendable {
         state.withLock { ($0.onLoss, $0.onChange) = (nil, nil) }
     }
 
+    func noteFailure(_ text: String) {
+        state.withLock { $0.failure = text }
+    }
+
+    /// The error of a call or a scope that depends on this lease.
+    func expired(_ bodyOutcome: ConcordError.BodyOutcome? = nil) -> ConcordError {
+        let detail =
+            switch bodyOutcome {
+            case nil: "the lease \(id) may have expired; another client may now hold its locks"
+            case .returned: "the lease \(id) was lost before the body returned; the result is discarded"
+            case .threw(let error): "the lease \(id) was lost before the body ended with: \(error)"
+            }
+        return ConcordError(
+            .leaseExpired, detail: detail + (lossCause.map { " (\($0))" } ?? ""), bodyOutcome: bodyOutcome)
+    }
+
+    // MARK: What the scope holds
+
+    /// Makes the lease count as lost once `holding` is gone.
+    func hold(_ holding: Holding) {
+        state.withLock { $0.holding = (holding, holding.revision) }
+    }
+
+    /// Ends the effect of `hold`, before the scope gives the thing up itself.
+    func takeHolding() -> Holding? {
+        state.withLock { $0.holding.take()?.what }
+    }
+
+    /// Returns what the scope holds, if a keep-alive that reports `revision` leaves that in doubt.
+    func doubtfulHolding(at revision: UInt64) -> Holding? {
+        state.withLock { $0.holding.flatMap { revision > $0.confirmed ? $0.what : nil } }
+    }
+
+    /// The time before which this client does not end the lease, even if its scope has ended.
+    var keptUntil: Duration? {
+        get { state.withLock { $0.keptUntil } }
+        set { state.withLock { $0.keptUntil = newValue } }
+    }
+
     // MARK: Reuse
 
     /// Prevents reuse of a lease that may own a node or have a request in flight. Such a lease must be revoked.
@@ -137,7 +202,7 @@ final class KeptLease: Sendable {
 
     var isReusable: Bool {
         loseIfDue()
-        return state.withLock { $0.isReusable && !$0.isLost }
+        return state.withLock { $0.isReusable && !$0.isLost && $0.keptUntil == nil }
     }
 
     /// Marks the lease as idle, to be renewed until `end`.

@@ -2,8 +2,8 @@ import ConcordAPI
 import Foundation
 import Synchronization
 
-/// Renews leases and cancels scopes whose lease may be about to expire. It runs on a dedicated thread, so a program
-/// keeps its locks even if it blocks the whole cooperative thread pool.
+/// Renews leases and cancels scopes whose lease may be about to expire, or whose lock or node is gone. It runs on a
+/// dedicated thread, so a program keeps its locks even if it blocks the whole cooperative thread pool.
 ///
 /// A lease is renewed about three times per TTL. A keep-alive that is unanswered after a tenth of the TTL is also sent
 /// to the next member, in case the first one has stalled.
@@ -117,7 +117,7 @@ final class LeaseKeeper: Sendable {
             let renewal = state.renewals[index]
             due.append((renewal.lease, renewal.member))
             state.renewals[index].next = now + renewal.lease.ttl / ClientLimits.keepAlivePatienceDivisor
-            state.renewals[index].member = (renewal.member + 1) % executor.ring.endpoints.count
+            state.renewals[index].member = (renewal.member + 1) % executor.ring.count
         }
         state.inFlight += due.count
         return due
@@ -126,47 +126,55 @@ final class LeaseKeeper: Sendable {
     // MARK: Keep-alives
 
     private func send(_ lease: KeptLease, to member: Int, _ now: Duration) {
-        let request = TransportRequest(method: "POST", target: "/v1/leases/\(lease.id)/keepalive")
-        // A reply after the cutoff would be too late to save the lease.
-        let timeout = max(.milliseconds(1), lease.cutoff - now)
         Task(executorPreference: executor.environment.usesThreads ? jobs : nil) { [self] in
-            do throws(TransportFailure) {
-                let endpoint = executor.ring.endpoints[member]
-                let reply = try await executor.transport.send(request, to: endpoint, timeout: timeout)
-                handle(reply, lease, member, sent: now)
+            let endpoint = executor.ring[member]
+            do {
+                try await renew(lease, at: endpoint, sent: now)
+                update(lease) { renewal in
+                    guard now >= renewal.answeredSent else { return }
+                    renewal.answeredSent = now
+                    renewal.next = now + pause(lease.ttl)
+                    renewal.member = member
+                    renewal.failures = 0
+                }
+            } catch let error as ConcordError {
+                if let cause = error.leaseLossCause { lease.lose(because: cause) }
+                lease.noteFailure("\(error.code.rawValue): \(error.detail)")
+                retry(lease)
             } catch {
-                retry(lease, after: error)
+                let failure = error as? TransportFailure ?? .closed
+                lease.noteFailure("\(endpoint): \(failure.reason)")
+                if failure != .timedOut, failure != .closed { retry(lease) }
             }
             state.withLock { $0.inFlight -= 1 }
             wake()
         }
     }
 
-    private func handle(_ reply: TransportReply, _ lease: KeptLease, _ member: Int, sent: Duration) {
-        if reply.status == 200, let document = JSONDocument.decodeReply(LeaseDocument.self, from: reply.body) {
-            guard document.lease == lease.id else { return }
-            lease.renew(sent: sent, revision: document.revision)
-            update(lease) { renewal in
-                guard sent >= renewal.answeredSent else { return }
-                renewal.answeredSent = sent
-                renewal.next = sent + pause(lease.ttl)
-                renewal.member = member
-                renewal.failures = 0
-            }
-            return
+    /// Sends a keep-alive. If something that the lease owns has changed, the renewal counts only once a read has shown
+    /// that the scope still has its lock or node.
+    private func renew(_ lease: KeptLease, at endpoint: ConcordEndpoint, sent: Duration) async throws {
+        func ask(_ request: TransportRequest) async throws(TransportFailure) -> TransportReply {
+            // A reply after the cutoff would be too late to save the lease.
+            let timeout = max(.milliseconds(1), lease.cutoff - executor.environment.now())
+            return try await executor.send(request.meant(for: lease.cluster), to: endpoint, timeout: timeout)
         }
-        switch ReplyProblem(reply).error.code {
-        case .leaseExpired, .leaseNotFound: lease.lose()
-        default: retry(lease, after: nil)
+        let reply = try await ask(TransportRequest(method: "POST", target: "/v1/leases/\(lease.id)/keepalive"))
+        guard reply.status == 200 else { throw ReplyProblem(reply).error }
+        guard let document = JSONDocument.decodeReply(LeaseDocument.self, from: reply.body), document.lease == lease.id
+        else { throw ConcordError(.invalidReply, detail: "\(endpoint) did not confirm the keep-alive") }
+        let holding = lease.doubtfulHolding(at: document.revision)
+        if let holding, try await !holding.isHeld(by: lease, ask(holding.request())) {
+            lease.lose(because: holding.lossCause, of: holding)
         }
+        lease.renew(sent: sent, revision: document.revision, cluster: reply.cluster, confirmed: holding)
     }
 
     /// Retries on the next member immediately. Once all members have failed, waits for the next scheduled keep-alive.
-    private func retry(_ lease: KeptLease, after failure: TransportFailure?) {
-        guard failure != .timedOut, failure != .closed else { return }
+    private func retry(_ lease: KeptLease) {
         update(lease) { renewal in
             renewal.failures += 1
-            if renewal.failures % executor.ring.endpoints.count != 0 { renewal.next = .zero }
+            if renewal.failures % executor.ring.count != 0 { renewal.next = .zero }
         }
     }
 

@@ -7,6 +7,8 @@ final class LeasePool: Sendable {
     let keeper: LeaseKeeper
     private let tokens: TokenTransport
     private let idle = Mutex<[KeptLease]>([])
+    private let ending = Mutex<[ObjectIdentifier: KeptLease]>([:])
+    private let granted = Atomic(false)
 
     init(executor: RequestExecutor, tokens: TokenTransport) {
         self.executor = executor
@@ -19,17 +21,25 @@ final class LeasePool: Sendable {
     }
 
     /// Stops renewing the idle leases, so they expire.
-    func dropIdle() {
+    @discardableResult
+    func dropIdle() -> [KeptLease] {
         let dropped = idle.withLock { idle in
             defer { idle = [] }
             return idle
         }
         for lease in dropped { keeper.drop(lease) }
+        return dropped
     }
 
+    var hasGranted: Bool { granted.load(ordering: .relaxed) }
+
     /// Returns an idle or newly granted lease for the caller's exclusive use.
-    /// - Parameter timeout: an optional time limit shorter than the client's call timeout.
-    func take(_ ttl: Duration, within timeout: Duration? = nil) async throws(ConcordError) -> KeptLease {
+    /// - Parameters:
+    ///   - deadline: the end of the caller's wait. An outage is waited out until then.
+    ///   - endsAtDeadline: whether the deadline also shortens the client's call timeout, to no less than a second.
+    func take(_ ttl: Duration, until deadline: Duration? = nil, endsAtDeadline: Bool = false) async throws(ConcordError)
+        -> KeptLease
+    {
         guard ttl >= .seconds(1), ttl <= .seconds(24 * 3600) else {
             throw ConcordError(.invalidArgument, detail: "the TTL of a lease must be from 1 s to 24 hours")
         }
@@ -37,15 +47,33 @@ final class LeasePool: Sendable {
         while let lease = idle.withLock({ idle in
             idle.lastIndex { $0.ttl == ttl }.map { idle.remove(at: $0) }
         }) {
-            if lease.owner == tokens.identity, lease.wake() { return lease }
+            if lease.owner == tokens.identity, lease.cluster == executor.known.id, lease.wake() { return lease }
             keeper.drop(lease)
         }
-        return try await grant(ttl, timeout.map { executor.limited(to: $0) } ?? executor)
+        guard let deadline else { return try await grant(ttl, executor) }
+        let environment = executor.environment
+        while true {
+            do throws(ConcordError) {
+                let left = max(.seconds(1), deadline - environment.now())
+                return try await grant(ttl, endsAtDeadline ? executor.limited(to: left) : executor)
+            } catch {
+                guard error.isOutage else { throw error }
+                await environment.sleep(
+                    min(.milliseconds(ClientLimits.outagePauseMilliseconds), max(.zero, deadline - environment.now())))
+                if Task.isCancelled { throw .taskCancelled }
+                guard environment.now() < deadline else { throw error }
+            }
+        }
     }
 
     private func grant(_ ttl: Duration, _ executor: RequestExecutor) async throws(ConcordError) -> KeptLease {
         let body = JSONDocument.encode(LeaseRequest(ttlMilliseconds: UInt64(ttl / .milliseconds(1))))
-        let request = TransportRequest.json("POST", "/v1/leases", body)
+        var request = TransportRequest.json("POST", "/v1/leases", body)
+        if executor.options.describesProcess, executor.environment.hasProcess {
+            var process = ProcessDocument.current
+            process.program = executor.options.program ?? process.program
+            request.headers.append((name: ProcessDocument.headerName, value: process.header))
+        }
         for _ in 0..<ClientLimits.leaseRenewalsMax {
             let owner = tokens.identity
             // Count the TTL from before the first attempt, because a retry may return that attempt's grant.
@@ -54,8 +82,10 @@ final class LeasePool: Sendable {
                 RequestExecutor.Call(request: request, isWrite: true, needsNewerBuild: true))
             let document = try reply.decode(LeaseDocument.self)
             let lease = KeptLease(
-                id: document.lease, ttl: ttl, owner: owner, sent: sent, revision: document.revision,
+                id: document.lease, ttl: ttl, owner: owner, cluster: reply.cluster, sent: sent,
+                revision: document.revision,
                 environment: executor.environment)
+            granted.store(true, ordering: .relaxed)
             guard !lease.isLost else {
                 end(lease)
                 continue
@@ -79,32 +109,13 @@ final class LeasePool: Sendable {
         if let surplus { self.end(surplus) }
     }
 
-    /// Revokes a lease in the background, so that requests still in flight under it have no lasting effect.
-    func end(_ lease: KeptLease) {
-        keeper.drop(lease)
-        // A detached task inherits neither the caller's lease scope nor its cancellation.
-        Task.detached { [executor] in await LeasePool.sendEnd(of: lease, executor) }
+    /// Records whether a revocation of `lease` is under way.
+    func noteEnding(_ lease: KeptLease, _ isEnding: Bool) {
+        ending.withLock { $0[ObjectIdentifier(lease)] = isEnding ? lease : nil }
     }
 
-    /// Revokes a lease and waits briefly for the reply, then keeps trying in the background.
-    func endAndWait(_ lease: KeptLease) async {
-        keeper.drop(lease)
-        let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
-        let hasEnded = await Task.detached { await LeasePool.sendEnd(of: lease, limited) }.value
-        if !hasEnded { end(lease) }
-    }
-
-    /// - Returns: whether no further attempt is needed. A lease that cannot be revoked expires on its own.
-    @discardableResult
-    private static func sendEnd(of lease: KeptLease, _ executor: RequestExecutor) async -> Bool {
-        let request = TransportRequest(method: "DELETE", target: "/v1/leases/\(lease.id)")
-        do throws(ConcordError) {
-            _ = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
-            return true
-        } catch {
-            return error.code == .leaseExpired || error.code == .leaseNotFound || error.code == .closed
-        }
-    }
+    /// Returns the leases that are idle or being revoked, and stops renewing them.
+    func takeUnused() -> [KeptLease] { dropIdle() + ending.withLock { $0.values } }
 }
 
 extension TransportRequest {
@@ -112,23 +123,5 @@ extension TransportRequest {
     static func json(_ method: String, _ target: String, _ body: [UInt8]) -> TransportRequest {
         TransportRequest(
             method: method, target: target, headers: [(name: "Content-Type", value: "application/json")], body: body)
-    }
-}
-
-extension ConcordClient {
-    /// Makes `owner` lose its leases at once, and revokes them through this client.
-    package func revokeLeases(of owner: ConcordClient) {
-        for lease in owner.leases.keeper.leases { revoke(lease) }
-    }
-
-    /// Makes the owner of `lease` lose it at once, and revokes it through this client.
-    package func revoke(_ lease: ConcordLease) {
-        // After its scope has ended, the underlying lease may belong to another scope.
-        if !lease.hasEnded { revoke(lease.kept) }
-    }
-
-    private func revoke(_ lease: KeptLease) {
-        lease.lose()
-        leases.end(lease)
     }
 }

@@ -21,19 +21,22 @@ struct LeaseScope: Sendable {
 
     /// Returns the locks that the current task holds in the cluster at `endpoints`.
     static func locks(in endpoints: [ConcordEndpoint]) -> [ConcordLock] {
-        current.compactMap { scope in
-            guard let lock = scope.lock, scope.endpoints.contains(where: endpoints.contains) else { return nil }
-            return lock
-        }
+        enclosing(in: endpoints).compactMap(\.lock)
+    }
+
+    /// Returns the enclosing scopes of the cluster at `endpoints`, outermost first.
+    static func enclosing(in endpoints: [ConcordEndpoint]) -> [LeaseScope] {
+        current.filter { $0.endpoints.contains(where: endpoints.contains) }
     }
 }
 
 extension LeaseScope {
     /// Runs `body` on the caller's actor, then calls `release`. `body` gets its own task so that it can be cancelled
     /// without cancelling the caller.
+    /// - Parameter release: returns the cause if it finds that the scope had lost what it held.
     func run<Result>(
         isolation: isolated (any Actor)?, _ body: () async throws -> sending Result,
-        finally release: @Sendable () async -> Void
+        finally release: @Sendable () async -> String?
     ) async throws -> sending Result {
         let handover = try await withoutActuallyEscaping(body) { body in
             let task = Task {
@@ -50,8 +53,9 @@ extension LeaseScope {
                 task.cancel()
             }
             let isLost = lease.close()
-            await release()
-            guard isLost else { return try outcome.get() }
+            let lateCause = await release()
+            if let lateCause { lease.kept.lose(because: lateCause) }
+            guard isLost || lateCause != nil else { return try outcome.get() }
             let bodyOutcome: ConcordError.BodyOutcome =
                 switch outcome {
                 case .success: .returned

@@ -3,7 +3,8 @@ import ConcordAPI
 /// Requests a lock until it is granted, the deadline passes or the task is cancelled.
 ///
 /// The queue position belongs to the lease, not to the connection, so the request is safe to resend. To recover from a
-/// lost reply, it is resent periodically and whenever a keep-alive reports a change to the lease's resources.
+/// lost reply, it is resent periodically and whenever a keep-alive reports a change to the lease's resources. A
+/// waiter keeps its place through any outage that its lease survives.
 struct LockClaim: Sendable {
     let executor: RequestExecutor
     let path: String
@@ -29,11 +30,10 @@ struct LockClaim: Sendable {
     /// - Returns: the fencing token, or `nil` if `triesOnce` is set and the lock is held.
     func run() async throws(ConcordError) -> FencingToken? {
         var pace = RetryPace(executor.ring)
-        var failingSince: Duration?
+        let firstAsked = now
         while true {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
             guard !lease.isLost else { throw lost }
-            let begun = now
             switch await ask(pace.member) {
             case .granted(let token):
                 // The process may have been paused since the grant.
@@ -48,11 +48,8 @@ struct LockClaim: Sendable {
             case .again(nil):
                 // Switch members so that the next request uses a different connection.
                 pace.turn(executor.ring)
-                failingSince = nil
             case .again(.some(let error)):
-                let began = failingSince ?? begun
-                failingSince = began
-                guard now - began < executor.options.timeout, !isOver else { throw error }
+                guard !triesOnce || now - firstAsked < executor.options.timeout, !isOver else { throw error }
                 let pause = pace.pause(executor.ring, executor.environment)
                 if pause > .zero { await executor.environment.sleep(pause) }
             }
@@ -67,13 +64,14 @@ struct LockClaim: Sendable {
     }
 
     private var lost: ConcordError {
-        ConcordError(.leaseExpired, detail: "the lease was lost while waiting for \(path)", path: path)
+        let cause = lease.lossCause.map { " (\($0))" } ?? ""
+        return ConcordError(.leaseExpired, detail: "the lease was lost while waiting for \(path)\(cause)", path: path)
     }
 
     // MARK: One request
 
     private func ask(_ member: Int) async -> Answer {
-        let known = lease.revision
+        let (known, begun) = (lease.revision, now)
         let waitMax = Duration.milliseconds(ClientLimits.lockWaitMilliseconds)
         let wait = triesOnce ? .zero : max(.milliseconds(1), min(waitMax, deadline.map { $0 - now } ?? waitMax))
         let request: TransportRequest
@@ -87,8 +85,8 @@ struct LockClaim: Sendable {
         let patience = triesOnce ? grace : min(wait + grace, .milliseconds(ClientLimits.lockRequestMilliseconds))
         let attempt = Task { () -> Result<TransportReply, TransportFailure> in
             do throws(TransportFailure) {
-                let endpoint = executor.ring.endpoints[member]
-                return .success(try await executor.transport.send(request, to: endpoint, timeout: patience))
+                let endpoint = executor.ring[member]
+                return .success(try await executor.send(request, to: endpoint, timeout: patience))
             } catch {
                 return .failure(error)
             }
@@ -100,10 +98,23 @@ struct LockClaim: Sendable {
             attempt.cancel()
         }
         lease.removeHandlers()
+        if !triesOnce, now - begun >= .milliseconds(ClientLimits.lockWaitedMilliseconds), isCutShort(result) {
+            lease.preventReuse()
+            return .again(nil)
+        }
         switch result {
         case .success(let reply): return answer(reply)
         case .failure(let failure):
-            return answer(failure, of: executor.ring.endpoints[member], isLongWait: wait + grace > patience)
+            return answer(failure, of: executor.ring[member], isLongWait: wait + grace > patience)
+        }
+    }
+
+    /// Whether a proxy or a stopping member has ended the request.
+    private func isCutShort(_ result: Result<TransportReply, TransportFailure>) -> Bool {
+        switch result {
+        case .success(let reply): reply.status == 504
+        case .failure(.interrupted): true
+        case .failure: false
         }
     }
 
@@ -114,7 +125,7 @@ struct LockClaim: Sendable {
             lease: lease.id, waitMilliseconds: UInt64((wait / .milliseconds(1)).rounded(.up)), value: value?.bytes)
         var request = TransportRequest.json("POST", target.text, JSONDocument.encode(document))
         request.waitsForChange = wait > .zero
-        return request
+        return request.meant(for: lease.cluster)
     }
 
     private func answer(_ reply: TransportReply) -> Answer {
@@ -131,11 +142,12 @@ struct LockClaim: Sendable {
             }
         }
         let problem = ReplyProblem(reply)
+        if let cause = problem.error.leaseLossCause {
+            lease.lose(because: cause)
+            return .failed(lost)
+        }
         switch problem.error.code {
         case .lockHeld, .lockTimeout: return .refused(problem.error)
-        case .leaseExpired, .leaseNotFound:
-            lease.lose()
-            return .failed(lost)
         default:
             if problem.error.outcomeUnknown { lease.preventReuse() }
             return problem.mayBeRetried ? .again(problem.error) : .failed(problem.error)
@@ -157,5 +169,28 @@ struct LockClaim: Sendable {
             lease.preventReuse()
             return .again(isLongWait ? nil : ConcordError(.timeout, detail: "\(member) did not answer in time"))
         }
+    }
+}
+
+/// Decides whether a waiter that has lost its lease joins the queue again.
+struct WaitPatience {
+    let deadline: Duration?
+    private let ttl: Duration
+    private let now: @Sendable () -> Duration
+    private var begun: Duration
+    private var earlyLosses = 0
+
+    init(ttl: Duration, wait: Duration?, _ environment: ClientEnvironment) {
+        self.ttl = ttl
+        now = environment.now
+        begun = environment.now()
+        deadline = wait.map { environment.now() + $0 }
+    }
+
+    /// Returns false once the wait is over, or several leases have been lost soon after their grant.
+    mutating func startsOver() -> Bool {
+        if now() - begun < ttl / 2 { earlyLosses += 1 }
+        begun = now()
+        return earlyLosses < ClientLimits.leaseRenewalsMax && deadline.map { begun < $0 } ?? true
     }
 }

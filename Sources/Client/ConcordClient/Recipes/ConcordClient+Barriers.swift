@@ -16,7 +16,7 @@ extension ConcordClient {
             throw ConcordError(.invalidArgument, detail: "a barrier must have 1 to 1,000 parties", path: path)
         }
         let deadline = wait.map { executor.environment.now() + $0 }
-        try await withLease(ttl: ttl) { lease in
+        try await withLease(ttl: ttl, until: deadline) { lease in
             let place = try await lease.join(path, prefix: "party-", ConcordValue("\(parties)"))
             while let waiting = try await retrying(until: deadline, { try await getIfPresent(place.path) }) {
                 // A barrier that was deleted and created again reuses its names.

@@ -27,14 +27,7 @@ extension ConcordClient {
             do {
                 return try await withLock(election, value: candidate, ttl: ttl, isolation: isolation) { lock in
                     term = lock
-                    do {
-                        return try await body(lock)
-                    } catch let error as ConcordError where [.staleToken, .guarded, .leaseExpired].contains(error.code)
-                    {
-                        // A refused write can reveal a revoked lease before the next keep-alive does.
-                        if await isDeposed(lock) { lock.lease.kept.lose() }
-                        throw error
-                    }
+                    return try await body(lock)
                 }
             } catch let error as ConcordError {
                 let isLoss = error.code == .leaseExpired && term?.lease.kept.isLost == true
@@ -42,15 +35,6 @@ extension ConcordClient {
                 try LeaseScope.requireValid()
                 try await backOff()
             }
-        }
-    }
-
-    private func isDeposed(_ lock: ConcordLock) async -> Bool {
-        var holders = holders(of: lock.path).makeAsyncIterator()
-        do {
-            return try await holders.next()??.token != lock.token
-        } catch {
-            return false
         }
     }
 }

@@ -1,6 +1,6 @@
 extension ConcordClient {
     /// Acquires a permit of a FIFO counting semaphore and runs `body`. `body` is cancelled before its permit can
-    /// expire.
+    /// expire, and at the next renewal if somebody deletes its node.
     ///
     /// Each caller applies its own `limit`. If callers disagree, as during a rolling update, the highest limit bounds
     /// the number of holders. The rules of `withLease` also apply.
@@ -17,22 +17,23 @@ extension ConcordClient {
         guard (1...ClientLimits.permitsMax).contains(limit) else {
             throw ConcordError(.invalidArgument, detail: "a semaphore must have 1 to 1,000 permits", path: semaphore)
         }
-        let deadline = wait.map { executor.environment.now() + $0 }
-        return try await withLease(ttl: ttl, isolation: isolation) { lease in
-            try await waitForPermit(semaphore, limit, lease, until: deadline)
-            return try await body(lease)
-        }
+        return try await withTurn(
+            ttl: ttl, wait: wait, isolation: isolation,
+            waiting: { try await waitForPermit(semaphore, limit, $0, until: $1) }, body)
     }
 
     /// Joins the queue with an ephemeral sequential node and waits until that node is among the `limit` oldest.
     private func waitForPermit(
         _ semaphore: String, _ limit: Int, _ lease: ConcordLease, until deadline: Duration?
-    ) async throws {
+    ) async throws -> ConcordLease {
         let place = try await lease.join(semaphore, prefix: "permit-")
         while true {
             let holders = try await retrying(until: deadline) { try await oldestChildren(of: semaphore, count: limit) }
             // The deadline only limits waiting: a free permit is taken even if joining the queue used up the time.
-            if holders.nodes.contains(where: { $0.createRevision == place.createRevision }) { return }
+            if holders.nodes.contains(where: { $0.createRevision == place.createRevision }) {
+                lease.depend(on: place)
+                return lease
+            }
             guard holders.nodes.count == limit else { throw ConcordError.placeDeleted(place) }
             guard try await waitForChange(of: semaphore, .children, after: holders.revision, until: deadline) else {
                 throw ConcordError(.lockTimeout, detail: "no permit of \(semaphore) was free in time", path: semaphore)

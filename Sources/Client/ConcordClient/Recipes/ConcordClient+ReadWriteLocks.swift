@@ -22,10 +22,9 @@ extension ConcordClient {
         _ path: String, ttl: Duration = .seconds(10), wait: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation, _ body: (ReadWriteGrant) async throws -> sending Result
     ) async throws -> sending Result {
-        let deadline = wait.map { executor.environment.now() + $0 }
-        return try await withLease(ttl: ttl, isolation: isolation) { lease in
-            try await body(try await waitForAccess(path, isExclusive: false, lease, until: deadline))
-        }
+        try await withTurn(
+            ttl: ttl, wait: wait, isolation: isolation,
+            waiting: { try await waitForAccess(path, isExclusive: false, $0, until: $1) }, body)
     }
 
     /// Like `withReadLock`, but excludes all other readers and writers.
@@ -34,10 +33,9 @@ extension ConcordClient {
         _ path: String, ttl: Duration = .seconds(10), wait: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation, _ body: (ReadWriteGrant) async throws -> sending Result
     ) async throws -> sending Result {
-        let deadline = wait.map { executor.environment.now() + $0 }
-        return try await withLease(ttl: ttl, isolation: isolation) { lease in
-            try await body(try await waitForAccess(path, isExclusive: true, lease, until: deadline))
-        }
+        try await withTurn(
+            ttl: ttl, wait: wait, isolation: isolation,
+            waiting: { try await waitForAccess(path, isExclusive: true, $0, until: $1) }, body)
     }
 
     /// Joins the queue and waits for the nearest conflicting node ahead, so a release wakes only those that it blocked.
@@ -45,7 +43,7 @@ extension ConcordClient {
         _ path: String, isExclusive: Bool, _ lease: ConcordLease, until deadline: Duration?
     ) async throws -> ReadWriteGrant {
         let place = try await lease.join(path, prefix: "access-", isExclusive ? "write" : "read")
-        let ownLeases = LeaseScope.current.filter { $0.endpoints.contains(where: endpoints.contains) }.map(\.lease.id)
+        let ownLeases = LeaseScope.enclosing(in: endpoints).map(\.lease.id)
         while true {
             let (queue, revision) = try await retrying(until: deadline) {
                 try await oldestChildren(of: path, values: true)
@@ -59,6 +57,7 @@ extension ConcordClient {
                     .invalidArgument, detail: "this task already has access to \(path) and could deadlock", path: path)
             }
             guard let blocker = ahead.last(where: { isExclusive || $0.value != "read" }) else {
+                lease.depend(on: place)
                 return ReadWriteGrant(
                     token: FencingToken(rawValue: Int64(clamping: place.createRevision)), lease: lease)
             }

@@ -9,9 +9,41 @@ extension ConcordLease {
         }
         return node
     }
+
+    /// Ends the scope as soon as its node is gone.
+    func depend(on node: ConcordNode) {
+        kept.hold(Holding(kind: .node, path: node.path, revision: node.createRevision))
+    }
 }
 
 extension ConcordClient {
+    /// Waits in a queue under a lease, then runs `body` under the same lease. If the lease is lost while waiting, rejoins
+    /// the queue with a new one.
+    func withTurn<Grant, Result>(
+        ttl: Duration, wait: Duration?, isolation: isolated (any Actor)?,
+        waiting: (ConcordLease, _ deadline: Duration?) async throws -> Grant,
+        _ body: (Grant) async throws -> sending Result
+    ) async throws -> sending Result {
+        var patience = WaitPatience(ttl: ttl, wait: wait, executor.environment)
+        while true {
+            var waiter: KeptLease?
+            let deadline = patience.deadline
+            do {
+                return try await withLease(ttl: ttl, until: deadline, isolation: isolation) { lease in
+                    waiter = lease.kept
+                    let grant = try await waiting(lease, deadline)
+                    waiter = nil
+                    return try await body(grant)
+                }
+            } catch let error as ConcordError {
+                guard let waiter, waiter.lossCause != nil || error.isOutage && deadline != nil, patience.startsOver()
+                else { throw error }
+                try LeaseScope.requireValid()
+                if Task.isCancelled { throw ConcordError.taskCancelled }
+            }
+        }
+    }
+
     /// Returns the first `count` children of `path` by name. A missing node has no children.
     func oldestChildren(
         of path: String, count: Int = .max, values: Bool = false
@@ -103,8 +135,12 @@ extension ConcordError {
     /// Whether the cluster was unavailable or a lease was lost, so that starting over may succeed. Check
     /// ``outcomeUnknown`` before repeating a write.
     public var isTransient: Bool {
-        [.unreachable, .timeout, .noLeader, .overloaded, .leaseExpired].contains(code) || [502, 503].contains(status)
+        [.unreachable, .timeout, .noLeader, .overloaded, .leaseExpired].contains(code)
+            || [502, 503, 504].contains(status)
     }
+
+    /// Whether the cluster was unavailable.
+    var isOutage: Bool { isTransient && code != .leaseExpired }
 
     static let taskCancelled = ConcordError(.cancelled, detail: "the task was cancelled")
 

@@ -31,9 +31,12 @@ public final class WorkItem: Sendable {
         guard !isCompleted else { throw ConcordError(.invalidArgument, detail: "\(id) is already completed") }
         try lease.requireValid()
         let claim = "\(queue.claims)/\(id)"
+        // The transaction deletes the claim, which is no loss.
+        let holding = lease.kept.takeHolding()
+        defer { if let holding, !isCompleted { lease.kept.hold(holding) } }
         let result = try await queue.client.transaction(
             if: [.lease(of: claim, .equal, lease.id)],
-            then: steps + [.delete("\(queue.items)/\(id)", recursive: true), .delete(claim)])
+            then: steps + [.delete("\(queue.items)/\(id)", recursive: true), .delete(claim).sent(under: lease)])
         guard result.succeeded else {
             throw ConcordError(
                 .leaseExpired, detail: "the claim on \(id) is gone; another worker may have it", path: claim)

@@ -82,14 +82,17 @@ public struct WorkQueue: Sendable {
             }
             return result
         } finally: {
-            let lease = item.lease.kept
             // Revoking the lease deletes the claim, which puts an unfinished item back.
-            guard item.isCompleted, lease.isReusable else { return await client.leases.endAndWait(lease) }
-            client.leases.giveBack(lease)
+            await client.leases.release(item.lease.kept, reuses: item.isCompleted)
         }
     }
 
     private func take(_ ttl: Duration, until deadline: Duration?) async throws -> WorkItem? {
+        guard deadline != nil else { return try await takeWhileAvailable(ttl, until: nil) }
+        return try await client.retrying(until: deadline) { try await takeWhileAvailable(ttl, until: deadline) }
+    }
+
+    private func takeWhileAvailable(_ ttl: Duration, until deadline: Duration?) async throws -> WorkItem? {
         while true {
             let (claimed, revision) = try await client.oldestChildren(of: claims)
             let taken = Set(claimed.map(\.name))
@@ -129,6 +132,7 @@ public struct WorkQueue: Sendable {
             try lease.requireValid()
             let nodes = result.results.suffix(2).compactMap(\.node)
             guard nodes.count == 2 else { throw ConcordError(.timeout, detail: "the reply arrived without the item") }
+            kept.hold(Holding(kind: .node, path: "\(claims)/\(id)", revision: result.revision))
             return WorkItem(nodes[1], attempt: Int(clamping: nodes[0].version), lease: lease, queue: self)
         } catch {
             client.leases.end(kept)

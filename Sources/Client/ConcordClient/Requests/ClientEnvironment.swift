@@ -12,6 +12,8 @@ package struct ClientEnvironment: Sendable {
     /// Whether the library may start and block threads. In virtual time it may not: everything runs in tasks, which
     /// share one thread.
     package var usesThreads = true
+    /// Whether leases describe the real process, which would make runs in virtual time differ.
+    package var hasProcess = false
 
     package init(
         now: @escaping @Sendable () -> Duration, sleep: @escaping @Sendable (Duration) async -> Void,
@@ -28,12 +30,14 @@ package struct ClientEnvironment: Sendable {
 
     package static let system: ClientEnvironment = {
         let start = ContinuousClock.now
-        return ClientEnvironment(
+        var environment = ClientEnvironment(
             now: { ContinuousClock.now - start },
             sleep: { _ = try? await Task.sleep(for: $0, clock: .continuous) },
             random: {
                 var generator = SystemRandomNumberGenerator()
                 return generator.next()
             })
+        environment.hasProcess = true
+        return environment
     }()
 }

@@ -1,14 +1,22 @@
 import Synchronization
 
+#if SocketTransport
+    import ConcordLinux
+#endif
+
 /// The client's endpoints in failover order. Calls keep using the same endpoint until it fails.
+///
+/// A host name takes one position for each of its addresses, as soon as the socket transport has resolved it.
 final class EndpointRing: Sendable {
-    let endpoints: [ConcordEndpoint]
+    let configured: [ConcordEndpoint]
     private let preferred = Mutex(0)
     private let hasClosed = Atomic<Bool>(false)
+    private let hasNames: Bool
 
     init(_ endpoints: [ConcordEndpoint]) {
         precondition(!endpoints.isEmpty, "a client has no endpoint")
-        self.endpoints = endpoints
+        configured = endpoints
+        hasNames = endpoints.contains(where: \.isName)
     }
 
     /// Whether the client has been shut down.
@@ -16,15 +24,34 @@ final class EndpointRing: Sendable {
 
     func close() { hasClosed.store(true, ordering: .releasing) }
 
+    var count: Int { endpoints.count }
+
+    /// The count can change between calls, so any index is valid.
+    subscript(index: Int) -> ConcordEndpoint {
+        let endpoints = endpoints
+        return endpoints[index % endpoints.count]
+    }
+
     /// The index of the endpoint that a new call tries first.
     var first: Int { preferred.withLock { $0 } }
 
     /// Returns the index after the failed endpoint `index`, and stops new calls from starting at the failed one.
     func next(after index: Int) -> Int {
-        let next = (index + 1) % endpoints.count
+        let next = (index + 1) % count
         preferred.withLock { preferred in
             if preferred == index { preferred = next }
         }
         return next
+    }
+
+    private var endpoints: [ConcordEndpoint] {
+        #if SocketTransport
+            guard hasNames else { return configured }
+            return configured.flatMap { endpoint in
+                (0..<SocketRoute.addresses.count(of: SocketRoute(endpoint).target)).map(endpoint.preferring)
+            }
+        #else
+            return configured
+        #endif
     }
 }

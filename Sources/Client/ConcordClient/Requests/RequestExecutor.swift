@@ -10,6 +10,10 @@ struct RequestExecutor: Sendable {
         var happensOnce = false
         /// Older builds lack this endpoint, so a 404 is retried in case a rolling upgrade is in progress.
         var needsNewerBuild = false
+        /// Whether to retry while the cluster's feature level is too low.
+        var awaitsUpgrade = true
+        /// The lease that the request names. By default, the request belongs to the innermost enclosing scope.
+        var lease: KeptLease?
     }
 
     let ring: EndpointRing
@@ -17,6 +21,7 @@ struct RequestExecutor: Sendable {
     let session: ClientSession
     let options: ConcordClient.Options
     let environment: ClientEnvironment
+    let known: KnownCluster
 
     /// The state of a call between attempts.
     private struct Progress {
@@ -42,6 +47,9 @@ struct RequestExecutor: Sendable {
     /// If an enclosing lease may have expired, nothing is sent and no success is reported.
     func run(_ call: Call) async throws(ConcordError) -> TransportReply {
         try LeaseScope.requireValid()
+        var call = call
+        let lease = call.lease ?? LeaseScope.enclosing(in: ring.configured).last?.lease.kept
+        if let lease { call.request = call.request.meant(for: lease.cluster) }
         var progress = Progress(deadline: environment.now() + options.timeout, pace: RetryPace(ring))
         if call.isWrite {
             progress.writeID = try await session.beginWrite(by: progress.deadline)
@@ -52,6 +60,10 @@ struct RequestExecutor: Sendable {
         }
         // Callers such as `getIfPresent` report this error as a successful read.
         if case .failure(let error) = result, error.code == .notFound { try LeaseScope.requireValid() }
+        if case .failure(let error) = result, error.code == .otherCluster, let lease, let cause = error.leaseLossCause {
+            lease.lose(because: cause)
+            throw lease.expired().withUnknownOutcome(error.outcomeUnknown)
+        }
         let reply = try result.get()
         try LeaseScope.requireValid(afterWrite: call.isWrite)
         return reply
@@ -64,7 +76,17 @@ struct RequestExecutor: Sendable {
         // One unresponsive member must not use up the whole timeout.
         options.attemptTimeout = min(options.attemptTimeout, max(.milliseconds(1), options.timeout / 3))
         return RequestExecutor(
-            ring: ring, transport: transport, session: session, options: options, environment: environment)
+            ring: ring, transport: transport, session: session, options: options, environment: environment, known: known
+        )
+    }
+
+    /// Sends one attempt through the transport.
+    func send(
+        _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration
+    ) async throws(TransportFailure) -> TransportReply {
+        let reply = try await transport.send(request, to: endpoint, timeout: timeout)
+        known.note(reply)
+        return reply
     }
 
     /// Sends the request to one member, without retries.
@@ -73,7 +95,7 @@ struct RequestExecutor: Sendable {
         let transportTimeout = min(options.attemptTimeout, options.timeout)
         let reply: TransportReply
         do throws(TransportFailure) {
-            reply = try await transport.send(request, to: endpoint, timeout: transportTimeout)
+            reply = try await send(request, to: endpoint, timeout: transportTimeout)
         } catch {
             switch error {
             case .notSent(let reason): throw ConcordError(.unreachable, detail: "\(endpoint): \(reason)")
@@ -135,8 +157,8 @@ struct RequestExecutor: Sendable {
         let transportTimeout = min(memberTimeout + replyGrace, remaining)
         let request = makeRequest(call, progress.writeID, memberTimeout)
         do throws(TransportFailure) {
-            let reply = try await transport.send(
-                request, to: ring.endpoints[progress.pace.member], timeout: transportTimeout)
+            let reply = try await send(
+                request, to: ring[progress.pace.member], timeout: transportTimeout)
             return await handle(reply, call, &progress)
         } catch {
             return handle(error, call, &progress)
@@ -174,7 +196,7 @@ struct RequestExecutor: Sendable {
             progress.lastError = ConcordError(
                 .conflict, status: reply.status,
                 detail:
-                    "\(ring.endpoints[progress.pace.member]) runs a build without this feature; retry once "
+                    "\(ring[progress.pace.member]) runs a build without this feature; retry once "
                     + "every member is upgraded")
             return .retry(after: backoff(&progress, atLeast: .zero, retriesSameMember: false))
         }
@@ -182,7 +204,7 @@ struct RequestExecutor: Sendable {
             return await renew(writeID, problem, &progress)
         }
         let isUnclear = call.happensOnce && problem.error.outcomeUnknown
-        guard problem.mayBeRetried, !isUnclear else {
+        guard problem.mayBeRetried, !isUnclear, call.awaitsUpgrade || reply.status != 409 else {
             // Only a rejection by the state machine also settles earlier attempts. A member that rejects the request
             // before proposing it knows nothing about them.
             progress.hasFinalReply = problem.isDecidedByState
@@ -217,7 +239,7 @@ struct RequestExecutor: Sendable {
     }
 
     private func handle(_ failure: TransportFailure, _ call: Call, _ progress: inout Progress) -> Step {
-        let member = ring.endpoints[progress.pace.member]
+        let member = ring[progress.pace.member]
         let isWrite = call.isWrite || call.happensOnce
         switch failure {
         case .notSent(let reason):

@@ -13,7 +13,7 @@ struct RetryPace: Sendable {
         _ ring: EndpointRing, _ environment: ClientEnvironment, retriesSameMember: Bool = false
     ) -> Duration {
         failures += 1
-        let count = ring.endpoints.count
+        let count = ring.count
         if !retriesSameMember { member = ring.next(after: member) }
         guard retriesSameMember || failures % count == 0 else { return .zero }
         let round = min(10, retriesSameMember ? failures - 1 : failures / count - 1)
@@ -24,7 +24,7 @@ struct RetryPace: Sendable {
 
     /// Moves on to the next member without recording a failure.
     mutating func turn(_ ring: EndpointRing) {
-        member = (member + 1) % ring.endpoints.count
+        member = (member + 1) % ring.count
         failures = 0
     }
 

@@ -31,7 +31,7 @@ final class Registrar: Sendable {
     /// Registers the instance, and re-registers it after each lost lease, until the task is cancelled.
     /// - Returns: the error that prevents registration, or `nil` if the task was cancelled.
     func run() async -> ConcordError? {
-        var formerLease: String?
+        var formerLease: KeptLease?
         while true {
             await waitUntilListening()
             guard !Task.isCancelled, !isDraining else { return nil }
@@ -44,9 +44,12 @@ final class Registrar: Sendable {
                 }
                 lease.preventReuse()
                 do throws(ConcordError) {
-                    if let formerLease { try await requireNoSuccessor(of: formerLease) }
+                    // Lease ids of different clusters cannot be compared. There, the later registration wins.
+                    if let formerLease, formerLease.cluster == nil || formerLease.cluster == lease.cluster {
+                        try await requireNoSuccessor(of: formerLease.id)
+                    }
                     // From here on the instance may be registered under this lease, even if no reply arrives.
-                    formerLease = lease.id
+                    formerLease = lease
                     try await keepRegistered(lease)
                     await leases.endAndWait(lease)
                 } catch {
@@ -100,7 +103,7 @@ final class Registrar: Sendable {
     /// - Returns: the revision of the registration.
     private func register(_ lease: KeptLease) async throws(ConcordError) -> UInt64 {
         let request = TransportRequest.json("PUT", target, JSONDocument.encode(instance.request(lease)))
-        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
+        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
         return try reply.decode(InstanceDocument.self).revision
     }
 
@@ -130,7 +133,7 @@ final class Registrar: Sendable {
         let request = TransportRequest.json(
             "PUT", "\(target)/drain?lease=\(lease.id)", JSONDocument.encode(DrainRequest(draining: true)))
         let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
-        _ = try? await limited.run(RequestExecutor.Call(request: request, isWrite: false))
+        _ = try? await limited.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
         await executor.environment.sleep(duration)
     }
 }

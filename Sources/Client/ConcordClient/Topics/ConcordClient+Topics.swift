@@ -15,12 +15,12 @@ extension ConcordClient {
     /// Yields a topic's messages exactly once, in the same order for every subscriber. Waits if the topic does not
     /// exist yet.
     ///
-    /// The sequence never skips a message. It throws `compacted` if the next one is no longer retained or the topic was
-    /// deleted, and `invalidRequest` for an offset that the topic has not reached. To accept the loss, subscribe again
-    /// from the error's `offset`.
+    /// The sequence never skips a message. It throws `compacted` if the next one is no longer retained, the topic was
+    /// deleted or the cluster rebuilt, and `invalidRequest` for an offset that the topic has not reached. To accept the
+    /// loss, subscribe again from the error's `offset`.
     public func messages(of topic: String, from start: TopicStart = .next) -> ConcordSequence<TopicMessage> {
-        let executor = executor
-        return ConcordSequence { MessageSource(executor, topic: topic, from: start) }
+        let (executor, cluster) = (executor, executor.known.id)
+        return ConcordSequence { MessageSource(executor, topic: topic, from: start, of: cluster) }
     }
 
     /// Reads up to `limit` retained messages, at most 1,000, without waiting for new ones.

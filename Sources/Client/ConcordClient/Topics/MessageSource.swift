@@ -6,16 +6,19 @@ struct MessageSource: ElementSource {
     private let topic: String
     /// An offset as soon as the first line has arrived.
     private var position: TopicStart
+    /// The cluster whose offset that is.
+    private var cluster: String?
     private var stream: WatchStream?
     private var pace: RetryPace
     private var hasBegun = false
     /// Whether the current stream has sent its opening line, which even a member that ends it at once does.
     private var hasOpened = false
 
-    init(_ executor: RequestExecutor, topic: String, from start: TopicStart) {
+    init(_ executor: RequestExecutor, topic: String, from start: TopicStart, of cluster: String?) {
         self.executor = executor
         self.topic = topic
         position = start
+        if case .offset = start { self.cluster = cluster }
         pace = RetryPace(executor.ring)
     }
 
@@ -25,7 +28,9 @@ struct MessageSource: ElementSource {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
             let interruption: ConcordError
             switch try await openStream().next() {
-            case .ended(let result): interruption = try reason(result)
+            case .ended(let result):
+                interruption = try reason(result)
+                if interruption.code == .otherCluster { try await changeCluster() }
             case .line(let line):
                 switch try TopicLine(line) {
                 case .message(let offset, let revision, let value):
@@ -41,7 +46,7 @@ struct MessageSource: ElementSource {
                 }
             }
             (stream, hasOpened) = (nil, false)
-            let wereAllAsked = pace.failures + 1 >= executor.ring.endpoints.count
+            let wereAllAsked = pace.failures + 1 >= executor.ring.count
             if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw interruption }
             try await executor.pause(&pace)
         }
@@ -49,7 +54,32 @@ struct MessageSource: ElementSource {
 
     private mutating func advance(to offset: UInt64) {
         if hasOpened { pace.reset() }
+        cluster = stream?.cluster ?? cluster
         (position, hasBegun, hasOpened) = (.offset(offset), true, true)
+    }
+
+    /// Continues in a restored cluster, and throws in any other. A restore leaves a gap in a topic's offsets after the
+    /// messages that it has kept, so the subscriber gets those, and then `compacted`.
+    private mutating func changeCluster() async throws(ConcordError) {
+        var target = RequestTarget("/v1/topics")
+        target.add("prefix", topic)
+        target.add("limit", "1")
+        let reply: TransportReply
+        do throws(ConcordError) {
+            let request = TransportRequest(method: "GET", target: target.text)
+            reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
+        } catch {
+            guard error.isOutage else { throw error }
+            return
+        }
+        let entry = try reply.decode(TopicListDocument.self).topics.first { $0.name == topic }
+        let hasGap = entry.map { $0.nextOffset - min($0.nextOffset, $0.firstOffset) > $0.messages } ?? false
+        guard hasGap || reply.cluster == cluster else {
+            throw ConcordError(
+                .compacted, detail: "the offset \(position.text) of \(topic) is of a cluster that has been replaced",
+                offset: entry?.firstOffset ?? 1, position: reply.position)
+        }
+        cluster = reply.cluster
     }
 
     private mutating func openStream() throws(ConcordError) -> WatchStream {
@@ -60,8 +90,8 @@ struct MessageSource: ElementSource {
         var target = try RequestTarget(topic: topic)
         target.add("from", position.text)
         target.add("follow")
-        let opened = WatchStream(
-            executor, TransportRequest(method: "GET", target: target.text), to: executor.ring.endpoints[pace.member])
+        let request = TransportRequest(method: "GET", target: target.text).meant(for: cluster)
+        let opened = WatchStream(executor, request, to: executor.ring[pace.member])
         stream = opened
         return opened
     }
@@ -77,7 +107,9 @@ struct MessageSource: ElementSource {
         case .success(let reply):
             let problem = ReplyProblem(reply)
             // A 404 comes from a build without topics, during a rolling upgrade.
-            guard problem.mayBeRetried || problem.error.code == .notFound else { throw problem.error }
+            guard problem.mayBeRetried || [.notFound, .otherCluster].contains(problem.error.code) else {
+                throw problem.error
+            }
             return problem.error
         }
     }

@@ -22,20 +22,23 @@ extension ConcordClient {
             // The node would outlive its scope if the lease were reused.
             lease.kept.preventReuse()
         }
-        let (result, _) = try await transaction(json: body.json)
+        let (result, _) = try await transaction(
+            json: body.json, under: (then + otherwise).lazy.compactMap(\.sender).first)
         let leases = (result.succeeded ? then : otherwise).compactMap(\.lease)
         if let ended = leases.first(where: \.hasEnded) { throw ended.expired().withUnknownOutcome(true) }
         return result
     }
 
     /// Runs a transaction given in the format of the HTTP API.
-    package func transaction(json: [UInt8]) async throws(ConcordError) -> (result: TransactionResult, json: [UInt8]) {
+    package func transaction(json: [UInt8], under lease: ConcordLease? = nil) async throws(ConcordError) -> (
+        result: TransactionResult, json: [UInt8]
+    ) {
         guard json.count <= ParsedTransaction.bytesMax else {
             throw ConcordError(.tooLarge, detail: "a transaction has at most \(ParsedTransaction.bytesMax) bytes")
         }
         var request = TransportRequest.json("POST", "/v1/txn", json)
         if let header = fencingHeader { request.headers.append(header) }
-        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: true))
+        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: true, lease: lease?.kept))
         let document = try reply.decodeAfterWrite(TransactionDocument.self)
         let result = TransactionResult(
             succeeded: document.succeeded, revision: document.revision,

@@ -6,6 +6,11 @@ public struct TransactionStep: Hashable, Sendable {
     private var tokens: [TransactionElement] = []
     private var lifetime: ConcordLifetime?
     private(set) var lease: ConcordLease?
+    /// A lease that the step depends on although it does not keep the lease from being reused.
+    private var claimant: ConcordLease?
+
+    /// The lease in whose cluster the step must run.
+    var sender: ConcordLease? { lease ?? claimant }
 
     private init(
         _ name: StepName, _ path: String, _ condition: Condition = .none, lease: ConcordLease? = nil,
@@ -48,7 +53,14 @@ public struct TransactionStep: Hashable, Sendable {
 
     /// Creates an ephemeral node but leaves the lease reusable. The caller must delete the node or revoke the lease.
     static func claim(_ path: String, under lease: ConcordLease) -> Self {
-        Self(.create, path) { $0.with("parents", flag: true).with(value: []).with("lease", text: lease.id) }
+        Self(.create, path) { $0.with("parents", flag: true).with(value: []).with("lease", text: lease.id) }.sent(
+            under: lease)
+    }
+
+    func sent(under lease: ConcordLease) -> Self {
+        var step = self
+        step.claimant = lease
+        return step
     }
 
     /// Creates a child of `parent` whose name is `prefix` followed by the parent's next 20-digit sequence number.

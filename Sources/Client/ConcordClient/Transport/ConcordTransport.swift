@@ -115,3 +115,13 @@ extension ConcordTransport {
         return reply
     }
 }
+
+extension TransportFailure {
+    package var reason: String {
+        switch self {
+        case .notSent(let reason), .interrupted(let reason): reason
+        case .timedOut: "no answer in time"
+        case .cancelled, .closed: "cancelled"
+        }
+    }
+}

@@ -7,6 +7,7 @@
     final class SocketConnection {
         let token: UInt64
         let endpoint: ConcordEndpoint
+        var route: SocketRoute { SocketRoute(endpoint) }
         var socket: StreamSocket
         /// Fallback addresses to try if connecting fails.
         let otherAddresses: ArraySlice<SocketAddress>

@@ -68,8 +68,9 @@
             guard gate.pass({}) else { return .failure(.closed) }
             let stream: BlockingStream
             do throws(SystemError) {
+                let route = SocketRoute(endpoint)
                 stream = try BlockingStream.connect(
-                    to: HostAndPort(host: endpoint.host, port: endpoint.port), tls: tls.context(for: endpoint),
+                    to: route.target, at: route.resolve(), tls: tls.context(for: endpoint),
                     timeoutMilliseconds: idleTimeoutMilliseconds)
             } catch {
                 return .failure(.notSent("\(error)"))

@@ -146,6 +146,8 @@
         /// Whether the caller's thread may wait for the reply.
         let mayBeAwaited: Bool
         let continuation: SocketContinuation
+
+        var route: SocketRoute { SocketRoute(endpoint) }
     }
 
     /// Synchronizes starting a call with cancelling it. The two happen on different threads, and if the task is already

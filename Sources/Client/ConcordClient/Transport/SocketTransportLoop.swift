@@ -33,7 +33,7 @@
         private var lookups: [UInt64: SocketExchange] = [:]
         /// Resolver threads that have not reported their result yet.
         private var resolvers: [UInt64: Thread] = [:]
-        private var pools: [ConcordEndpoint: Pool] = [:]
+        private var pools: [SocketRoute: Pool] = [:]
         private var nextToken: UInt64 = 0
         /// A lower bound on the deadlines of all exchanges.
         private var earliestDeadline: UInt64?
@@ -69,7 +69,7 @@
         /// Starts the exchange on an idle connection, from any thread and without blocking.
         /// - Returns: `nil`, with nothing sent, if there is no such connection.
         func sendAtOnce(_ exchange: SocketExchange) -> SocketDriver.Sent? {
-            guard let token = pools[exchange.endpoint]?.idle.popLast(), let connection = connections[token] else {
+            guard let token = pools[exchange.route]?.idle.popLast(), let connection = connections[token] else {
                 return nil
             }
             let knownDeadline = earliestDeadline
@@ -110,10 +110,10 @@
             case .exchange(let exchange): begin(exchange)
             case .cancel(let id): endExchanges { $0.id == id ? .cancelled : nil }
             case .resolved(let token, let result):
-                let endpoint = lookups[token]?.endpoint
+                let route = lookups[token]?.route
                 resolved(token, result)
                 // A failed lookup or connect frees a connection slot for a waiting exchange.
-                if let endpoint { serveWaiting(endpoint) }
+                if let route { serveWaiting(route) }
             case .watch(let token):
                 if let connection = connections[token], connection.interest == .ended { watch(connection, .readable) }
             case .close: isClosed = true
@@ -135,25 +135,25 @@
 
         private func begin(_ exchange: SocketExchange) {
             earliestDeadline = min(earliestDeadline ?? exchange.deadline, exchange.deadline)
-            while let token = pools[exchange.endpoint]?.idle.popLast() {
+            while let token = pools[exchange.route]?.idle.popLast() {
                 guard let connection = connections[token] else { continue }
                 handle(connection.startSending(exchange), of: connection)
                 return
             }
-            pools[exchange.endpoint, default: Pool()].waiting.append(exchange)
-            serveWaiting(exchange.endpoint)
+            pools[exchange.route, default: Pool()].waiting.append(exchange)
+            serveWaiting(exchange.route)
         }
 
         private func finish(_ exchange: SocketExchange, _ result: Result<TransportReply, TransportFailure>) {
             outcomes.append((exchange.continuation, result))
         }
 
-        /// Opens connections for waiting exchanges, up to the per-endpoint limit.
-        private func serveWaiting(_ endpoint: ConcordEndpoint) {
-            while var pool = pools[endpoint], pool.openCount < connectionsPerEndpoint, !pool.waiting.isEmpty {
+        /// Opens connections for waiting exchanges, up to the limit of their route.
+        private func serveWaiting(_ route: SocketRoute) {
+            while var pool = pools[route], pool.openCount < connectionsPerEndpoint, !pool.waiting.isEmpty {
                 let exchange = pool.waiting.removeFirst()
                 pool.openCount += 1
-                pools[endpoint] = pool
+                pools[route] = pool
                 resolveHost(of: exchange)
             }
         }
@@ -161,11 +161,11 @@
         /// Fails the exchanges for which `failureFor` returns a failure. Their connections are closed so that a late
         /// reply is not mistaken for the reply to the next request.
         private func endExchanges(_ failureFor: (SocketExchange) -> TransportFailure?) {
-            var touched: Set<ConcordEndpoint> = []
-            for endpoint in Array(pools.keys) {
-                pools[endpoint]?.waiting.removeAll { exchange in
+            var touched: Set<SocketRoute> = []
+            for route in Array(pools.keys) {
+                pools[route]?.waiting.removeAll { exchange in
                     guard let failure = failureFor(exchange) else { return false }
-                    let reason = TransportFailure.notSent("all connections to \(endpoint) were busy")
+                    let reason = TransportFailure.notSent("all connections to \(route.endpoint) were busy")
                     finish(exchange, .failure(failure == .timedOut ? reason : failure))
                     return true
                 }
@@ -175,8 +175,8 @@
                 let reason = TransportFailure.notSent("timed out resolving \(exchange.endpoint)")
                 finish(exchange, .failure(failure == .timedOut ? reason : failure))
                 lookups[token] = nil
-                pools[exchange.endpoint]?.openCount -= 1
-                touched.insert(exchange.endpoint)
+                pools[exchange.route]?.openCount -= 1
+                touched.insert(exchange.route)
             }
             for connection in Array(connections.values) {
                 guard let exchange = connection.exchange, let failure = failureFor(exchange) else { continue }
@@ -185,9 +185,9 @@
                 connection.exchange = nil
                 finish(exchange, .failure(unsent ? reason : failure))
                 forget(connection)
-                touched.insert(connection.endpoint)
+                touched.insert(connection.route)
             }
-            for endpoint in touched { serveWaiting(endpoint) }
+            for route in touched { serveWaiting(route) }
         }
 
         private func expire() {
@@ -214,8 +214,8 @@
             let token = nextToken
             nextToken += 1
             lookups[token] = exchange
-            let target = HostAndPort(host: exchange.endpoint.host, port: exchange.endpoint.port)
-            if let address = SocketAddress.literal(target) {
+            let route = exchange.route
+            if let address = SocketAddress.literal(route.target) {
                 resolved(token, .success([address]))
                 return
             }
@@ -223,7 +223,7 @@
             do {
                 resolvers[token] = try Thread.start(name: "concord-resolve") {
                     do throws(SystemError) {
-                        mailbox.post(.resolved(connection: token, .success(try SocketAddress.resolve(target))))
+                        mailbox.post(.resolved(connection: token, .success(try route.resolve())))
                     } catch {
                         mailbox.post(.resolved(connection: token, .failure(error)))
                     }
@@ -266,7 +266,7 @@
         }
 
         private func giveUp(_ exchange: SocketExchange, _ reason: String) {
-            pools[exchange.endpoint]?.openCount -= 1
+            pools[exchange.route]?.openCount -= 1
             finish(exchange, .failure(.notSent(reason)))
         }
 
@@ -306,7 +306,7 @@
         ) {
             connections[connection.token] = nil
             connect(exchange, connection.otherAddresses, lastFailure: "\(error)")
-            serveWaiting(connection.endpoint)
+            serveWaiting(connection.route)
         }
 
         private func handle(_ progress: SocketConnection.Progress, of connection: SocketConnection) {
@@ -318,7 +318,7 @@
                 connection.exchange = nil
                 if exchange == nil || !keepsAlive {
                     forget(connection)
-                    serveWaiting(connection.endpoint)
+                    serveWaiting(connection.route)
                 } else {
                     release(connection)
                 }
@@ -328,19 +328,19 @@
                 connection.exchange = nil
                 forget(connection)
                 if let exchange { finish(exchange, .failure(.interrupted(reason))) }
-                serveWaiting(connection.endpoint)
+                serveWaiting(connection.route)
             }
         }
 
         /// Hands the connection to the longest-waiting exchange, or returns it to the idle pool.
         private func release(_ connection: SocketConnection) {
-            if var pool = pools[connection.endpoint], !pool.waiting.isEmpty {
+            if var pool = pools[connection.route], !pool.waiting.isEmpty {
                 let next = pool.waiting.removeFirst()
-                pools[connection.endpoint] = pool
+                pools[connection.route] = pool
                 handle(connection.startSending(next), of: connection)
             } else {
                 if connection.interest != .ended { watch(connection, .readable) }
-                pools[connection.endpoint, default: Pool()].idle.append(connection.token)
+                pools[connection.route, default: Pool()].idle.append(connection.token)
             }
         }
 
@@ -366,8 +366,8 @@
         private func forget(_ connection: SocketConnection) {
             changed.append(connection)
             connections[connection.token] = nil
-            pools[connection.endpoint]?.openCount -= 1
-            pools[connection.endpoint]?.idle.removeAll { $0 == connection.token }
+            pools[connection.route]?.openCount -= 1
+            pools[connection.route]?.idle.removeAll { $0 == connection.token }
         }
     }
 #endif

@@ -1,3 +1,5 @@
+import ConcordAPI
+
 /// The address of a member: `http://HOST:PORT`.
 public struct ConcordEndpoint: Hashable, Sendable {
     /// `http` or `https`.
@@ -6,6 +8,8 @@ public struct ConcordEndpoint: Hashable, Sendable {
     public let host: String
     /// The port, from 1 to 65535.
     public let port: UInt16
+    /// Which address of the host name to try first. It does not take part in comparisons.
+    private(set) var preferredAddress = 0
 
     /// Parses `http://HOST[:PORT]`, `https://HOST[:PORT]` or `HOST:PORT` (which implies `http`). The port defaults to
     /// 7400. Returns `nil` if the text has a path, query, user or fragment.
@@ -26,6 +30,30 @@ public struct ConcordEndpoint: Hashable, Sendable {
     /// `HOST:PORT`, as sent in the `Host` header.
     public var authority: String {
         (host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]:" : host + ":") + String(port)
+    }
+
+    /// Whether both have the same scheme, host and port.
+    public static func == (first: Self, second: Self) -> Bool {
+        first.port == second.port && first.host == second.host && first.scheme == second.scheme
+    }
+
+    /// Hashes the scheme, host and port.
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(scheme)
+        hasher.combine(host)
+        hasher.combine(port)
+    }
+
+    /// Whether the host is a name, which may stand for several members.
+    package var isName: Bool {
+        let text = [UInt8](host.utf8)[...]
+        return !AddressLiteral.isVersion4(text) && !AddressLiteral.isVersion6(text)
+    }
+
+    func preferring(_ address: Int) -> ConcordEndpoint {
+        var endpoint = self
+        endpoint.preferredAddress = address
+        return endpoint
     }
 
     private static func hostAndPort(_ text: Substring) -> (String, UInt16)? {

@@ -94,7 +94,8 @@ extension ConcordError.Code {
     public static let noSpace = Self(rawValue: "no_space")
     /// No leader was elected before the call timed out (503).
     public static let noLeader = Self(rawValue: "no_leader")
-    /// The lease has expired (410), or the client can no longer be sure that it is alive. When a scope throws this
+    /// The lease has expired (410), the client can no longer be sure that it is alive, or the scope's
+    /// lock or node was taken away. When a scope throws this
     /// error, `bodyOutcome` reports how its body ended.
     public static let leaseExpired = Self(rawValue: "lease_expired")
     /// No lease with this id was ever granted (404).
@@ -107,6 +108,9 @@ extension ConcordError.Code {
     public static let guarded = Self(rawValue: "guarded")
     /// The fencing token is stale: the lock has since been granted to another holder (409).
     public static let staleToken = Self(rawValue: "stale_token")
+    /// The request named another cluster than the one that answered (409), which was rebuilt or restored. Scopes report
+    /// this as `leaseExpired`, and watches as `compacted`.
+    public static let otherCluster = Self(rawValue: "other_cluster")
     /// The call timed out (408, 504, or no reply). `outcomeUnknown` indicates whether it may have taken effect.
     public static let timeout = Self(rawValue: "timeout")
 

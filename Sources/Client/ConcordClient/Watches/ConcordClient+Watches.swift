@@ -4,14 +4,14 @@ extension ConcordClient {
     /// Yields every change exactly once, in order.
     ///
     /// Without `after`, the first element is the full state. The full state is sent again if the changes missed during
-    /// an outage have been compacted.
+    /// an outage have been compacted, or if the cluster was rebuilt or restored.
     /// - Parameter after: the last revision the caller has seen. If set, the full state is never sent, and the sequence
-    ///   throws `compacted` if later changes have been compacted.
+    ///   throws `compacted` instead. The revision is taken to be of the cluster that answered this client last.
     public func watch(
         _ path: String, _ scope: WatchScope = .node, after revision: UInt64? = nil
     ) -> ConcordSequence<WatchUpdate> {
-        let executor = executor
-        return ConcordSequence { WatchSource(executor, path: path, scope: scope, after: revision) }
+        let (executor, cluster) = (executor, executor.known.id)
+        return ConcordSequence { WatchSource(executor, path: path, scope: scope, after: revision, of: cluster) }
     }
 
     /// Yields a node, or `nil` if it does not exist, initially and after each change. May skip intermediate states.

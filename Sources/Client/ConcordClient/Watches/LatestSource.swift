@@ -8,7 +8,9 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
 
     private var last: Element?
     /// The revision of the last reply. The next poll waits for a change after it.
-    private var known: UInt64 = 0
+    private var known: UInt64? = 0
+    /// The cluster whose revision that is. In another one, the state is read again at once.
+    private var cluster: String?
     private var pace: RetryPace
 
     init(
@@ -40,6 +42,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
     /// Waits until one long poll for a change after `revision` is answered, with or without a change.
     mutating func pollOnce(after revision: UInt64) async throws(ConcordError) {
         known = revision
+        cluster = executor.known.id
         while try await poll() == nil {}
     }
 
@@ -55,6 +58,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             element = missing
             known = error.position?.revision ?? 0
         }
+        cluster = executor.known.id
         last = element
         return element
     }
@@ -64,20 +68,23 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         let wait = Duration.milliseconds(ClientLimits.pollMilliseconds)
         let grace = executor.options.attemptTimeout + .milliseconds(ClientLimits.replyGraceMilliseconds)
         var target = target
-        target.add("wait", "\(ClientLimits.pollMilliseconds)ms")
-        target.add("after", "\(known)")
-        var request = TransportRequest(method: "GET", target: target.text)
+        if let known {
+            target.add("wait", "\(ClientLimits.pollMilliseconds)ms")
+            target.add("after", "\(known)")
+        }
+        var request = TransportRequest(method: "GET", target: target.text).meant(for: known == nil ? nil : cluster)
         request.waitsForChange = true
         let reply: TransportReply
         do throws(TransportFailure) {
-            reply = try await executor.transport.send(
-                request, to: executor.ring.endpoints[pace.member], timeout: wait + grace)
+            reply = try await executor.send(
+                request, to: executor.ring[pace.member], timeout: wait + grace)
         } catch {
             try await executor.pause(after: error, &pace)
             return nil
         }
         if reply.status == 200 {
             pace.reset()
+            cluster = reply.cluster ?? cluster
             let element = try decode(reply)
             known = reply.position.revision
             return element
@@ -86,7 +93,12 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         if problem.error.code == .notFound, let missing {
             pace.reset()
             known = reply.position.revision
+            cluster = reply.cluster ?? cluster
             return missing
+        }
+        if problem.error.code == .otherCluster {
+            known = nil
+            return nil
         }
         guard problem.mayBeRetried else { throw problem.error }
         try await executor.pause(&pace)

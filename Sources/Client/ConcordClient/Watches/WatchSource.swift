@@ -10,6 +10,8 @@ struct WatchSource: ElementSource {
 
     /// The last fully received revision; `nil` until the full state has arrived.
     private var known: UInt64?
+    /// The cluster whose revision that is.
+    private var cluster: String?
     private var stream: WatchStream?
     private var pace: RetryPace
     private var nodes: [ConcordNode] = []
@@ -19,7 +21,9 @@ struct WatchSource: ElementSource {
     var stateBytesMax = Int.max
     private var stateBytes = 0
 
-    init(_ executor: RequestExecutor, path: String, scope: WatchScope, after revision: UInt64?) {
+    init(
+        _ executor: RequestExecutor, path: String, scope: WatchScope, after revision: UInt64?, of cluster: String? = nil
+    ) {
         self.executor = executor
         self.path = path
         self.scope =
@@ -29,6 +33,7 @@ struct WatchSource: ElementSource {
             case .subtree: .subtree
             }
         self.known = revision
+        self.cluster = revision == nil ? nil : cluster
         self.throwsAtGap = revision != nil
         self.pace = RetryPace(executor.ring)
     }
@@ -50,6 +55,7 @@ struct WatchSource: ElementSource {
                     continue
                 }
                 hasBegun = true
+                cluster = stream.cluster ?? cluster
                 if let update = try await handle(document.message) { return update }
             case .ended(let result):
                 try await reconnect(after: try reason(result), deadline)
@@ -60,7 +66,7 @@ struct WatchSource: ElementSource {
     /// Moves on to the next member. An outage is an error only if the watch has not received any message yet.
     private mutating func reconnect(after error: ConcordError, _ deadline: Duration) async throws(ConcordError) {
         stream = nil
-        let wereAllAsked = pace.failures + 1 >= executor.ring.endpoints.count
+        let wereAllAsked = pace.failures + 1 >= executor.ring.count
         if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw error }
         try await executor.pause(&pace)
     }
@@ -81,8 +87,8 @@ struct WatchSource: ElementSource {
         nodes = []
         stateBytes = 0
         changes = []
-        let opened = WatchStream(
-            executor, TransportRequest(method: "GET", target: target.text), to: executor.ring.endpoints[pace.member])
+        let request = TransportRequest(method: "GET", target: target.text).meant(for: known == nil ? nil : cluster)
+        let opened = WatchStream(executor, request, to: executor.ring[pace.member])
         stream = opened
         return opened
     }
@@ -148,6 +154,9 @@ struct WatchSource: ElementSource {
             let problem = ReplyProblem(reply)
             if problem.error.code == .compacted {
                 try restartAfterGap(problem.error)
+            } else if problem.error.code == .otherCluster {
+                let detail = "the watch of \(path) has a gap: the cluster was rebuilt or restored"
+                try restartAfterGap(ConcordError(.compacted, detail: detail, path: path))
             } else if !problem.mayBeRetried {
                 throw problem.error
             }

@@ -10,19 +10,26 @@ final class WatchStream: Sendable {
     }
 
     private let lines = LineQueue()
+    private let served = KnownCluster()
     private let download: Task<Void, Never>
 
     init(_ executor: RequestExecutor, _ request: TransportRequest, to endpoint: ConcordEndpoint) {
-        let lines = lines
+        let (lines, served) = (lines, served)
         // The task is detached because the stream outlives the opening call and must not inherit its lease scope.
         download = Task.detached {
             do throws(TransportFailure) {
                 let reply = try await executor.transport.download(
                     request, to: endpoint, patience: .milliseconds(ClientLimits.watchSilenceMilliseconds)
                 ) { part in
-                    guard case .bytes(let bytes) = part else { return true }
-                    return lines.append(bytes, mayBlock: executor.environment.usesThreads)
+                    switch part {
+                    case .bytes(let bytes): return lines.append(bytes, mayBlock: executor.environment.usesThreads)
+                    case .head(let head):
+                        served.note(head)
+                        executor.known.note(head)
+                        return true
+                    }
                 }
+                if reply.status != 200 { executor.known.note(reply) }
                 lines.end(.success(reply))
             } catch {
                 lines.end(.failure(error))
@@ -34,6 +41,9 @@ final class WatchStream: Sendable {
         lines.end(.failure(.cancelled))
         download.cancel()
     }
+
+    /// The cluster that the lines come from, if it has named itself.
+    var cluster: String? { served.id }
 
     /// Returns the next line. Once the stream has ended, every call returns `.ended`.
     func next() async -> Event {

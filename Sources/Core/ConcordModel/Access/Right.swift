@@ -71,5 +71,9 @@ package struct Right: Hashable, Sendable {
     /// The command line's notation, such as `kv:write:/app/` or `leases:write`.
     package var text: String { "\(scope.name):\(level.name)" + (prefix.map { ":" + $0 } ?? "") }
 
-    package static let all = Scope.allCases.map { Right($0, .admin) }
+    /// The rights of the role `admin`. Applying a log entry stores this list, so it must never change, not even for a
+    /// new scope: members would diverge when they replay an old entry.
+    package static let all = [Scope.kv, .locks, .services, .topics, .leases, .cluster, .backups, .auth].map {
+        Right($0, .admin)
+    }
 }

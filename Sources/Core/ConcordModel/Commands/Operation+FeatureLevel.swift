@@ -9,8 +9,17 @@ extension Operation {
         case .changeSettings(let values): values.map(\.setting.featureLevel).max() ?? 1
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
         case .memberInfo: 2
+        case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
+        case .lease(.evict): ModelLimits.holdersFeatureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper: 3
         }
+    }
+
+    /// The operation without what only informs people. A cluster at a lower feature level gets this form instead, so a
+    /// retry must count as the same operation in either form.
+    package var essence: Operation {
+        guard case .lease(.grant(let ttlMilliseconds, _)) = self else { return self }
+        return .lease(.grant(ttlMilliseconds: ttlMilliseconds))
     }
 
     /// Whether only the leader may propose this operation. It is never forwarded, and clients cannot request it.

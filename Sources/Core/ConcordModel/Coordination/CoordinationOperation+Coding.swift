@@ -9,14 +9,23 @@ extension LeaseOperation {
         case .grant: 32
         case .revoke: 33
         case .expire: 34
+        case .evict: 54
         }
     }
 
     func encodeBody(into writer: inout ByteWriter) {
-        writer.write(UInt16(0))
+        var flags: UInt16 = 0
+        if case .grant(_, let process) = self, !process.isEmpty { flags = 1 }
+        writer.write(flags)
         switch self {
-        case .grant(let ttlMilliseconds): writer.write(ttlMilliseconds)
+        case .grant(let ttlMilliseconds, let process):
+            precondition(process.count <= ModelLimits.leaseProcessBytesMax, "the process is too long to encode")
+            writer.write(ttlMilliseconds)
+            if !process.isEmpty { writer.writeBytes(process) }
         case .revoke(let lease): writer.write(lease.rawValue)
+        case .evict(let lease, let ttlMilliseconds):
+            writer.write(lease.rawValue)
+            writer.write(ttlMilliseconds)
         case .expire(let leases):
             precondition(leases.count <= ModelLimits.leasesPerExpiryMax, "too many expired leases to encode")
             writer.write(UInt32(leases.count))
@@ -25,9 +34,13 @@ extension LeaseOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        _ = try Operation.readFlags(&reader, known: 0)
+        let flags = try Operation.readFlags(&reader, known: kind == 32 ? 1 : 0)
         switch kind {
-        case 32: self = .grant(ttlMilliseconds: try reader.readUInt64())
+        case 32:
+            let ttlMilliseconds = try reader.readUInt64()
+            let process = flags == 0 ? [] : try reader.readBytes(limit: ModelLimits.leaseProcessBytesMax)
+            guard flags == 0 || !process.isEmpty else { throw .invalid }
+            self = .grant(ttlMilliseconds: ttlMilliseconds, process: process)
         case 33: self = .revoke(LeaseID(try reader.readUInt64()))
         case 34:
             let count = try reader.readCount(limit: ModelLimits.leasesPerExpiryMax, bytesEach: 8)
@@ -35,6 +48,7 @@ extension LeaseOperation {
             leases.reserveCapacity(count)
             for _ in 0..<count { leases.append(LeaseID(try reader.readUInt64())) }
             self = .expire(leases)
+        case 54: self = .evict(LeaseID(try reader.readUInt64()), ttlMilliseconds: try reader.readUInt64())
         default: throw .invalid
         }
     }

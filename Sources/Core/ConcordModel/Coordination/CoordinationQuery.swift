@@ -34,7 +34,7 @@ package enum CoordinationAnswer: Equatable, Sendable {
 package struct LeaseView: Equatable, Sendable {
     package var id: LeaseID
     package var ttlMilliseconds: UInt64
-    /// False for a lease restored from a backup, which can only expire.
+    /// False for a lease that was evicted or restored from a backup, which can only end.
     package var isRenewable: Bool
     /// The revision of the last change to anything the lease owns.
     package var changeRevision: Revision
@@ -45,6 +45,8 @@ package struct LeaseView: Equatable, Sendable {
     package var locks: [Key]
     /// The remaining TTL reported by the leader; `nil` if the leader was not consulted.
     package var remainingMilliseconds: UInt64?
+    /// As given in the grant.
+    package var process: [UInt8] = []
 
     package init(
         id: LeaseID, ttlMilliseconds: UInt64, isRenewable: Bool, changeRevision: Revision, ownedCount: Int,
@@ -64,6 +66,11 @@ package struct LockHolder: Equatable, Sendable {
     package var lease: LeaseID
     package var token: Revision
     package var value: [UInt8]?
+    /// When the lock was granted, in milliseconds since 1970; 0 if that was below feature level 4.
+    package var grantedAt: UInt64 = 0
+    /// The process of the lease, and whether the lease can be renewed.
+    package var process: [UInt8] = []
+    package var isRenewable = true
 
     package init(lease: LeaseID, token: Revision, value: [UInt8]?) {
         self.lease = lease

@@ -1,12 +1,15 @@
 /// An operation on a lease. A lease tracks a process's liveness: its nodes, locks and service instances are removed
 /// when it ends. Keep-alives are not operations, because they never enter the log.
 package enum LeaseOperation: Equatable, Sendable {
-    /// The lease's id is the revision of this grant.
-    case grant(ttlMilliseconds: UInt64)
+    /// The lease's id is the revision of this grant. `process` describes the owner to people, and may be empty.
+    case grant(ttlMilliseconds: UInt64, process: [UInt8] = [])
     /// Ends the lease at its owner's request.
     case revoke(LeaseID)
     /// Ends leases that the leader found were not renewed in time. Never proposed by a client.
     case expire([LeaseID])
+    /// Refuses all further renewals, so that the lease keeps what it holds until its owner revokes it or it expires.
+    /// It expires after at most `ttlMilliseconds`, and never later than it would have.
+    case evict(LeaseID, ttlMilliseconds: UInt64 = ModelLimits.leaseTTLMillisecondsMax)
 }
 
 /// The owner of a node after a write.

@@ -12,7 +12,7 @@ struct LeaseDeadlines: Sendable {
     private var inputReadUntil: UInt64 = 0
     private var lastPollTime: UInt64 = 0
     private var deadlines: [LeaseID: UInt64] = [:]
-    /// One entry per lease, earliest first. A renewed lease is requeued lazily, when its entry reaches the front.
+    /// At least one entry per lease, earliest first. A renewed lease is requeued lazily, when its entry reaches the front.
     private var queue = DeadlineHeap()
 
     /// - Parameter stepMax: how far lease time may advance in one turn of the loop.
@@ -35,22 +35,35 @@ struct LeaseDeadlines: Sendable {
 
     /// Starts tracking a lease, or resets it to its full TTL.
     mutating func renew(_ lease: LeaseID, ttlMilliseconds: UInt64) {
-        // The 3% margin allows for clock drift: 1% for this clock, 1% for the client's and 1% in reserve.
-        let deadline = time + ttlMilliseconds + ttlMilliseconds * 3 / 100 + 1
+        let deadline = deadline(after: ttlMilliseconds)
         if deadlines.updateValue(deadline, forKey: lease) == nil { queue.insert(deadline, lease) }
     }
+
+    /// Moves a lease's deadline forward if it has more time left. The lease must not be renewed afterwards.
+    mutating func shorten(_ lease: LeaseID, toMilliseconds: UInt64) {
+        let deadline = deadline(after: min(toMilliseconds, ModelLimits.leaseTTLMillisecondsMax))
+        guard let present = deadlines[lease], deadline < present else { return }
+        deadlines[lease] = deadline
+        queue.insert(deadline, lease)
+    }
+
+    /// The 3% margin allows for clock drift: 1% for this clock, 1% for the client's and 1% in reserve.
+    private func deadline(after milliseconds: UInt64) -> UInt64 { time + milliseconds + milliseconds * 3 / 100 + 1 }
 
     /// Returns the overdue leases, earliest first. A lease stays due until it is removed or renewed.
     /// - Parameter isHeld: returns true for a lease that must not expire yet.
     mutating func due(limit: Int, unless isHeld: (LeaseID) -> Bool) -> [LeaseID] {
         var found: [LeaseID] = []
         var held: [(UInt64, LeaseID)] = []
+        var seen: Set<LeaseID> = []
         while found.count < limit, let (queued, lease) = queue.first, queued <= inputReadUntil {
             queue.removeFirst()
             guard let deadline = deadlines[lease] else { continue }
             if deadline > inputReadUntil {
                 queue.insert(deadline, lease)
             } else {
+                // A shortened lease has several entries, and only one is kept.
+                guard seen.insert(lease).inserted else { continue }
                 held.append((deadline, lease))
                 if !isHeld(lease) { found.append(lease) }
             }

@@ -76,11 +76,12 @@ extension Replica {
     mutating func leasesChanged(_ operation: LeaseOperation, _ outcome: Outcome) {
         guard tracksLeases, case .applied = outcome.verdict else { return }
         switch operation {
-        case .grant(let ttlMilliseconds):
+        case .grant(let ttlMilliseconds, _):
             let lease = LeaseID(outcome.revision.rawValue)
             guard state.leaseView(lease) != nil else { return }
             leaseDeadlines.renew(lease, ttlMilliseconds: ttlMilliseconds)
         case .revoke(let lease): leaseDeadlines.remove(lease)
+        case .evict(let lease, let ttlMilliseconds): leaseDeadlines.shorten(lease, toMilliseconds: ttlMilliseconds)
         case .expire(let leases):
             for lease in leases {
                 leaseDeadlines.remove(lease)
@@ -167,7 +168,7 @@ extension Replica {
         guard leaseDeadlines.untilNext == 0 else { return [] }
         let renewed = reads.keptAliveLeases { refusal(of: $0, for: $1) == nil }
         let due = leaseDeadlines.due(limit: ReplicaLimits.expiredChangesPerEntry) { [state] lease in
-            // Keep-alives of a restored lease are refused, so they must not postpone its expiry.
+            // Keep-alives of an evicted or restored lease are refused, so they must not postpone its expiry.
             (renewed.contains(lease) && state.leaseView(lease)?.isRenewable == true) || expiringLeases.contains(lease)
         }
         var changes = 0

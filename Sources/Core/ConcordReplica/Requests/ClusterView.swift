@@ -80,6 +80,8 @@ package struct StatusView: Equatable, Sendable {
     package var name: String
     package var boot: UInt64
     package var clusterID: ClusterID?
+    /// The same, for modules that do not import Raft's types.
+    package var clusterNumber: UInt128? { clusterID?.rawValue }
     package var raftStatus: RaftStatus
     package var leaderClientURL: String?
     package var commitIndex: LogIndex

@@ -65,9 +65,9 @@ extension Replica {
         return raft?.clusterClock ?? 0 >= min(expiry, state.clock + AccessLimits.clockRecordMilliseconds)
     }
 
-    // MARK: Writes and leadership transfers
+    // MARK: Writes, keep-alives and leadership transfers
 
-    /// Starts a write or a leadership transfer if its caller may make it. A refused one never reaches the log.
+    /// Starts a write, a keep-alive or a leadership transfer if its caller may make it. A refused one never reaches the log.
     /// - Parameter isCurrent: whether the request has been through a read barrier.
     mutating func admit(_ request: ReplicaRequest, deadline: UInt64, isCurrent: Bool) {
         var principal = request.principal
@@ -77,21 +77,36 @@ extension Replica {
             guard state.isAccessEnabled else { break }
             denial = state.denial(of: operation, tokens: tokens, to: principal, clock: accessClock)
         case .transferLeadership: denial = accessGate.denial(of: Right(.cluster, .write), to: principal)
-        case .keepAlive, .read, .poll, .watch, .cluster, .backup: preconditionFailure("a read was admitted as a write")
+        // The leader checks a keep-alive.
+        case .keepAlive(let keepAlive): return admit(keepAlive, of: request, deadline: deadline, isCurrent: isCurrent)
+        case .read, .poll, .watch, .cluster, .backup: preconditionFailure("a read was admitted as a write")
         }
         // Principals stay out of the log below their feature level, but this member may not know the level yet.
         let isTooEarly = !principal.bytes.isEmpty && state.featureLevel < AccessLimits.featureLevel
-        if !isCurrent, denial != nil || isTooEarly || needsCurrentRights(request.body) {
+        if !isCurrent,
+            denial != nil || isTooEarly || lacksFeatureLevel(request.body) || needsCurrentRights(request.body)
+        {
             return reads.append(pendingRead(request, deadline: deadline, .admission(request)))
         }
         if let denial { return reply(request.id, .failed(.denied(denial))) }
         if isTooEarly { principal = .anonymous }
         if case .write(let operation, let retry, let tokens) = request.body {
             enqueue(
-                operation, retry: retry, tokens: tokens, principal: principal, request: request.id, deadline: deadline)
+                lacksFeatureLevel(request.body) ? operation.essence : operation, retry: retry, tokens: tokens,
+                principal: principal, request: request.id, deadline: deadline)
         } else if case .transferLeadership(let target) = request.body {
             enqueueTransfer(to: target, request: request.id, deadline: deadline)
         }
+    }
+
+    private mutating func admit(_ keepAlive: KeepAlive, of request: ReplicaRequest, deadline: UInt64, isCurrent: Bool) {
+        guard !lacksFeatureLevel(request.body) else {
+            if isCurrent { return reply(request.id, .outcome(unsupportedOutcome)) }
+            return reads.append(pendingRead(request, deadline: deadline, .admission(request)))
+        }
+        var keepAlive = keepAlive
+        keepAlive.principal = request.principal
+        keepAlives.append(request.id, keepAlive, deadline: deadline)
     }
 
     /// A transfer is not logged, so nothing checks it a second time.

@@ -19,6 +19,8 @@ extension Replica {
         while stepsTaken < ReplicaLimits.answerStepsPerTurn, let read = answerable.popFirst() {
             if state.isAccessEnabled, !authorize(read) { continue }
             switch read.question {
+            case .admission(let request) where awaitsFeatureLevel(request.body, deadline: read.deadline):
+                undecided.append(read)
             case .admission(let request):
                 admit(request, deadline: read.deadline, isCurrent: true)
                 // This turn has dispatched its writes already, so another must follow at once.
@@ -40,7 +42,7 @@ extension Replica {
                 if !answerKeepAlive(id: id, keepAlive, from: member) { undecided.append(read) }
             }
         }
-        // These keep-alives wait for an entry to be applied, so they must not trigger an immediate next turn.
+        // These requests wait for an entry to be applied, so they must not trigger an immediate next turn.
         reads.returnUndecided(undecided)
         reads.putBack(Array(answerable))
     }

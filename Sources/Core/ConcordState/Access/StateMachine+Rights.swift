@@ -71,7 +71,7 @@ extension StateMachine {
             nodes.isEmpty
                 ? missing(Right(.kv, .admin), caller)
                 : nodes.lazy.map { Right(.admin, node: $0.key) }.first { !accessTable.allows(caller, $0) }
-        case .lease(.revoke(let lease)):
+        case .lease(.revoke(let lease)), .lease(.evict(let lease, _)):
             missing(toUse: lease, caller) ?? missing(.write, onContentsOf: lease, caller)
         case .lock(.acquire(let claim)):
             missing(Right(.locks, .write, claim.lock), caller) ?? missing(toUse: claim.lease, caller)

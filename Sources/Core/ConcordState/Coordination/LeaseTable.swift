@@ -4,13 +4,15 @@ import ConcordModel
 struct LeaseRecord: IndexedRecord {
     /// The big-endian lease id, so that leases sort in grant order.
     let key: [UInt8]
-    let ttlMilliseconds: UInt64
-    /// False after a restore from backup. The lease must then expire, because its owner's view may no longer be valid.
+    var ttlMilliseconds: UInt64
+    /// False after an eviction, and after a restore from backup, when its owner's view may no longer be valid.
     var isRenewable = true
     /// The revision of the last change to anything the lease owns; initially the revision of its grant.
     var changeRevision: UInt64
     /// The id of the token that was granted the lease; empty if there was none.
     var owner: [UInt8] = []
+    /// Describes the owner to people; may be empty.
+    var process: [UInt8] = []
     /// For a ZooKeeper session, the digest of its password and the number of its latest attachment.
     var passwordDigest: [UInt8] = []
     var attachment: UInt64 = 0
@@ -47,9 +49,10 @@ struct LeaseTable: Sendable {
     private(set) var records = OrderedIndex<LeaseRecord>()
     private(set) var owned = OrderedIndex<OwnedRecord>()
     private(set) var digest: UInt128 = 0
+    private var processBytes: UInt64 = 0
 
     /// The bytes this table counts towards `stateBytesMax`.
-    var bytes: UInt64 { records.count * StateLimits.leaseBytes }
+    var bytes: UInt64 { records.count * StateLimits.leaseBytes + processBytes }
 
     func record(_ lease: LeaseID) -> LeaseRecord? { records.record(lease.recordKey) }
 
@@ -82,7 +85,8 @@ struct LeaseTable: Sendable {
 
     /// Creates a lease and returns its id, which is the revision of the grant.
     mutating func grant(
-        ttlMilliseconds: UInt64, owner: [UInt8], _ settings: ReplicatedSettings, _ change: ChangeContext
+        ttlMilliseconds: UInt64, owner: [UInt8], process: [UInt8] = [], _ settings: ReplicatedSettings,
+        _ change: ChangeContext
     ) throws(RefusalError) -> LeaseID {
         let range = settings[.leaseTTLMillisecondsMin]...ModelLimits.leaseTTLMillisecondsMax
         guard range.contains(ttlMilliseconds) else {
@@ -91,11 +95,12 @@ struct LeaseTable: Sendable {
         guard records.count < StateLimits.leasesMax else {
             throw RefusalError(.limitExceeded, number: StateLimits.leasesMax)
         }
-        try change.checkStateSize(added: StateLimits.leaseBytes, settings)
+        try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), settings)
         let lease = LeaseID(change.revision)
         restore(
             LeaseRecord(
-                key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision, owner: owner))
+                key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision, owner: owner,
+                process: process))
         return lease
     }
 
@@ -103,6 +108,7 @@ struct LeaseTable: Sendable {
         var record = record
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
+        processBytes += UInt64(record.process.count)
         records.insert(record)
     }
 
@@ -111,6 +117,7 @@ struct LeaseTable: Sendable {
         guard let record = records.remove(lease.recordKey) else { return }
         precondition(record.ownedCount == 0, "removed a lease that still owns nodes or claims")
         digest &-= record.digest
+        processBytes -= UInt64(record.process.count)
     }
 
     /// Marks all existing leases as non-renewable.

@@ -10,6 +10,8 @@ struct LockRecord: IndexedRecord {
     var value: [UInt8]?
     /// The revision at which the holder or the queue last changed.
     var changeRevision: UInt64
+    /// The wall clock time of the grant, for display; 0 below the feature level that records it.
+    var grantedAt: UInt64 = 0
     /// Derived from the queue, so neither hashed nor serialized.
     var waitersCount: UInt64 = 0
     var digest: UInt128 = 0
@@ -90,7 +92,7 @@ struct LockTable: Sendable {
             restore(
                 LockRecord(
                     key: request.lock.bytes, lease: request.lease, token: change.revision, value: request.value,
-                    changeRevision: change.revision))
+                    changeRevision: change.revision, grantedAt: change.grantTime))
             leases.attach(.claim, request.lock, to: request.lease, revision: change.revision)
             changedLocks.append(request.lock)
             return (.lockGranted, change.revision, true)
@@ -169,8 +171,13 @@ struct LockTable: Sendable {
             record.lease = next.lease
             record.token = change.revision
             record.value = next.value
+            record.grantedAt = change.grantTime
             record.changeRevision = change.revision
         }
         bytes += locks[location].countedBytes
     }
+}
+
+extension ChangeContext {
+    fileprivate var grantTime: UInt64 { featureLevel >= ModelLimits.holdersFeatureLevel ? wallMilliseconds : 0 }
 }

@@ -9,8 +9,10 @@ extension LeaseRecord {
         writer.write(id.rawValue)
         writer.write(ttlMilliseconds)
         writer.write(changeRevision)
-        writer.write(UInt8((isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2) | (passwordDigest.isEmpty ? 0 : 4)))
+        let flags: UInt8 = (isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2) | (passwordDigest.isEmpty ? 0 : 4)
+        writer.write(process.isEmpty ? flags : flags | 8)
         if !owner.isEmpty { writer.writeBytes(owner) }
+        if !process.isEmpty { writer.writeBytes(process) }
         guard !passwordDigest.isEmpty else { return }
         writer.write(attachment)
         writer.writeRaw(passwordDigest)
@@ -19,11 +21,15 @@ extension LeaseRecord {
     init(decoding reader: inout ByteReader) throws(ByteError) {
         let id = LeaseID(try reader.readNumber())
         let (ttl, revision) = (try reader.readNumber(), try reader.readNumber())
-        let flags = try reader.readFlags(7)
+        let flags = try reader.readFlags(15)
         self.init(key: id.recordKey, ttlMilliseconds: ttl, isRenewable: flags & 1 != 0, changeRevision: revision)
         if flags & 2 != 0 {
             owner = try reader.readBytes(limit: AccessLimits.nameBytesMax)
             guard !owner.isEmpty else { throw .invalid }
+        }
+        if flags & 8 != 0 {
+            process = try reader.readBytes(limit: ModelLimits.leaseProcessBytesMax)
+            guard !process.isEmpty else { throw .invalid }
         }
         guard flags & 4 != 0 else { return }
         attachment = try reader.readNumber()
@@ -34,21 +40,25 @@ extension LeaseRecord {
 extension LockRecord {
     func encode(into writer: inout ByteWriter) {
         writer.write(StateImage.Kind.lock.rawValue)
-        writer.write(value != nil)
+        writer.write(UInt8((value == nil ? 0 : 1) | (grantedAt == 0 ? 0 : 2)))
         writer.writeBytes(key)
         writer.write(lease.rawValue)
         writer.write(token)
         writer.write(changeRevision)
         if let value { writer.writeBytes(value) }
+        if grantedAt != 0 { writer.write(grantedAt) }
     }
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
-        let hasValue = try reader.readBool()
+        let flags = try reader.readFlags(3)
         let key: [UInt8] = try reader.readKey()
         let lease = LeaseID(try reader.readNumber())
         let (token, revision) = (try reader.readNumber(), try reader.readNumber())
         self.init(
-            key: key, lease: lease, token: token, value: try reader.readValue(hasValue), changeRevision: revision)
+            key: key, lease: lease, token: token, value: try reader.readValue(flags & 1 != 0), changeRevision: revision)
+        guard flags & 2 != 0 else { return }
+        grantedAt = try reader.readUInt64()
+        guard grantedAt != 0 else { throw .invalid }
     }
 }
 
@@ -91,13 +101,16 @@ extension GuardRecord {
 extension StateMachine {
     mutating func restore(_ lease: LeaseRecord) throws(StateImageError) {
         guard lease.id.rawValue >= 1, lease.id.rawValue <= revision.rawValue,
-            lease.changeRevision <= revision.rawValue, lease.ttlMilliseconds <= ModelLimits.leaseTTLMillisecondsMax
+            lease.changeRevision <= revision.rawValue, lease.ttlMilliseconds <= ModelLimits.leaseTTLMillisecondsMax,
+            lease.process.isEmpty || featureLevel >= ModelLimits.holdersFeatureLevel
         else { throw .inconsistent("an invalid lease") }
         tree.leases.restore(lease)
     }
 
     mutating func restore(_ lock: LockRecord) throws(StateImageError) {
-        guard lock.token >= 1, lock.token <= lock.changeRevision, lock.changeRevision <= revision.rawValue else {
+        guard lock.token >= 1, lock.token <= lock.changeRevision, lock.changeRevision <= revision.rawValue,
+            lock.grantedAt == 0 || featureLevel >= ModelLimits.holdersFeatureLevel
+        else {
             throw .inconsistent("an invalid lock")
         }
         let path = Key(lock.key)

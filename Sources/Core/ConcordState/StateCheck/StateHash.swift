@@ -140,11 +140,12 @@ enum StateHash {
 
     static func digest(of lease: LeaseRecord) -> UInt128 {
         var stream = SipHashStream()
-        stream.add(Tag.lease | (lease.isRenewable ? 1 << 8 : 0))
+        stream.add(Tag.lease | (lease.isRenewable ? 1 << 8 : 0) | (lease.process.isEmpty ? 0 : 1 << 9))
         stream.add(lease.id.rawValue)
         stream.add(lease.ttlMilliseconds)
         stream.add(lease.changeRevision)
         if !lease.owner.isEmpty { stream.add(lease.owner, from: 0, count: lease.owner.count) }
+        if !lease.process.isEmpty { stream.add(lease.process, from: 0, count: lease.process.count) }
         if !lease.passwordDigest.isEmpty {
             stream.add(lease.attachment)
             stream.add(lease.passwordDigest, from: 0, count: lease.passwordDigest.count)
@@ -162,10 +163,11 @@ enum StateHash {
 
     static func digest(of lock: LockRecord) -> UInt128 {
         var stream = SipHashStream()
-        stream.add(Tag.lock | (lock.value == nil ? 0 : 1 << 8))
+        stream.add(Tag.lock | (lock.value == nil ? 0 : 1 << 8) | (lock.grantedAt == 0 ? 0 : 1 << 9))
         stream.add(lock.lease.rawValue)
         stream.add(lock.token)
         stream.add(lock.changeRevision)
+        if lock.grantedAt != 0 { stream.add(lock.grantedAt) }
         stream.add(lock.key, from: 0, count: lock.key.count)
         if let value = lock.value { stream.add(value, from: 0, count: value.count) }
         return stream.finish()

@@ -55,6 +55,7 @@ struct ChangeContext {
     let stateBytes: UInt64
     /// The cluster clock.
     let clock: UInt64
+    let featureLevel: UInt16
 }
 
 // MARK: - Create, replace and remove

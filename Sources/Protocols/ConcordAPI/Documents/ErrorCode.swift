@@ -17,6 +17,7 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
     case lockTimeout = "lock_timeout"
     case lockHeld = "lock_held"
     case conflict
+    case otherCluster = "other_cluster"
     case leaseExpired = "lease_expired"
     case clientExpired = "client_expired"
     case compacted
@@ -44,7 +45,7 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
         case .notFound, .parentNotFound, .leaseNotFound: 404
         case .methodNotAllowed: 405
         case .timeout: 408
-        case .notEmpty, .staleToken, .lockTimeout, .lockHeld, .conflict: 409
+        case .notEmpty, .staleToken, .lockTimeout, .lockHeld, .conflict, .otherCluster: 409
         case .leaseExpired, .clientExpired, .compacted: 410
         case .revisionMismatch, .alreadyExists: 412
         case .tooLarge: 413
@@ -65,7 +66,7 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
         case .timeout, .overloaded, .noLeader, .recovering, .noSpace: true
         case .invalidRequest, .invalidPath, .guarded, .hostNotAllowed, .originNotAllowed, .notFound, .parentNotFound,
             .leaseNotFound, .methodNotAllowed, .notEmpty, .staleToken, .lockTimeout, .lockHeld, .conflict,
-            .leaseExpired,
+            .leaseExpired, .otherCluster,
             .clientExpired, .compacted, .revisionMismatch, .alreadyExists, .tooLarge, .uriTooLong, .headerTooLarge,
             .idempotencyConflict, .limitExceeded, .internal, .unsupported, .readOnly, .unauthenticated, .forbidden:
             false
@@ -92,6 +93,7 @@ package enum ErrorCode: String, Codable, Sendable, CaseIterable {
         case .lockTimeout: "The lock was not granted in time"
         case .lockHeld: "Somebody else holds the lock"
         case .conflict: "The request conflicts with another"
+        case .otherCluster: "The request is meant for another cluster"
         case .leaseExpired: "The lease has expired"
         case .clientExpired: "The client session has expired"
         case .compacted: "The revision has been compacted"

@@ -108,6 +108,9 @@ package struct LeaseStatusDocument: Codable, Equatable, Sendable {
     package var nodes: [String]
     /// The paths of the locks that the lease holds or is waiting for.
     package var locks: [String]
+    package var process: ProcessDocument?
+    /// `true` if the lease cannot be renewed any more; otherwise absent.
+    package var ending: Bool?
 
     package init(
         lease: String, ttlMilliseconds: UInt64, remainingMilliseconds: UInt64, revision: UInt64, nodes: [String],
@@ -122,7 +125,7 @@ package struct LeaseStatusDocument: Codable, Equatable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case lease, revision, nodes, locks
+        case lease, revision, nodes, locks, process, ending
         case ttlMilliseconds = "ttl_ms"
         case remainingMilliseconds = "remaining_ms"
     }
@@ -133,14 +136,18 @@ package struct LeaseListDocument: Codable, Equatable, Sendable {
     package struct Entry: Codable, Equatable, Sendable {
         package var lease: String
         package var ttlMilliseconds: UInt64
+        package var process: ProcessDocument?
+        package var ending: Bool?
 
-        package init(lease: String, ttlMilliseconds: UInt64) {
+        package init(lease: String, ttlMilliseconds: UInt64, process: ProcessDocument? = nil, ending: Bool? = nil) {
+            self.process = process
+            self.ending = ending
             self.lease = lease
             self.ttlMilliseconds = ttlMilliseconds
         }
 
         private enum CodingKeys: String, CodingKey {
-            case lease
+            case lease, process, ending
             case ttlMilliseconds = "ttl_ms"
         }
     }
@@ -157,7 +164,7 @@ package struct LeaseListDocument: Codable, Equatable, Sendable {
     }
 }
 
-/// The response to `DELETE /v1/leases/{id}`.
+/// The response to `DELETE /v1/leases/{id}`, and to an eviction.
 package struct LeaseEndDocument: Codable, Equatable, Sendable {
     package var lease: String
     package var revision: UInt64

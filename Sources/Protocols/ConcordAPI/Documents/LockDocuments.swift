@@ -63,6 +63,11 @@ package struct LockHolderDocument: Equatable, Sendable {
     package var lease: String
     package var token: UInt64
     package var value: [UInt8]?
+    /// When the lock was granted, in milliseconds since 1970.
+    package var sinceMilliseconds: UInt64?
+    package var process: ProcessDocument?
+    /// `true` if the lease cannot be renewed any more; otherwise absent.
+    package var ending: Bool?
 
     package init(lease: String, token: UInt64, value: [UInt8]? = nil) {
         self.lease = lease
@@ -73,7 +78,8 @@ package struct LockHolderDocument: Equatable, Sendable {
 
 extension LockHolderDocument: Codable {
     private enum CodingKeys: String, CodingKey {
-        case lease, token, value
+        case lease, token, value, process, ending
+        case sinceMilliseconds = "since_ms"
         case valueBase64 = "value_base64"
     }
 
@@ -82,6 +88,9 @@ extension LockHolderDocument: Codable {
         lease = try members.decode(String.self, forKey: .lease)
         token = try members.decode(UInt64.self, forKey: .token)
         value = try members.decodeValue(text: .value, base64: .valueBase64)
+        sinceMilliseconds = try members.decodeIfPresent(UInt64.self, forKey: .sinceMilliseconds)
+        process = try members.decodeIfPresent(ProcessDocument.self, forKey: .process)
+        ending = try members.decodeIfPresent(Bool.self, forKey: .ending)
     }
 
     package func encode(to encoder: any Encoder) throws {
@@ -89,6 +98,9 @@ extension LockHolderDocument: Codable {
         try members.encode(lease, forKey: .lease)
         try members.encode(token, forKey: .token)
         try members.encodeValue(value, text: .value, base64: .valueBase64)
+        try members.encodeIfPresent(sinceMilliseconds, forKey: .sinceMilliseconds)
+        try members.encodeIfPresent(process, forKey: .process)
+        try members.encodeIfPresent(ending, forKey: .ending)
     }
 }
 

@@ -17,6 +17,7 @@ extension Endpoints {
         case .readLease: return try readLease(request, parameters)
         case .listLeases: return try listLeases(request, parameters)
         case .endLease: return try endLease(request, parameters)
+        case .evictLease: return try evictLease(request, parameters)
         case .acquireLock: return try acquireLock(request, parameters)
         case .releaseLock: return try releaseLock(request, parameters)
         case .readLock: return try readLock(request, parameters)
@@ -42,9 +43,22 @@ extension Endpoints {
     private func grantLease(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         try EndpointLimits.check(documentOf: request)
         let document = try JSONDocument.decodeRequest(LeaseRequest.self, from: request.body)
-        return try write(
-            .lease(.grant(ttlMilliseconds: document.ttlMilliseconds)), .coordination(.grantedLease), .root, request,
-            parameters)
+        let grant = LeaseOperation.grant(ttlMilliseconds: document.ttlMilliseconds, process: try process(of: request))
+        return try write(.lease(grant), .coordination(.grantedLease), .root, request, parameters)
+    }
+
+    /// The process is a header and not a member of the body, so that members of earlier releases ignore it.
+    private func process(of request: HTTPRequest) throws(Problem) -> [UInt8] {
+        guard let text = request.headers.first("concord-process") else { return [] }
+        guard request.headers.count("concord-process") == 1, text.count <= ModelLimits.leaseProcessBytesMax,
+            ProcessDocument(header: text) != nil
+        else {
+            throw Problem(
+                .invalidRequest,
+                "Concord-Process must be sent once, with at most \(ModelLimits.leaseProcessBytesMax) bytes, like "
+                    + "host=db1&pid=42&user=root&program=backup.sh")
+        }
+        return [UInt8](text)
     }
 
     private func keepAliveOne(
@@ -96,6 +110,13 @@ extension Endpoints {
         let lease = try lease(of: request)
         return try write(
             .lease(.revoke(lease)), .coordination(.endedLease(lease)), .root, request, parameters)
+    }
+
+    private func evictLease(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+        let lease = try lease(of: request)
+        let ttl = parameters.evictionMilliseconds ?? ModelLimits.leaseTTLMillisecondsMax
+        return try write(
+            .lease(.evict(lease, ttlMilliseconds: ttl)), .coordination(.endedLease(lease)), .root, request, parameters)
     }
 
     /// Parses the lease id that follows `/v1/leases/` in the path.

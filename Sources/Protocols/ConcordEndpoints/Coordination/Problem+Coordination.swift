@@ -4,7 +4,8 @@ import ConcordModel
 // Error responses for lease, lock and guard refusals.
 
 extension Problem {
-    static let leaseExpiredDetail = "the lease has ended, and everything attached to it is gone; request a new one"
+    static let leaseExpiredDetail =
+        "the lease has ended or was evicted; stop the work that it protects, and request a new one"
     static let leaseNotFoundDetail = "no such lease was ever granted; POST /v1/leases grants one"
 
     init(ofCoordination refusal: Refusal, path: String) {

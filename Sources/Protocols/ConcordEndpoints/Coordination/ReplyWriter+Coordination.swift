@@ -110,16 +110,20 @@ extension ReplyWriter {
     ) {
         switch (answer, reply) {
         case (.lease(let view), .lease):
-            let document = LeaseStatusDocument(
+            var document = LeaseStatusDocument(
                 lease: view.id.text, ttlMilliseconds: view.ttlMilliseconds,
                 remainingMilliseconds: view.remainingMilliseconds ?? 0, revision: view.changeRevision.rawValue,
                 nodes: view.nodes.map(\.text), locks: view.locks.map(\.text))
+            document.process = ProcessDocument(header: view.process[...])
+            document.ending = view.isRenewable ? nil : true
             write(200, document, into: &writer)
         case (.leaseExpired, _): write(Problem(.leaseExpired, Problem.leaseExpiredDetail), into: &writer)
         case (.leaseNotFound, _): write(Problem(.leaseNotFound, Problem.leaseNotFoundDetail), into: &writer)
         case (.leases(let views, let hasMore), .leases):
             let entries = views.map {
-                LeaseListDocument.Entry(lease: $0.id.text, ttlMilliseconds: $0.ttlMilliseconds)
+                LeaseListDocument.Entry(
+                    lease: $0.id.text, ttlMilliseconds: $0.ttlMilliseconds,
+                    process: ProcessDocument(header: $0.process[...]), ending: $0.isRenewable ? nil : true)
             }
             let next = hasMore ? views.last?.id.text : nil
             write(200, LeaseListDocument(revision: revision.rawValue, leases: entries, next: next), into: &writer)
@@ -217,6 +221,9 @@ private struct InstanceList {
 extension LockHolderDocument {
     fileprivate init(_ holder: LockHolder) {
         self.init(lease: holder.lease.text, token: holder.token.rawValue, value: holder.value)
+        sinceMilliseconds = holder.grantedAt == 0 ? nil : holder.grantedAt
+        process = ProcessDocument(header: holder.process[...])
+        ending = holder.isRenewable ? nil : true
     }
 }
 

@@ -19,6 +19,8 @@ struct QueryParameters {
     /// The `lease`, `ttl` and `container` parameters of a write.
     private(set) var owner = NodeOwner.unspecified
     private var lifetime = LifetimeOptions()
+    /// The `ttl` parameter of an eviction.
+    private(set) var evictionMilliseconds: UInt64?
     private(set) var waitMilliseconds: UInt64?
     private(set) var after: Revision?
     private(set) var token: Revision?
@@ -61,6 +63,7 @@ struct QueryParameters {
         present.insert(member)
         let value = try equals.map { equals throws(Problem) in try QueryParameters.decode(piece[(equals + 1)...]) }
         if parameter == .from, endpoint.resource == .topic { return try setCursor(value ?? []) }
+        if parameter == .ttl, endpoint.resource == .eviction { return try setEviction(value ?? []) }
         try set(parameter, value)
     }
 
@@ -144,6 +147,13 @@ struct QueryParameters {
         } else {
             owner = .lease(try LeaseID(value))
         }
+    }
+
+    private mutating func setEviction(_ value: ArraySlice<UInt8>) throws(Problem) {
+        guard let milliseconds = DurationText.milliseconds(value),
+            (1...ModelLimits.leaseTTLMillisecondsMax).contains(milliseconds)
+        else { throw QueryParameters.malformed(.ttl, "a duration from 1ms to 24h") }
+        evictionMilliseconds = milliseconds
     }
 
     private mutating func setWait(_ value: ArraySlice<UInt8>?) throws(Problem) {

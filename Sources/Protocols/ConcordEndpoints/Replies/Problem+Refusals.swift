@@ -72,12 +72,13 @@ extension Problem {
                 .readOnly,
                 "nothing happened: the members' states differ and no majority agrees on one, so writes are suspended; "
                     + "contact the cluster's operator")
-        case .recovering:
-            self.init(
-                .recovering, "nothing happened: this member is not part of a formed cluster yet; try another",
-                retryAfterMilliseconds: 100)
+        case .recovering: self = .notFormed
         }
     }
+
+    static let notFormed = Problem(
+        .recovering, "nothing happened: this member is not part of a formed cluster yet; try another",
+        retryAfterMilliseconds: 100)
 
     /// The error for a read that returned no data.
     init(unanswered answer: QueryResult, for pending: PendingReply) {
@@ -159,7 +160,6 @@ extension Problem {
                 .conflict,
                 "the cluster's feature level\(level) does not support this yet; it rises once every member runs a "
                     + "build that does (GET /v1/cluster shows them)",
-                // A freshly started member also returns this until it applies the entry that raised the level.
                 retryable: true, retryAfterMilliseconds: 1000, path: path)
         case .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
             .ownedByNewerLease, .parentIsEphemeral:

@@ -59,6 +59,8 @@ int concord_close(int descriptor);
 int concord_open_directory(const char *path);
 int concord_open_at(int directory, const char *name, int creating);
 int concord_open_reading_at(int directory, const char *name);
+// Returns 1 if the path leads to a regular file, and 0 for any other kind.
+int concord_is_regular(const char *path);
 int concord_open_reading(const char *path);
 int concord_open_appending(const char *path);
 int64_t concord_size(int descriptor);

@@ -17,12 +17,20 @@ package final class TLSContextSource: Sendable {
         var identity: TLSIdentity?
         var authorities: PEMFile?
 
-        init(_ files: TLSFiles) throws(SystemError) {
+        init(_ files: TLSFiles, after old: Contents? = nil) throws(SystemError) {
+            // A pipe is read only once, because opening it again could block for ever.
+            func read(_ path: String, _ old: PEMFile?, bytesMax: Int = TLSLimits.identityFileBytesMax)
+                throws(SystemError) -> PEMFile
+            {
+                if let old, Descriptor.isSpecialFile(path) { return old }
+                return try PEMFile(reading: path, bytesMax: bytesMax)
+            }
             if let (certificate, key) = files.identity {
-                identity = try TLSIdentity(certificate: PEMFile(reading: certificate), key: PEMFile(reading: key))
+                identity = try TLSIdentity(
+                    certificate: read(certificate, old?.identity?.certificate), key: read(key, old?.identity?.key))
             }
             if let path = files.authorities {
-                authorities = try PEMFile(reading: path, bytesMax: TLSLimits.authoritiesFileBytesMax)
+                authorities = try read(path, old?.authorities, bytesMax: TLSLimits.authoritiesFileBytesMax)
             }
         }
     }
@@ -44,7 +52,7 @@ package final class TLSContextSource: Sendable {
     /// Reads the files again. If they are invalid, the current context stays.
     /// - Returns: whether they have changed.
     package func reload() throws(SystemError) -> Bool {
-        let contents = try Contents(files)
+        let contents = try Contents(files, after: loaded.withLock { $0.contents })
         guard loaded.withLock({ $0.contents != contents }) else { return false }
         let context = try TLSContext(purpose, identity: contents.identity, authorities: contents.authorities)
         loaded.withLock { $0 = (contents, context) }

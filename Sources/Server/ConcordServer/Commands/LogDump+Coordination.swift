@@ -28,8 +28,13 @@ extension LogDump {
 
     static func write(_ operation: LeaseOperation, into writer: inout ByteWriter) {
         switch operation {
-        case .grant(let ttlMilliseconds):
+        case .grant(let ttlMilliseconds, let process):
             begin("grant_lease", into: &writer)
+            writeNumber("ttl_ms", ttlMilliseconds, into: &writer)
+            if !process.isEmpty { writeText("process", process, into: &writer) }
+        case .evict(let lease, let ttlMilliseconds):
+            begin("evict_lease", into: &writer)
+            write(lease, into: &writer)
             writeNumber("ttl_ms", ttlMilliseconds, into: &writer)
         case .revoke(let lease):
             begin("end_lease", into: &writer)

@@ -93,7 +93,9 @@ final class JoinThread: Sendable {
         private let request: Request
         private let log: Logger
         private var throttle = LogThrottle(intervalMilliseconds: 10_000)
+        /// Counts the failures. It selects the target, and with each round the next address of the target's name.
         private var position = 0
+        private let addresses = AddressBook()
         /// Incremented after each definitive response, because reusing the idempotency key would replay that response.
         private var attempt: UInt64 = 1
         private(set) var end: Rejection?
@@ -110,7 +112,9 @@ final class JoinThread: Sendable {
         }
 
         /// Whether a target has confirmed the cluster id, or all targets have been tried.
-        var hasAskedEveryone: Bool { isClusterConfirmed || position >= request.targets.count }
+        var hasAskedEveryone: Bool {
+            isClusterConfirmed || position >= request.targets.count * (request.targets.map(addresses.count).max() ?? 1)
+        }
 
         /// - Parameter joins: if false, only checks the target's cluster id.
         mutating func next(joins: Bool) {
@@ -225,7 +229,8 @@ final class JoinThread: Sendable {
         ) throws(SystemError) -> HTTPResponse {
             let deadline = SystemClock.monotonicMilliseconds() + JoinThread.answerMilliseconds
             let stream = try BlockingStream.connect(
-                to: target, tls: request.tls[target]?.refreshed(), timeoutMilliseconds: JoinThread.answerMilliseconds)
+                to: target, at: addresses.resolve(target, first: position / request.targets.count),
+                tls: request.tls[target]?.refreshed(), timeoutMilliseconds: JoinThread.answerMilliseconds)
             var head = "\(method) \(path) HTTP/1.1\r\nHost: \(target)\r\nConnection: close\r\n"
             if let token = request.token { head += "Authorization: Bearer \(token)\r\n" }
             for (name, value) in headers { head += "\(name): \(value)\r\n" }

@@ -18,7 +18,7 @@ extension ClusterSimulation {
             if let what = brokenPromise(promise, model) { problem(what) }
         }
         for (lease, reportedAt) in observations.ends {
-            guard let end = model.ends[lease], committedAt(end.index) <= reportedAt else {
+            guard let end = model.evictions[lease] ?? model.ends[lease]?.index, committedAt(end) <= reportedAt else {
                 problem("a client was told at \(reportedAt) µs that lease \(lease.rawValue) had ended, and it had not")
                 continue
             }
@@ -54,6 +54,9 @@ extension ClusterSimulation {
                     + "\(changes.map(\.revision.rawValue))"
             }
         }
+        if let eviction = model.evictions[promise.lease], committedAt(eviction) < promise.sentAt {
+            return "\(name) was renewed after its eviction, by a request of \(promise.sentAt) µs"
+        }
         guard let end = model.ends[promise.lease] else { return nil }
         let ended = committedAt(end.index)
         if ended < promise.sentAt {
@@ -70,7 +73,7 @@ extension ClusterSimulation {
         // An upper bound on the time until the leader's next turn ends.
         let turnMicroseconds: UInt64 = 1000
         for heard in coordination.observations.heard {
-            guard let end = model.ends[heard.lease], end.isExpiry, end.term == heard.term,
+            guard let end = model.ends[heard.lease], end.isExpiry, end.term == heard.term, model.evictions[heard.lease] == nil,
                 end.index.rawValue < coordination.observations.proposals.count
             else { continue }
             let proposal = coordination.observations.proposals[Int(end.index.rawValue)]

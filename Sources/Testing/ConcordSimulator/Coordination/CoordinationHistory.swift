@@ -71,6 +71,9 @@ struct CoordinationHistory {
             acquire(request, claim, argument, reply, at: time)
         case .change(.lease(.revoke(let lease))):
             add(request, "lease-revoke", lease.history, .null, reply, .null, at: time)
+        case .change(.lease(.evict(let lease, _))):
+            // To the history's checkers, an eviction is a revocation that takes effect at some later time.
+            add(request, "lease-revoke", lease.history, .null, nil, .null, at: time)
         case .change(.lock(.release(let lock, let lease, _))):
             let argument = HistoryTerm.map([(HistoryTerm.lease, lease.history)])
             add(request, "release", .text(lock.text), argument, reply, .null, at: time)

@@ -19,6 +19,8 @@ struct CoordinationModel {
 
     private(set) var ttls: [LeaseID: UInt64] = [:]
     private(set) var ends: [LeaseID: LeaseEnd] = [:]
+    /// The entry that first evicted each lease.
+    private(set) var evictions: [LeaseID: LogIndex] = [:]
     private(set) var leaseChanges: [LeaseID: [LeaseChange]] = [:]
     var locks = LockModel()
     var guards: [Key: Key] = [:]
@@ -66,7 +68,7 @@ struct CoordinationModel {
         case .lockHeld:
             guard case .lock(.acquire(let request)) = operation else { return }
             isRight = locks.present[request.lock] != nil
-        case .leaseExpired: isRight = operation.lease.map { ttls[$0] == nil } ?? true
+        case .leaseExpired: isRight = operation.lease.map { ttls[$0] == nil || evictions[$0] != nil } ?? true
         case .leaseNotFound: isRight = false
         case .ownerNotSpecified: isRight = operation.nodeKey.map { nodes.nodes[$0]?.lease != nil } ?? false
         case .ownedByNewerLease:
@@ -82,7 +84,7 @@ struct CoordinationModel {
         case .parentIsEphemeral: isRight = operation.nodeKey.map { nodes.isBelowEphemeral($0) } ?? false
         case .notEmpty: isRight = operation.nodeKey.map { nodes.hasChildren($0) } ?? false
         case .invalidRequest:
-            guard case .lease(.grant(let ttlMilliseconds)) = operation else { return }
+            guard case .lease(.grant(let ttlMilliseconds, _)) = operation else { return }
             isRight = ttlMilliseconds < CoordinationWorkload.ttlMillisecondsMin
         default: return
         }
@@ -116,13 +118,17 @@ struct CoordinationModel {
         _ operation: Operation, _ result: OperationResult, _ agreed: CommittedCommand, _ state: StateMachine
     ) {
         if let lease = operation.lease, ttls[lease] == nil { note("a command of an ended lease was applied", agreed) }
+        if let lease = operation.lease, evictions[lease] != nil, operation.needsDiskSpace {
+            note("an evicted lease has taken on more", agreed)
+        }
         let revision = agreed.outcome.revision
         switch operation {
-        case .lease(.grant(let ttlMilliseconds)):
+        case .lease(.grant(let ttlMilliseconds, _)):
             if ttlMilliseconds < CoordinationWorkload.ttlMillisecondsMin { note("a TTL is too short", agreed) }
             ttls[LeaseID(revision.rawValue)] = ttlMilliseconds
             changed(LeaseID(revision.rawValue), agreed)
         case .lease(.revoke(let lease)): end([lease], isExpiry: false, agreed, state)
+        case .lease(.evict(let lease, _)): evictions[lease] = evictions[lease] ?? agreed.index
         case .lease(.expire(let leases)):
             if agreed.command.requiredEpoch != Epoch(agreed.term.rawValue) {
                 note("an expiry is not bound to the term of its entry", agreed)
@@ -202,7 +208,7 @@ extension Operation {
     /// The lease on whose behalf the operation runs.
     fileprivate var lease: LeaseID? {
         switch self {
-        case .lease(.revoke(let lease)): lease
+        case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): lease
         case .lock(.acquire(let request)): request.lease
         case .lock(.release(_, let lease, _)): lease
         case .put(let put): if case .lease(let lease) = put.owner { lease } else { nil }

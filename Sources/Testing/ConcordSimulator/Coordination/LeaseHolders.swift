@@ -97,7 +97,7 @@ extension ClusterSimulation {
         case ..<(isHosted(number) ? 8 : 4): die(number)
         case ..<8: freeze(number)
         case ..<11:
-            change(number, .lease(.revoke(lease)))
+            change(number, .lease(random == 10 ? .evict(lease) : .revoke(lease)))
             for _ in 0..<2 { keepAliveLate(lease, by: number, within: 500_000) }
         case ..<24: putEphemeral(number, lease)
         case ..<35: changeInstance(number, lease)
@@ -140,8 +140,9 @@ extension ClusterSimulation {
         let shortest = CoordinationWorkload.ttlMillisecondsMin
         let ttl = drawn(number, below: 20) == 0 ? shortest / 2 : shortest + (isLonger ? drawn(number, below: 3001) : 0)
         coordination.holders[number].ttlMilliseconds = ttl
+        let process = number % 2 == 0 ? [] : Array("pid=\(number)".utf8)
         ask(
-            number, .write(.lease(.grant(ttlMilliseconds: ttl)), .none), .grant(ttlMilliseconds: ttl),
+            number, .write(.lease(.grant(ttlMilliseconds: ttl, process: process)), .none), .grant(ttlMilliseconds: ttl),
             timeout: 200 + drawn(number, below: 1000))
     }
 

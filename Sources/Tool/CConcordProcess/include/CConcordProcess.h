@@ -14,20 +14,20 @@ void concord_command_wake(void);
 void concord_command_add_argument(const char *word);
 // Adds `NAME=value` to the child's environment, overriding any inherited value.
 void concord_command_add_variable(const char *entry);
-// Starts the child and a watchdog process, which kills the child's group if this process dies or stalls. Call it only
-// once per `concord_command_reset`. Returns -(10000 + errno) if `exec` fails.
+// Starts the child below a watchdog process, which ends all its descendants if this process dies or stalls. Call it
+// only once per `concord_command_reset`. Returns -(10000 + errno) if `exec` fails.
 int concord_command_start(void);
-// Sets the watchdog's deadline, relative to now. The child's group is killed unless the deadline is extended in time.
-void concord_command_allow(int64_t milliseconds);
-// Like `concord_command_allow`, but only ever shortens the deadline.
+// Returns monotonic time in milliseconds, including time spent in system suspend.
+int64_t concord_clock_ms(void);
+// Sets the time on that clock at which the watchdog kills all descendants. It may be called before the start.
+void concord_command_allow(int64_t deadline);
+// Moves the deadline forward to at most `milliseconds` from now.
 void concord_command_limit(int64_t milliseconds);
-// Sends a signal to the child's process group.
+// Sends SIGTERM, SIGINT, SIGQUIT, SIGKILL and SIGCONT to all descendants, and other signals to the child's group.
 void concord_command_send(int signal);
-// Returns 0 if the child is running, 1 if it exited with status `code`, or 2 if it was killed by signal `code`.
+// Returns 0 while the job is running, 1 if the child exited with status `code`, or 2 if it was killed by signal `code`.
+// Unless the child exited of its own accord, the job runs until its last descendant has ended.
 int concord_command_poll(int *code);
-// Reaps the exited child and stops the watchdog. With `ends_group`, waits for the rest of the child's process group and
-// kills it at the deadline.
-void concord_command_finish(int ends_group);
 // Forgets the finished child, its arguments and its variables, so that another can be started.
 void concord_command_reset(void);
 

@@ -23,6 +23,10 @@ extension Tool {
     /// Passes the credentials that were given by flags on to a child command.
     var credentialVariables: [(name: String, value: String)] {
         guard let file = parsed[AccessDeclaration.tokenFile] else { return options.tls.variables }
+        if let fixedToken {
+            // A pipe has been read to its end.
+            return options.tls.variables + [("CONCORD_TOKEN_FILE", ""), ("CONCORD_TOKEN", fixedToken)]
+        }
         return options.tls.variables + [(name: "CONCORD_TOKEN_FILE", value: URL(fileURLWithPath: file).path)]
     }
 

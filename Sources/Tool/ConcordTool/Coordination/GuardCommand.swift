@@ -51,7 +51,7 @@ extension Tool {
             // The response has the same shape as a lock release.
             _ = try await request(LockReleaseDocument.self, "DELETE", target)
         } catch {
-            // The guard was already removed, by another client or by an attempt whose response was lost.
+            // The guard was already removed by another client.
             guard error.code == .notFound else { throw error }
         }
     }

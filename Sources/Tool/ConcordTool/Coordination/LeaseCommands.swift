@@ -18,6 +18,14 @@ extension ToolDeclaration {
                 "end", summary: "Revokes a lease, deleting its nodes and releasing its locks.",
                 arguments: [leaseID],
                 examples: [.init("lease end 00000000000000a1", "Free a lock whose holder will not come back")]),
+            CommandDeclaration(
+                "evict", summary: "Makes a lease's process stop, and waits until the lease has ended.",
+                discussion: """
+                    The lease keeps its locks, permits and nodes until its process has stopped its work, or until it \
+                    expires. Unlike with 'concord lease end', no other job starts while the old one still runs.
+                    """,
+                arguments: [leaseID],
+                examples: [.init("lease evict 00000000000000a1", "Take a permit away from a running job")]),
         ])
 }
 
@@ -27,6 +35,7 @@ extension Tool {
         case "list": try await listLeases()
         case "show": try await showLease()
         case "end": try await endLease()
+        case "evict": try await evict(lease: parsed[ToolDeclaration.leaseID])
         default: preconditionFailure("a declared command has no implementation")
         }
         return .success
@@ -42,8 +51,11 @@ extension Tool {
             list.next = page.next
         }
         if isJSON { return console.print(ToolJSON.text(of: list)) }
-        var table = TextTable([("LEASE", .left), ("TTL", .right)])
-        for lease in list.leases { table.append([lease.lease, Tool.duration(lease.ttlMilliseconds)]) }
+        var table = TextTable([("LEASE", .left), ("TTL", .right), ("PROCESS", .left)])
+        for lease in list.leases {
+            let process = (lease.process?.text ?? "-") + (lease.ending == true ? ", ending" : "")
+            table.append([lease.lease, Tool.duration(lease.ttlMilliseconds), Tool.sanitized(process)])
+        }
         console.write([UInt8](table.text(console.style).utf8))
     }
 
@@ -51,7 +63,8 @@ extension Tool {
         let lease = try await request(LeaseStatusDocument.self, "GET", leaseTarget)
         if isJSON { return console.print(ToolJSON.text(of: lease)) }
         let times = "TTL \(Tool.duration(lease.ttlMilliseconds)), \(lease.remainingMilliseconds) ms left"
-        console.print("lease \(lease.lease)  \(times)")
+        console.print("lease \(lease.lease)  \(times)" + (lease.ending == true ? ", ending" : ""))
+        if let process = lease.process { console.print("process \(Tool.sanitized(process.text))") }
         for path in lease.locks { console.print("lock  \(Tool.sanitized(path))") }
         for path in lease.nodes { console.print("node  \(Tool.sanitized(path))") }
     }
@@ -61,11 +74,38 @@ extension Tool {
         do throws(ConcordError) {
             end = try await request(LeaseEndDocument.self, "DELETE", leaseTarget)
         } catch {
-            // A lease that is already gone counts as success: an earlier attempt may have revoked it.
+            // A lease that is already gone counts as success.
             guard error.code == .leaseExpired else { throw error }
             end = LeaseEndDocument(lease: parsed[ToolDeclaration.leaseID], revision: error.position?.revision ?? 0)
         }
         console.print(isJSON ? ToolJSON.text(of: end) : "\(end.revision)")
+    }
+
+    /// Evicts a lease, and waits until it has ended.
+    /// - Parameter grant: a lock that the lease must still hold, and the cluster that granted it.
+    func evict(lease: String, holding grant: (token: FencingTokenText, cluster: String?)? = nil)
+        async throws(ConcordError)
+    {
+        let target = "/v1/leases/" + Tool.encoded(lease)
+        var eviction = TransportRequest(method: "POST", target: target + "/evict").meant(for: grant?.cluster)
+        if let grant { eviction.headers.append((FencingTokenText.headerName, FencingTokenText.header([grant.token]))) }
+        do throws(ConcordError) {
+            let cluster = try await client.send(eviction, awaitsUpgrade: false).cluster
+            while !Task.isCancelled {
+                do throws(ConcordError) {
+                    _ = try await client.send(TransportRequest(method: "GET", target: target).meant(for: cluster))
+                } catch  where error.isTransient && error.code != .leaseExpired {
+                    _ = fail("the lease is evicted, but may not have ended yet: \(error)")
+                }
+                try? await Task.sleep(for: .milliseconds(100))
+            }
+        } catch  where error.code == .notFound {
+            throw ConcordError(.conflict, detail: "this member cannot evict a lease yet; upgrade all members first")
+        } catch {
+            guard error.code == .leaseExpired else { throw error }
+            let end = LeaseEndDocument(lease: lease, revision: error.position?.revision ?? 0)
+            console.print(isJSON ? ToolJSON.text(of: end) : "\(end.revision)")
+        }
     }
 
     private static func duration(_ milliseconds: UInt64) -> String {

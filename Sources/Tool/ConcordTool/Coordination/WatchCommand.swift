@@ -14,9 +14,8 @@ extension ToolDeclaration {
         "watch", summary: "Prints changes to a node as they happen, one per line.",
         discussion: """
             Each line shows the revision, 'put' or 'delete', the path and the new value. The watch runs until Ctrl-C \
-            and reconnects when a member fails. If changes were compacted while it was disconnected, it prints a \
-            warning to standard error and continues. If the changes requested with --after are already compacted, it \
-            fails.
+            and reconnects when a member fails. If changes were compacted while it was disconnected, or the cluster \
+            was rebuilt or restored, it prints a warning to standard error and continues. With --after, it fails instead.
             """,
         arguments: [path], flags: [scope, after],
         examples: [
@@ -41,7 +40,9 @@ extension Tool {
             switch update {
             case .state(_, let revision):
                 if let known {
-                    console.writeError("concord watch: the changes from \(known) to \(revision) are no longer kept\n")
+                    console.writeError(
+                        "concord watch: the changes after \(known) are no longer kept, or the cluster was replaced; "
+                            + "continuing at \(revision)\n")
                 }
                 known = revision
             case .changes(let changes, let revision):

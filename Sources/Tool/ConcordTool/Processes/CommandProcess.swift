@@ -4,6 +4,8 @@ import Foundation
 import Synchronization
 
 /// Runs the child command and forwards signals to it. A process may have only one instance.
+///
+/// The child counts as running until its last descendant has ended, unless it exits of its own accord.
 final class CommandProcess: Sendable {
     enum Ending: Sendable {
         case exited(code: Int32)
@@ -30,9 +32,12 @@ final class CommandProcess: Sendable {
         var grace: Duration
         var left: @Sendable () -> Duration
 
-        /// Extends the watchdog's deadline. If this process freezes and stops extending it, the child is killed.
-        fileprivate func prolong(_ left: Duration) {
-            if left > grace { concord_command_allow((left - grace).milliseconds) }
+        /// When the watchdog kills the child, unless this process extends the time. The clock is read first, so that a
+        /// pause between the two readings can only make the deadline earlier.
+        fileprivate func deadline() -> Int64? {
+            let now = concord_clock_ms()
+            let left = left()
+            return left > grace ? now + (left - grace).milliseconds : nil
         }
     }
 
@@ -43,7 +48,8 @@ final class CommandProcess: Sendable {
         /// The first termination signal received before the child started.
         var interruption: Int32?
         var allowance: Allowance?
-        var endsGroup = false
+        /// Whether the allowance has been cut to the grace period.
+        var isLimited = false
         /// Whether SIGTERM has been sent to the child.
         var isTerminated = false
         /// Whether a signal has asked this process to stop. SIGHUP to a running child usually means "reload" instead.
@@ -89,9 +95,13 @@ final class CommandProcess: Sendable {
     /// - Parameter variables: added to the inherited environment.
     func start(_ words: [String], variables: [(name: String, value: String)], allowance: Allowance? = nil) {
         // Call `left` outside the mutex: if the lease has expired, it may call `terminate`.
-        let left = allowance?.left()
+        let deadline = allowance.map { $0.deadline() }
         state.withLock { state in
             guard state.interruption == nil else { return }
+            if let deadline {
+                guard let deadline else { return state.ending = .notStarted(ETIMEDOUT) }
+                concord_command_allow(deadline)
+            }
             for word in words { CommandCalls.add(argument: word) }
             for (name, value) in variables { CommandCalls.add(variable: name, value) }
             let result = concord_command_start()
@@ -102,7 +112,6 @@ final class CommandProcess: Sendable {
             } else {
                 state.isRunning = true
                 state.allowance = allowance
-                if let left { allowance?.prolong(left) }
             }
         }
         concord_command_wake()
@@ -146,13 +155,13 @@ final class CommandProcess: Sendable {
         for waiter in waiters { waiter.resume(returning: nil) }
     }
 
-    /// Sends SIGTERM to the child's process group. With an allowance, SIGKILL follows after the grace period. Without
-    /// one, SIGTERM is not repeated, because many programs abort a graceful shutdown on a second signal.
+    /// Sends SIGTERM to all descendants. With an allowance, SIGKILL follows after the grace period. Without one,
+    /// SIGTERM is not repeated, because many programs abort a graceful shutdown on a second signal.
     func terminate() {
         state.withLock { state in
             guard state.isRunning else { return }
             if let allowance = state.allowance {
-                state.endsGroup = true
+                state.isLimited = true
                 concord_command_limit(allowance.grace.milliseconds)
             } else if state.isTerminated {
                 return
@@ -171,15 +180,14 @@ final class CommandProcess: Sendable {
         let signal = concord_command_next_signal(pause)
         if signal != 0 { take(signal) }
         // Call `left` outside the mutex: if the lease has expired, it may call `terminate`.
-        let left = state.withLock { $0.isRunning ? $0.allowance : nil }?.left()
+        let deadline = state.withLock { $0.isRunning ? $0.allowance : nil }?.deadline()
         let ended = state.withLock { state -> ([CheckedContinuation<Ending?, Never>], Ending)? in
             guard state.isRunning else { return nil }
             guard let ending = CommandCalls.ending() else {
-                if let left, !state.endsGroup { state.allowance?.prolong(left) }
+                if let deadline, !state.isLimited { concord_command_allow(deadline) }
                 return nil
             }
             state.isRunning = false
-            concord_command_finish(state.endsGroup ? 1 : 0)
             state.ending = ending
             defer { state.waiters = [] }
             return (state.waiters, ending)
@@ -198,8 +206,10 @@ final class CommandProcess: Sendable {
         }
         if isEnd, onSignal(signal) { return }
         if isRunning {
-            if signal == SIGTERM { state.withLock { $0.isTerminated = true } }
-            concord_command_send(signal)
+            state.withLock { state in
+                if signal == SIGTERM { state.isTerminated = true }
+                concord_command_send(signal)
+            }
         } else if signal == SIGTSTP {
             concord_stop_like_terminal()
         }

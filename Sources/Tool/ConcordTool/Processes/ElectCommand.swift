@@ -16,13 +16,14 @@ extension ToolDeclaration {
     static let elect = CommandDeclaration(
         "elect", summary: "Runs a command on one candidate at a time, or shows who leads.",
         discussion: """
-            Start it on several hosts: one runs the command, and the others wait. If leadership is lost, the \
-            command's process group gets SIGTERM, then SIGKILL before another candidate can lead. concord then \
-            campaigns again, and restarts the command when it wins. Signals sent to concord are forwarded to the group.
+            Start it on several hosts: one runs the command, and the others wait. If leadership is lost, the command \
+            and its descendants get SIGTERM, then SIGKILL. concord then campaigns again, and restarts the command when \
+            it wins. Signals work as in 'concord lock'.
 
             The command receives the election's path in CONCORD_LOCK and the term's fencing token in \
             CONCORD_FENCING_TOKEN. When it exits by itself, concord resigns and exits with the same code. Other exit \
-            codes: 125 concord itself failed; 126 the command is not executable; 127 the command was not found.
+            codes: 124 not elected within --wait; 125 concord itself failed; 126 the command is not executable; \
+            127 the command was not found.
             """,
         arguments: [
             Argument("PATH", .text.named("PATH"), help: "The election's path. No node has to exist there."),
@@ -30,6 +31,10 @@ extension ToolDeclaration {
         ],
         flags: [
             candidate,
+            OptionalFlag(
+                "wait", short: "w", .duration(),
+                help: "How long to wait for the first term, and for a cluster that is down; 0s tries once. Waits "
+                    + "indefinitely for a term by default."),
             Flag(
                 "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
                 help: "How long a failover takes if the leader's machine crashes. It also limits how long the command "

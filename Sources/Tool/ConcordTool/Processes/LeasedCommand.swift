@@ -19,11 +19,7 @@ extension Tool {
     /// - Returns: the exit code of this process.
     func run(_ words: [String], holding claim: CommandClaim) async throws(ConcordError) -> Int32 {
         let path = parsed[ToolDeclaration.lockPath]
-        guard let node = try? NodePath(path), node.text != "/" else {
-            let kind = parsed.command == ["elect"] ? "election" : parsed.command[0]
-            throw ConcordError(
-                .invalidPath, detail: "'\(path)' is not a valid \(kind) path, such as /deploy", path: path)
-        }
+        let node = try Tool.lockPath(path, kind: parsed.command == ["elect"] ? "election" : parsed.command[0])
         guard parsed.command == ["semaphore"] || !locks.tokens.contains(where: { $0.lock == node }) else {
             throw ConcordError(
                 .invalidArgument, detail: "an enclosing command already holds \(path), so waiting would deadlock")
@@ -35,8 +31,7 @@ extension Tool {
             return false
         }
         let outcome = await work.value
-        if case .failure(let error) = outcome, error.code == .leaseExpired, process.interruption == nil { throw error }
-        await transport.endLeases(at: client.endpoints, within: .milliseconds(500))
+        await client.endUnusedLeases(within: .milliseconds(500))
         if let signal = process.interruption { concord_die_of(signal, 0) }
         switch outcome {
         case .success(let ending):
@@ -67,24 +62,35 @@ extension Tool {
         _ claim: CommandClaim, _ path: NodePath, _ words: [String], _ process: CommandProcess
     ) async -> Result<CommandProcess.Ending, ConcordError> {
         let clock = ContinuousClock()
-        let wait = parsed[ToolDeclaration.lockWait]
-        let deadline = wait.map { clock.now + $0 }
-        let notice = Task { [console] in
+        var wait = parsed[ToolDeclaration.lockWait]
+        var deadline = wait.map { clock.now + $0 }
+        let notice = Task { [wait] in
             guard wait != .zero, (try? await Task.sleep(for: .seconds(1))) != nil else { return }
-            console.writeError("concord \(parsed.command[0]): waiting for \(path.text)\n")
+            await announceWait(for: claim, path)
         }
         defer { notice.cancel() }
         while true {
+            var held: ConcordLease?
             do {
                 let left = deadline.map { max(.zero, $0 - clock.now) }
-                return .success(try await attempt(claim, path, words, process, triesOnce: wait == .zero, left, notice))
+                return .success(
+                    try await attempt(claim, path, triesOnce: wait == .zero, left) { lease, locks in
+                        notice.cancel()
+                        held = lease
+                        return try await supervise(words, process, lease, locks)
+                    })
             } catch let error as ConcordError {
                 if process.hasStarted {
                     guard error.code == .leaseExpired else { return .failure(error) }
-                    guard case .leadership = claim, process.prepareRestart() else { return .failure(lost(claim, path)) }
-                    _ = fail("no longer the leader of \(path.text); stopped the command and campaigning again")
+                    let cause = held?.lossCause ?? error.detail
+                    guard case .leadership = claim, process.prepareRestart() else {
+                        return .failure(lost(claim, path, cause))
+                    }
+                    _ = fail(
+                        "no longer the leader of \(path.text); stopped the command and campaigning again: \(cause)")
+                    (wait, deadline) = (nil, nil)
                 }
-                guard error.isTransient, transport.hasLeases, process.interruption == nil,
+                guard error.isTransient, client.hasHadLease, process.interruption == nil,
                     deadline.map({ clock.now < $0 }) ?? true
                 else { return .failure(error) }
                 try? await Task.sleep(for: .milliseconds(500))
@@ -94,79 +100,97 @@ extension Tool {
         }
     }
 
+    /// - Parameter body: gets the lease, and the locks that the child holds.
     private func attempt(
-        _ claim: CommandClaim, _ path: NodePath, _ words: [String], _ process: CommandProcess, triesOnce: Bool,
-        _ wait: Duration?, _ notice: Task<Void, Never>
+        _ claim: CommandClaim, _ path: NodePath, triesOnce: Bool, _ wait: Duration?,
+        _ body: (ConcordLease, LockEnvironment) async throws -> CommandProcess.Ending
     ) async throws -> CommandProcess.Ending {
-        let ttl = max(parsed[ToolDeclaration.ttl], parsed[ToolDeclaration.hold] ?? .zero)
         var value: ConcordValue?
         switch claim {
         case .lock: break
         case .leadership(let candidate): value = ConcordValue(candidate)
         case .permit(let limit):
-            return try await client.withPermit(path.text, limit: limit, ttl: ttl, wait: wait) { lease in
-                notice.cancel()
-                return await supervise(words, process, lease, ttl, locks)
+            return try await client.withPermit(path.text, limit: limit, ttl: leaseTTL, wait: wait) {
+                try await body($0, locks)
             }
+        }
+        func run(_ lock: ConcordLock) async throws -> CommandProcess.Ending {
+            var locks = locks
+            locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
+            return try await body(lock.lease, locks)
         }
         guard triesOnce else {
-            return try await client.withLock(path.text, value: value, ttl: ttl, wait: wait) { lock in
-                notice.cancel()
-                return try await run(words, process, lock, path, ttl)
-            }
+            return try await client.withLock(path.text, value: value, ttl: leaseTTL, wait: wait) { try await run($0) }
         }
-        let ending = try await client.tryLock(path.text, ttl: ttl) { lock in
-            try await run(words, process, lock, path, ttl)
+        let ending = try await client.tryLock(path.text, value: value, ttl: leaseTTL) { try await run($0) }
+        guard let ending else {
+            throw ConcordError(.lockTimeout, detail: "\(path.text) is held by somebody else")
         }
-        guard let ending else { throw ConcordError(.lockTimeout, detail: "\(path.text) is held by somebody else") }
         return ending
     }
 
-    private func lost(_ claim: CommandClaim, _ path: NodePath) -> ConcordError {
+    /// With `--hold`, not even a crash of this machine may free the lock early.
+    private var leaseTTL: Duration { max(parsed[ToolDeclaration.ttl], parsed[ToolDeclaration.hold] ?? .zero) }
+
+    private func lost(_ claim: CommandClaim, _ path: NodePath, _ cause: String) -> ConcordError {
         let subject =
             switch claim {
             case .lock: "the lock"
             case .leadership: "the leadership of"
             case .permit: "the permit of"
             }
-        return ConcordError(.leaseExpired, detail: "\(subject) \(path.text) was lost before the command finished")
-    }
-
-    private func run(
-        _ words: [String], _ process: CommandProcess, _ lock: ConcordLock, _ path: NodePath, _ ttl: Duration
-    ) async throws(ConcordError) -> CommandProcess.Ending {
-        if parsed[ToolDeclaration.hold] != nil {
-            // `--hold` counts from when the lock is granted, so renew the lease, which aged while waiting in the queue.
-            _ = try await request(LeaseDocument.self, "POST", "/v1/leases/\(lock.lease.id)/keepalive")
-            try lock.lease.requireValid()
-        }
-        var locks = locks
-        locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
-        let ending = await supervise(words, process, lock.lease, ttl, locks)
-        if parsed[ToolDeclaration.hold] != nil, lock.lease.remaining > .zero, process.interruption == nil {
-            switch ending {
-            // Exit without releasing the lock, so that it stays held until the lease expires.
-            case .exited, .killed: exit(ending.code)
-            case .notFound, .notStarted: break
-            }
-        }
-        return ending
+        return ConcordError(
+            .leaseExpired, detail: "\(subject) \(path.text) was lost before the command finished: \(cause)")
     }
 
     /// Starts the child, and ends it before `lease` can expire.
     private func supervise(
-        _ words: [String], _ process: CommandProcess, _ lease: ConcordLease, _ ttl: Duration, _ locks: LockEnvironment
-    ) async -> CommandProcess.Ending {
+        _ words: [String], _ process: CommandProcess, _ lease: ConcordLease, _ locks: LockEnvironment
+    ) async throws(ConcordError) -> CommandProcess.Ending {
+        if let hold = parsed[ToolDeclaration.hold] { try await lease.keep(for: hold) }
+        var locks = locks
+        // The tokens of an enclosing command stay those of its own cluster.
+        locks.cluster = locks.cluster ?? lease.cluster
         let endpoints = client.endpoints.map(\.description).joined(separator: ",")
         // The scope is cancelled with a fifth of the TTL left. The child gets half of that to shut down.
-        let allowance = CommandProcess.Allowance(grace: ttl / 10) { lease.remaining }
+        let allowance = CommandProcess.Allowance(grace: leaseTTL / 10) { lease.remaining }
         process.start(
             words, variables: locks.variables + credentialVariables + [(name: "CONCORD_ENDPOINTS", value: endpoints)],
             allowance: allowance)
-        return await withTaskCancellationHandler {
+        let ending = await withTaskCancellationHandler {
             await process.waitForEnd()
         } onCancel: {
             process.terminate()
         }
+        if process.interruption != nil || launchError(about: ending, words[0]) != nil { try await lease.keep(for: nil) }
+        return ending
+    }
+
+    /// Tells who is in the way, as far as the cluster and the caller's rights reveal it within a moment.
+    private func announceWait(for claim: CommandClaim, _ path: NodePath) async {
+        let lookup = Task {
+            guard case .permit(let limit) = claim else {
+                return try await readLock(path).holder.map { [$0.text] } ?? []
+            }
+            return try await permitHolders(of: path, count: min(limit, 3))
+        }
+        let timer = Task {
+            try await Task.sleep(for: .seconds(1))
+            lookup.cancel()
+        }
+        defer { timer.cancel() }
+        let holders = (try? await lookup.value) ?? []
+        guard !Task.isCancelled else { return }
+        let suffix = holders.isEmpty ? "" : ", held by " + holders.joined(separator: "; ")
+        console.writeError("concord \(parsed.command[0]): waiting for \(Tool.sanitized(path.text + suffix))\n")
+    }
+
+    private func permitHolders(of path: NodePath, count: Int) async throws(ConcordError) -> [String] {
+        var holders: [String] = []
+        for id in try await client.listPage(path.text, ListOptions(pageSize: count)).nodes.compactMap(\.lease) {
+            let lease = try? await request(LeaseStatusDocument.self, "GET", "/v1/leases/\(id)")
+            holders.append(lease?.process?.text ?? "lease \(id)")
+        }
+        return holders
     }
 }

@@ -7,14 +7,15 @@ extension ToolDeclaration {
         "-- COMMAND…", .text, help: "The command and its arguments, passed on unchanged.")
     static let lockWait = OptionalFlag(
         "wait", short: "w", .duration(),
-        help: "How long to wait for the lock; 0s tries once. Waits indefinitely by default.")
+        help: "How long to wait for the lock, and for a cluster that is down; 0s tries once. Waits indefinitely for "
+            + "the lock by default.")
     static let ttl = Flag(
         "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
         help: "The lease's time to live. It limits how long the command survives a cluster outage, and how long the "
             + "lock stays held if this machine crashes. Use minutes for long jobs.")
     static let hold = OptionalFlag(
         "hold", .duration(in: .seconds(1)...(.seconds(86_400))),
-        help: "Hold the lock for at least this long, even if the command exits sooner.")
+        help: "Keep the lock until this long after its grant, even if the command exits sooner.")
 
     static let lock = CommandDeclaration(
         "lock", summary: "Runs a command while holding a lock.",
@@ -23,13 +24,15 @@ extension ToolDeclaration {
             waiting for the lock; 125 the lock was lost or concord itself failed; 126 the command is not executable; \
             127 the command was not found.
 
-            Signals sent to concord are forwarded once to the command's process group. Under systemd, set \
-            KillMode=mixed to avoid duplicates. If the lock is lost, the group gets SIGTERM, then SIGKILL before \
-            anyone else can acquire the lock. A command suspended with Ctrl-Z loses the lock after the TTL. The lock \
-            is released when the command exits, so run daemons in the foreground.
+            Signals sent to concord are forwarded once. SIGTERM, SIGINT and SIGQUIT reach all of the command's \
+            descendants, and the lock is kept until they have ended. Under systemd, set KillMode=mixed to avoid \
+            duplicates. If the lock is lost, all descendants get SIGTERM, and SIGKILL a tenth of the TTL later. A \
+            command suspended with Ctrl-Z loses the lock after the TTL. If the command exits by itself, the lock is \
+            released at once, so run daemons in the foreground.
 
-            The command receives the lock's path in CONCORD_LOCK and its fencing token in CONCORD_FENCING_TOKEN. \
-            'concord put' and 'concord rm' send the token automatically.
+            The command receives the lock's path in CONCORD_LOCK, its fencing token in CONCORD_FENCING_TOKEN and the \
+            cluster's id in CONCORD_LOCK_CLUSTER. 'concord put' and 'concord rm' send them automatically. \
+            'concord locks' shows who holds a lock, and takes it away.
 
             To reboot machines ten minutes apart: concord lock --hold 10m /reboots -- systemctl reboot
             """,

@@ -4,11 +4,14 @@ import ConcordCommandLine
 
 /// The locks that `concord lock` passes to its child. `CONCORD_LOCK` holds their percent-encoded paths and
 /// `CONCORD_FENCING_TOKEN` their tokens. Both lists are space-separated, innermost lock first.
+/// `CONCORD_LOCK_CLUSTER` names the cluster that issued them.
 struct LockEnvironment {
     static let lockName = "CONCORD_LOCK"
     static let tokenName = "CONCORD_FENCING_TOKEN"
+    static let clusterName = "CONCORD_LOCK_CLUSTER"
 
     private(set) var tokens: [FencingTokenText]
+    var cluster: String?
 
     /// Reads the inherited locks. They are ignored if the command line targets a different cluster.
     init(_ environment: [String: String], for parsed: ParsedArguments) throws(ConcordError) {
@@ -22,6 +25,7 @@ struct LockEnvironment {
         }
         let isElsewhere = !around.isEmpty && !parsed[ToolDeclaration.endpoints].contains(where: around.contains)
         tokens = isElsewhere ? [] : locks.tokens
+        cluster = isElsewhere ? nil : environment[LockEnvironment.clusterName].flatMap { $0.isEmpty ? nil : $0 }
     }
 
     /// - Returns: `nil` if the two variables are malformed or differ in length.
@@ -55,6 +59,7 @@ struct LockEnvironment {
                 tokens.map { String(decoding: $0.lock.percentEncoded, as: UTF8.self) }.joined(separator: " ")
             ),
             (LockEnvironment.tokenName, tokens.map { "\($0.token)" }.joined(separator: " ")),
+            (LockEnvironment.clusterName, cluster ?? ""),
         ]
     }
 }

@@ -54,7 +54,7 @@ extension Tool {
         let failure = await work.value
         if let failure, !process.hasStarted { throw failure }
         let ending = await process.waitForEnd()
-        await transport.endLeases(at: client.endpoints, within: .seconds(1))
+        await client.endUnusedLeases(within: .seconds(1))
         if let failure { throw failure }
         if let launchError = launchError(about: ending, words[0]) { _ = fail(launchError) }
         return ending.code

@@ -8,8 +8,9 @@ extension ToolDeclaration {
         "semaphore", summary: "Runs a command while holding one of a limited number of permits.",
         discussion: """
             Permits are granted in order of arrival. If callers pass different limits, each applies its own. If the \
-            permit is lost, the command's process group gets SIGTERM, then SIGKILL before the permit passes on. Signals \
-            sent to concord are forwarded to the group.
+            permit is lost, the command and its descendants get SIGTERM, then SIGKILL. Signals work as in \
+            'concord lock'. To take a permit away, find its lease with 'concord lease list' and use \
+            'concord lease evict'.
 
             Exits with the command's exit code, or 128 + n if signal n killed it. Other exit codes: 124 timed out \
             waiting for a permit; 125 the permit was lost or concord itself failed; 126 the command is not \
@@ -24,7 +25,8 @@ extension ToolDeclaration {
             permits,
             OptionalFlag(
                 "wait", short: "w", .duration(),
-                help: "How long to wait for a permit; 0s tries once. Waits indefinitely by default."),
+                help: "How long to wait for a permit, and for a cluster that is down; 0s tries once. Waits "
+                    + "indefinitely for a permit by default."),
             Flag(
                 "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
                 help: "How long the permit stays taken if this machine crashes. It also limits how long the command "

@@ -34,7 +34,14 @@ struct TopReport: Encodable {
         var path: String
         var holder: String?
         var token: UInt64?
+        var process: ProcessDocument?
+        var sinceMilliseconds: UInt64?
         var waiting: UInt64
+
+        private enum CodingKeys: String, CodingKey {
+            case path, holder, token, process, waiting
+            case sinceMilliseconds = "since_ms"
+        }
     }
 
     var leader: String?
@@ -54,7 +61,9 @@ struct TopReport: Encodable {
         case .success(let list):
             locks = list.locks.sorted { ($1.waiting, $0.path) < ($0.waiting, $1.path) }.prefix(20).map { lock in
                 let holder = lock.holder.map { $0.value.map { ConcordValue($0).description } ?? "lease \($0.lease)" }
-                return Lock(path: lock.path, holder: holder, token: lock.holder?.token, waiting: lock.waiting)
+                return Lock(
+                    path: lock.path, holder: holder, token: lock.holder?.token, process: lock.holder?.process,
+                    sinceMilliseconds: lock.holder?.sinceMilliseconds, waiting: lock.waiting)
             }
         }
     }
@@ -76,11 +85,17 @@ struct TopReport: Encodable {
         }
         var parts = [heading.joined(separator: ", ") + "\n", table.text(style)]
         if let locks, !locks.isEmpty {
-            var table = TextTable([("LOCK", .left), ("WAITING", .right), ("TOKEN", .right), ("HOLDER", .left)])
+            var table = TextTable([
+                ("LOCK", .left), ("WAITING", .right), ("TOKEN", .right), ("HOLDER", .left), ("SINCE", .left),
+                ("PROCESS", .left),
+            ])
             for lock in locks {
                 let holder = String((lock.holder ?? "-").prefix(60))
                 table.append(
-                    [lock.path, "\(lock.waiting)", lock.token.map { "\($0)" } ?? "-", holder].map(Tool.sanitized))
+                    [
+                        lock.path, "\(lock.waiting)", lock.token.map { "\($0)" } ?? "-", holder,
+                        lock.sinceMilliseconds.map(Tool.time) ?? "-", lock.process?.text ?? "-",
+                    ].map(Tool.sanitized))
             }
             parts.append(table.text(style))
         }

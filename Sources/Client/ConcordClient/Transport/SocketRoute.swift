@@ -1,0 +1,24 @@
+#if SocketTransport
+    import ConcordLinux
+
+    /// An endpoint, and which of its host name's addresses to try first. Each route has its own connections.
+    struct SocketRoute: Hashable, Sendable {
+        /// Shared by all clients, like the resolver itself, because other transports may wrap a socket transport.
+        static let addresses = AddressBook()
+
+        let endpoint: ConcordEndpoint
+        private let first: Int
+
+        init(_ endpoint: ConcordEndpoint) {
+            self.endpoint = endpoint
+            first = endpoint.preferredAddress
+        }
+
+        var target: HostAndPort { HostAndPort(host: endpoint.host, port: endpoint.port) }
+
+        /// Returns the addresses in the order in which to try them. This can block for seconds.
+        func resolve() throws(SystemError) -> [SocketAddress] {
+            try SocketRoute.addresses.resolve(target, first: first)
+        }
+    }
+#endif

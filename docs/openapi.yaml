@@ -47,6 +47,10 @@ info:
     that supports it. Until then, writes to them and keep-alives fail with `conflict` and `retryable: true`. See
     docs/guarantees.md for their rules.
 
+    **Clusters.** Every response of a member that belongs to a cluster has `Concord-Cluster` with the cluster's id. Lease
+    ids, fencing tokens, revisions and offsets mean something else in a cluster that was rebuilt at the same address, so
+    send that header back with every request that uses one. Another cluster refuses the request with 409 `other_cluster`.
+
     **Access control.** Once a cluster has tokens, requests need `Authorization: Bearer TOKEN` or a client certificate,
     unless the role `anonymous` allows them. docs/guide/access.md lists the right that each request needs. A stream
     that loses its right ends with the reason `forbidden`, and can be resumed with a valid token.
@@ -148,6 +152,7 @@ paths:
           headers:
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
             Concord-Member: {$ref: "#/components/headers/Member"}
             Concord-Leader: {$ref: "#/components/headers/Leader"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -293,6 +298,7 @@ paths:
               example: '"17"'
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
             Concord-Member: {$ref: "#/components/headers/Member"}
             Concord-Leader: {$ref: "#/components/headers/Leader"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -369,6 +375,7 @@ paths:
               example: '"21"'
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
             Concord-Member: {$ref: "#/components/headers/Member"}
             Concord-Leader: {$ref: "#/components/headers/Leader"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -484,6 +491,7 @@ paths:
           headers:
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
             Concord-Member: {$ref: "#/components/headers/Member"}
             Concord-Leader: {$ref: "#/components/headers/Leader"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -911,6 +919,7 @@ paths:
           headers:
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
             Concord-Member: {$ref: "#/components/headers/Member"}
             Concord-Leader: {$ref: "#/components/headers/Leader"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1040,6 +1049,13 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
+        - name: Concord-Process
+          in: header
+          description: |
+            Tells operators whose lease this is. It is encoded like a form, has at most 1,024 bytes, and needs one or
+            more of the four names. Leave out arguments, which may contain secrets. Ignored below feature level 4.
+          schema: {type: string}
+          example: host=db1&pid=42&user=root&program=backup.sh
       requestBody:
         required: true
         content:
@@ -1182,6 +1198,47 @@ paths:
         "410": {$ref: "#/components/responses/LeaseExpired"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/leases/{id}/evict:
+    parameters:
+      - $ref: "#/components/parameters/leaseID"
+    post:
+      tags: [leases]
+      operationId: evictLease
+      summary: Stop the renewals of a lease, and let it end without overlap
+      description: |
+        Keep-alives get `lease_expired` from now on. The lease keeps what it owns until its owner has stopped and revokes
+        it, or until it expires. With a fencing token, this happens only if that grant is still current. Needs feature
+        level 4, and the same rights as a revocation.
+      parameters:
+        - name: ttl
+          in: query
+          description: |
+            Ends the lease after at most this long, from 1ms to 24h. The owner is not told, so use it only once the
+            work has stopped.
+          schema: {type: string}
+          example: 30s
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses:
+        "200":
+          description: The lease was evicted at the returned revision.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LeaseEnd"}
+              example: {lease: "00000000000003e8", revision: 1011}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/LeaseNotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/LeaseExpired"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
   /v1/locks:
     get:
       tags: [locks]
@@ -1941,7 +1998,7 @@ paths:
               example:
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 leader: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
-                feature_level: 3
+                feature_level: 4
                 members:
                   - id: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
                     name: one
@@ -1949,8 +2006,8 @@ paths:
                     leader: true
                     peer_address: 127.0.0.1:7401
                     client_url: http://127.0.0.1:7400
-                    build: 0.1.0
-                    feature_level: 3
+                    build: 0.3.0
+                    feature_level: 4
                     match_index: 91
                     lag: 0
                     silent_ms: 0
@@ -2096,7 +2153,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Settings"}
-              example: {feature_level: 3, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
+              example: {feature_level: 4, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2162,6 +2219,7 @@ paths:
           headers:
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
             Concord-Cluster:
               description: The id of the cluster.
               schema: {type: string}
@@ -2201,7 +2259,7 @@ paths:
                 agreement: agreed
                 applied_index: 91
                 boot: 3
-                build: 0.1.0
+                build: 0.3.0
                 cluster_clock_ms: 81234
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 commit_index: 91
@@ -2222,7 +2280,7 @@ paths:
                 state_hash: 9d5ed678fe57bcca610140957afab571
                 state_nodes_max: 10000000
                 term: 4
-                version: 0.1.0
+                version: 0.3.0
                 waiting_requests: 0
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -2241,7 +2299,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
-              example: {version: 0.1.0, build: 0.1.0, api: [v1], feature_level: 3, cluster_feature_level: 3}
+              example: {version: 0.3.0, build: 0.3.0, api: [v1], feature_level: 4, cluster_feature_level: 4}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -2532,6 +2590,10 @@ components:
       description: The Raft term of the last entry applied to the state.
       schema: {type: integer}
       example: 4
+    Cluster:
+      description: The id of the member's cluster, which a request may send back.
+      schema: {type: string, pattern: "^[0-9a-f]{32}$"}
+      example: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
     Member:
       description: The name of the responding member.
       schema: {type: string}
@@ -2864,6 +2926,20 @@ components:
         revision: {type: integer, description: The revision of the last change to anything the lease owns.}
         nodes: {type: array, items: {type: string}, description: The paths of the lease's ephemeral nodes.}
         locks: {type: array, items: {type: string}, description: The locks that the lease holds or waits for.}
+        process: {$ref: "#/components/schemas/Process"}
+        ending: {$ref: "#/components/schemas/Ending"}
+    Process:
+      type: object
+      description: What the lease's owner said about itself in `Concord-Process`.
+      properties:
+        host: {type: string}
+        pid: {type: integer}
+        user: {type: string}
+        program: {type: string}
+    Ending:
+      type: boolean
+      const: true
+      description: Present if the lease cannot be renewed, because it was evicted or restored from a backup.
     LeaseList:
       type: object
       required: [revision, leases]
@@ -2877,6 +2953,8 @@ components:
             properties:
               lease: {$ref: "#/components/schemas/LeaseID"}
               ttl_ms: {type: integer}
+              process: {$ref: "#/components/schemas/Process"}
+              ending: {$ref: "#/components/schemas/Ending"}
         next: {type: string, description: The cursor of the next page; absent on the last.}
     LeaseEnd:
       type: object
@@ -2924,6 +3002,9 @@ components:
         token: {type: integer, description: The revision of the grant.}
         value: {type: [string, "null"]}
         value_base64: {type: string, contentEncoding: base64}
+        since_ms: {type: integer, description: "When the lock was granted, in milliseconds since 1970, from feature level 4."}
+        process: {$ref: "#/components/schemas/Process"}
+        ending: {$ref: "#/components/schemas/Ending"}
     LockGrant:
       type: object
       required: [path, token, lease, revision]
@@ -3418,6 +3499,7 @@ components:
     Conflict:
       description: |
         - `not_empty`: the node to delete or make ephemeral has children.
+        - `other_cluster`: `Concord-Cluster` names another cluster. Any request can get this.
         - `stale_token`: a fencing token is not the lock's current one, so another client may hold the lock.
         - `conflict`: the value to increment is not a number, the sum overflows, the client's sequence number has
           already completed, a write to an ephemeral node specifies no owner, the parent is ephemeral, the node or

@@ -70,7 +70,10 @@ import Testing
                 .createSequential(
                     CreateSequentialOperation(parent: .root, prefix: [], value: nil, owner: .lease(LeaseID(258))))
             ),
-        ] + coordination + access + zooKeeper
+        ] + coordination + access + zooKeeper + [
+            ("grant a lease to a process", .lease(.grant(ttlMilliseconds: 10_000, process: [0x70]))),
+            ("evict a lease", .lease(.evict(LeaseID(258), ttlMilliseconds: 1000))),
+        ]
 
     private static let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
     private static let coordination: [(name: String, value: ConcordModel.Operation)] = [

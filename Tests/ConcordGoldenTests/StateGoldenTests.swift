@@ -36,6 +36,11 @@ import Testing
         let change = ChangeMembersOperation(add: [MemberAddition(id: 11, name: "d", peerAddress: "d:1")])
         _ = machine.apply(Command(operation: .changeMembers(change)))
         if level > 2 { addLeases(to: &machine) }
+        if level > 3 {
+            let grant = machine.apply(Command(operation: .lease(.grant(ttlMilliseconds: 10_000, process: [0x70]))))
+            _ = machine.apply(
+                Command(operation: .lease(.evict(LeaseID(grant.revision.rawValue), ttlMilliseconds: 258))))
+        }
         return machine
     }
 
@@ -55,7 +60,9 @@ import Testing
         _ = apply(.pathGuard(.set(Key(text: "/g"), lock: Key(text: "/l"))))
     }
 
-    static let versions: [(name: String, level: UInt16)] = [("version 1", 1), ("version 2", 2), ("version 3", 3)]
+    static let versions: [(name: String, level: UInt16)] = [
+        ("version 1", 1), ("version 2", 2), ("version 3", 3), ("version 4", 4),
+    ]
 
     func image(of state: StateMachine) -> [UInt8] {
         var writer = StateImageWriter(state)

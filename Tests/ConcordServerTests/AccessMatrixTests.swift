@@ -88,6 +88,7 @@ import Testing
     /// The routes that need neither a query nor a body.
     private static let plainRoutes = [
         "GET /v1/leases", "GET /v1/leases/{id}", "DELETE /v1/leases/{id}", "POST /v1/leases/{id}/keepalive",
+        "POST /v1/leases/{id}/evict",
         "DELETE /v1/topics/{name}", "GET /v1/cluster", "GET /v1/cluster/settings", "GET /v1/status", "GET /metrics",
         "GET /v1/auth/roles", "GET /v1/auth/roles/{name}", "DELETE /v1/auth/roles/{name}", "GET /v1/auth/tokens",
         "GET /v1/auth/tokens/{id}", "DELETE /v1/auth/tokens/{id}", "POST /v1/auth/tokens/{id}/rotate",

@@ -4,12 +4,12 @@ import ConcordHTTP
 import ConcordModel
 import ConcordReplica
 
-/// Fuzzes listing cursors, entity tags, idempotency headers, fencing tokens, lease ids, query parameters and `Origin`.
-/// Cursors and tags issued by the server must be accepted, other cursors must be refused, and any accepted value must
-/// mean the same as its canonical spelling.
+/// Fuzzes listing cursors, entity tags, idempotency headers, fencing tokens, lease ids, processes, cluster ids, query
+/// parameters and `Origin`. Cursors and tags issued by the server must be accepted, other cursors must be refused, and
+/// any accepted value must mean the same as its canonical spelling.
 func fuzz(_ input: [UInt8]) {
     var parts = InputBytes(input)
-    switch parts.byte() % 10 {
+    switch parts.byte() % 12 {
     case 0: checkGivenCursor(&parts)
     case 1: checkForeignCursor(parts.remaining())
     case 2: checkEntityTag(revision: parts.boundaryInteger(), text: parts.remaining())
@@ -19,6 +19,8 @@ func fuzz(_ input: [UInt8]) {
     case 6: checkParameters(parts.remaining())
     case 7: _ = api.asked(ApiFixture.request("GET /v1/kv/a", header: [UInt8]("Origin: ".utf8) + parts.remaining()))
     case 8: checkFencingTokens(parts.remaining())
+    case 10: checkProcess(parts.remaining())
+    case 11: _ = api.asked(ApiFixture.request("GET /v1/kv/a", header: header("Concord-Cluster", parts.remaining())))
     default: checkLeaseID(parts.remaining())
     }
 }
@@ -148,6 +150,15 @@ private func checkFencingTokens(_ text: [UInt8]) {
     }
     let expected = parsed.map { LockToken(lock: Key($0.lock.bytes), token: Revision($0.token)) }
     precondition(tokens == expected, "the canonical tokens mean something else")
+}
+
+private func checkProcess(_ text: [UInt8]) {
+    guard let process = ProcessDocument(header: text[...]) else { return }
+    let spelling = [UInt8](process.header.utf8)
+    precondition(spelling.count <= ModelLimits.leaseProcessBytesMax, "a process does not fit its header")
+    precondition(spelling.allSatisfy { $0 > 0x20 && $0 < 0x7F }, "a process could break out of its header")
+    let again = ProcessDocument(header: spelling[...])
+    precondition(again == process || text.count > 100 && again != nil, "a process changes when it is sent again")
 }
 
 // MARK: Lease ids

@@ -12,12 +12,12 @@ struct LeaseHarness {
     private var requestsCount: UInt64 = 0
 
     init(
-        members count: Int = 3, snapshots: SnapshotSettings = SnapshotSettings(),
+        members count: Int = 3, level: UInt16 = 3, snapshots: SnapshotSettings = SnapshotSettings(),
         appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn
     ) {
         members = MemberHarness(
             members: count, snapshots: snapshots, appliedCommandsPerTurn: appliedCommandsPerTurn,
-            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, 3) }))
+            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }))
         // Members know their dial targets only after their first turn.
         members.settle()
         members.connect()

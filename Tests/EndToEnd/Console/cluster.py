@@ -72,7 +72,7 @@ class Cluster:
         def is_ready(name):
             with contextlib.suppress(OSError):
                 status = self.call('GET', '/v1/status', member=name)
-                return status['ready'] and status['feature_level'] >= 3
+                return status['ready'] and status['feature_level'] >= 4
 
         def log():
             with open(f'{self.directory}/log') as file:

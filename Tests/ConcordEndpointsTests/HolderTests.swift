@@ -1,0 +1,44 @@
+import ConcordAPI
+import ConcordModel
+import Testing
+
+/// Tests the headers `Concord-Cluster` and `Concord-Process`, and the request that evicts a lease.
+@Suite struct HolderTests {
+    private let api = EndpointFixture()
+    private let grant = #"{"ttl":"10s"}"#
+
+    @Test func `a request for another cluster is refused before it reaches the replica`() {
+        let own = String(repeating: "0", count: 30) + "cd"
+        #expect(api.answer("GET /v1/version")?.header("concord-cluster") == own)
+        #expect(api.ask("PUT /v1/kv/a", ["Concord-Cluster: \(own)"]) != nil)
+        let other = api.answer("PUT /v1/kv/a", ["Concord-Cluster: \(own.dropLast())e"])
+        #expect(other?.status == 409 && other?.problem?.code == .otherCluster && other?.problem?.retryable == false)
+        for headers in [["Concord-Cluster: cd"], ["Concord-Cluster: \(own)", "Concord-Cluster: \(own)"]] {
+            #expect(api.answer("PUT /v1/kv/a", headers)?.status == 400)
+        }
+    }
+
+    @Test func `a grant carries a well-formed process, and refuses any other`() {
+        let operation = api.ask("POST /v1/leases", ["Concord-Process: pid=7&new=1"], body: grant)?.operation
+        #expect(operation == .lease(.grant(ttlMilliseconds: 10_000, process: Array("pid=7&new=1".utf8))))
+        for text in ["", "pid", "pid=x", "host=%f", "host=%ff", "new=1", "host=" + String(repeating: "a", count: 1020)]
+        {
+            #expect(api.answer("POST /v1/leases", ["Concord-Process: \(text)"], body: grant)?.status == 400, "\(text)")
+        }
+    }
+
+    @Test func `any names survive the header, and the longest fit its limit`() {
+        let odd = ProcessDocument(host: "a&pid=1", pid: 2, user: "é +%", program: "x\r\ny")
+        #expect(ProcessDocument(header: Array(odd.header.utf8)[...]) == odd)
+        let name = String(repeating: "€", count: 500)
+        let long = ProcessDocument(host: name, pid: .max, user: name, program: name).header
+        #expect(api.ask("POST /v1/leases", ["Concord-Process: \(long)"], body: grant) != nil)
+    }
+
+    @Test func `an eviction takes an optional TTL`() {
+        let line = "POST /v1/leases/00000000000003e8/evict"
+        #expect(api.ask(line)?.operation == .lease(.evict(LeaseID(0x3E8))))
+        #expect(api.ask(line + "?ttl=2s")?.operation == .lease(.evict(LeaseID(0x3E8), ttlMilliseconds: 2000)))
+        for ttl in ["", "0s", "25h", "5"] { #expect(api.answer(line + "?ttl=" + ttl)?.status == 400) }
+    }
+}

@@ -1,0 +1,83 @@
+import ConcordModel
+import ConcordReplica
+import ConcordState
+import Testing
+
+/// The eviction of a lease, and requests that need a higher feature level, in virtual time.
+@Suite struct EvictionTests {
+    @Test func `an evicted lease is not renewed, but keeps its lock for the time that it was promised`() {
+        var cluster = LeaseHarness(level: 4)
+        let (holder, waiter) = (cluster.grant(), cluster.grant(ttl: 60_000))
+        let end = cluster.grantedAt - 2 + 1030
+        _ = cluster.acquire("/x", holder, wait: 0, at: 0)
+        cluster.pass(2)
+        let wait = cluster.acquire("/x", waiter, wait: 5000, at: 1)
+        _ = cluster.request(.write(.lease(.evict(holder)), .none), at: 2)
+        while cluster.members.now < end - 10 {
+            cluster.pass(3)
+            let renewal = cluster.keepAlive(holder, at: 0)
+            cluster.pass(2)
+            #expect(cluster.renewal(renewal)?.status == .expired && cluster.result(wait) == nil)
+        }
+        cluster.pass(160)
+        #expect(cluster.result(wait)?.status == .lockGranted)
+    }
+
+    @Test func `an eviction can shorten a lease, but never prolongs it`() {
+        var cluster = LeaseHarness(level: 4)
+        let lease = cluster.grant(ttl: 60_000)
+        let end = cluster.members.now + 1030
+        for _ in 0..<10 {
+            _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 1000)), .none), at: cluster.leader)
+            cluster.pass(100)
+        }
+        cluster.pass(until: end - 1)
+        #expect(cluster.isAlive(lease))
+        cluster.pass(150)
+        #expect(!cluster.isAlive(lease))
+    }
+
+    @Test func `a new leader does not renew an evicted lease, and counts its shortened TTL`() {
+        var cluster = LeaseHarness(level: 4)
+        let lease = cluster.grant(ttl: 60_000)
+        _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 5000)), .none), at: cluster.leader)
+        cluster.pass(100)
+        cluster.members.unreachable = [cluster.leader]
+        let elected = cluster.electAnother()
+        let renewal = cluster.keepAlive(lease, at: cluster.leader)
+        cluster.pass(until: elected + 5150)
+        #expect(cluster.isAlive(lease) && cluster.renewal(renewal)?.status == .expired)
+        cluster.pass(200)
+        #expect(!cluster.isAlive(lease))
+    }
+
+    @Test(arguments: [3, 4] as [UInt16])
+    func `level 3 refuses an eviction at once, and grants a lease without its process`(level: UInt16) {
+        var cluster = LeaseHarness(level: level)
+        let grant = cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000, process: [1])), .none), at: 1)
+        cluster.pass(5)
+        let lease = LeaseID(cluster.outcome(grant)?.revision.rawValue ?? 0)
+        #expect(cluster.state.leaseView(lease)?.process == (level == 4 ? [1] : []))
+        let eviction = cluster.request(.write(.lease(.evict(lease)), .none), at: 1)
+        cluster.pass(5)
+        #expect(cluster.outcome(eviction) != nil)
+        #expect(cluster.refusal(eviction) == (level == 4 ? nil : .featureLevelTooLow))
+    }
+
+    @Test(arguments: 0..<3)
+    func `a lease is granted as the first request to a new cluster`(member: Int) {
+        var members = MemberHarness(members: 3, levels: [1: 4, 2: 4, 3: 4])
+        members.settle()
+        members.connect()
+        members.request(1, at: member, timeout: 10_000, .write(.lease(.grant(ttlMilliseconds: 1000)), .none))
+        members.request(2, at: member, timeout: 10_000, .keepAlive(KeepAlive(leases: [LeaseID(9)], renews: true)))
+        _ = members.elect()
+        members.settle()
+        guard case .outcome(let outcome)? = members.reply(to: 1)?.result, case .applied = outcome.verdict,
+            case .leases? = members.reply(to: 2)?.result
+        else {
+            Issue.record("\(String(describing: (members.reply(to: 1), members.reply(to: 2))))")
+            return
+        }
+    }
+}

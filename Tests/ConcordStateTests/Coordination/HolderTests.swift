@@ -1,0 +1,58 @@
+import ConcordModel
+import ConcordState
+import Testing
+
+/// What feature level 4 adds to leases and locks.
+@Suite struct HolderTests {
+    private var machine = StateMachine.withLeases
+    private let lock = Key(text: "/x")
+
+    private mutating func raise() { _ = machine.apply(Command(operation: .raiseFeatureLevel(4))) }
+
+    private mutating func send(_ operation: Operation, at time: UInt64 = 0, retry: IdempotencyToken = .none) -> Outcome
+    {
+        machine.apply(Command(operation: operation, retry: retry, wallMilliseconds: time))
+    }
+
+    @Test(arguments: [false, true])
+    mutating func `only level 4 records when a lock was granted or passed on`(isRaised: Bool) {
+        if isRaised { raise() }
+        let (first, second) = (machine.grant(), machine.grant())
+        _ = send(.lock(.acquire(LockClaimRequest(lock: lock, lease: first))), at: 5)
+        _ = send(.lock(.acquire(LockClaimRequest(lock: lock, lease: second, waitMilliseconds: 9))), at: 6)
+        #expect(machine.lockView(lock).holder?.grantedAt == (isRaised ? 5 : 0))
+        _ = send(.lease(.revoke(first)), at: 7)
+        #expect(machine.lockView(lock).holder?.grantedAt == (isRaised ? 7 : 0))
+    }
+
+    @Test mutating func `an evicted lease keeps what it has, and takes on nothing more`() {
+        raise()
+        let lease = machine.grant()
+        machine.acquire("/x", lease)
+        let stale = machine.perform(.lease(.evict(lease)), tokens: [LockToken("/x", Revision(1))])
+        #expect(stale.code == .staleToken && machine.lockView(lock).holder?.isRenewable == true)
+        #expect(send(.lease(.evict(lease))).code == nil)
+        #expect(machine.holder("/x") == lease && machine.lockView(lock).holder?.isRenewable == false)
+        #expect(machine.acquire("/y", lease).code == .leaseExpired)
+        #expect(machine.putOwned("/a", .lease(lease)).code == .leaseExpired)
+        #expect(send(.lease(.revoke(lease))).code == nil && machine.holder("/x") == nil)
+        #expect(send(.lease(.evict(lease))).code == .leaseExpired)
+        #expect(send(.lease(.evict(LeaseID(99)))).code == .leaseNotFound)
+    }
+
+    @Test mutating func `a process counts towards the state's size until its lease ends`() {
+        raise()
+        let before = machine.stateBytes
+        let grant = send(.lease(.grant(ttlMilliseconds: 1000, process: [1, 2, 3])))
+        #expect(machine.stateBytes == before + StateLimits.leaseBytes + 3)
+        _ = send(.lease(.revoke(LeaseID(grant.revision.rawValue))))
+        #expect(machine.stateBytes == before)
+    }
+
+    @Test mutating func `a grant that is retried across an upgrade is the same request`() {
+        let first = send(.lease(.grant(ttlMilliseconds: 1000)), retry: .key([1]))
+        raise()
+        let second = send(.lease(.grant(ttlMilliseconds: 1000, process: [1])), retry: .key([1]))
+        #expect(second.replayed && second.code == nil && second.revision == first.revision)
+    }
+}

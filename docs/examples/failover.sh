@@ -63,8 +63,8 @@ is_free() {
 }
 
 free_base_port() {
-    local attempt base offset
-    for attempt in $(seq 100); do
+    local base offset
+    for _ in $(seq 100); do
         base=$((20000 + RANDOM % 12000))
         for offset in 0 1 10 11 20 21; do
             is_free $((base + offset)) || continue 2

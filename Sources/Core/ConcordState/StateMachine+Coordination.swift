@@ -54,7 +54,9 @@ extension StateMachine {
             return outcome(.leaseEnded, number: UInt64(living.count))
         case .evict(let lease, let ttlMilliseconds):
             try requireLease(lease)
-            revision = revision.next
+            let change = change(.client, wallMilliseconds: wallMilliseconds)
+            revision = Revision(change.revision)
+            locks.evict(lease, &tree.leases, change)
             tree.leases.update(lease) { record in
                 record.isRenewable = false
                 record.ttlMilliseconds = Swift.min(record.ttlMilliseconds, ttlMilliseconds)

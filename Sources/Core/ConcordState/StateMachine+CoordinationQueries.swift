@@ -103,7 +103,7 @@ extension StateMachine {
     /// Returns the current status of a lock claim.
     package func status(of claim: LockClaim) -> LockClaimStatus {
         guard let position = tree.leases.claim(claim.lease, on: claim.lock) else {
-            return tree.leases.record(claim.lease) == nil ? .leaseExpired : .none
+            return tree.leases.record(claim.lease)?.isRenewable == true ? .none : .leaseExpired
         }
         guard position == 0, let lock = locks.locks.record(claim.lock.bytes) else { return .waits }
         return .holds(token: Revision(lock.token))

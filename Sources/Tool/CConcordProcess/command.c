@@ -7,6 +7,7 @@
 #include <netdb.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -114,6 +115,7 @@ static void dismiss_guard(void) {
 // Ends the descendants of a watchdog that was killed, which have become those of this process.
 static void end_orphans(void) {
     dismiss_guard();
+    dprintf(2, "concord: its watchdog was killed, so it ends the command\n");
     int64_t end = concord_clock_ms() + ORPHAN_GRACE_MS;
     if (!is_terminated) concord_terminate_rest(getpid(), command, 0, 0);
     for (pid_t child; (child = waitpid(-1, NULL, WNOHANG)) >= 0;) {

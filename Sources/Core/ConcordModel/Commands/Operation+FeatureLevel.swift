@@ -39,7 +39,7 @@ extension Operation {
         switch self {
         case .delete(let delete): delete.recursive
         case .transaction(let transaction): transaction.stepsCount > 1 || transaction.containsWrite(where: \.isBulk)
-        case .lease(.expire), .lease(.revoke), .expireNodes, .zooKeeper(.closeSession): true
+        case .lease(.expire), .lease(.revoke), .lease(.evict), .expireNodes, .zooKeeper(.closeSession): true
         case .zooKeeper(let operation): operation.stepsCount > 1
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
             .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access:

@@ -122,6 +122,17 @@ struct LockTable: Sendable {
         endClaim(of: lease, on: lock, position, &leases, change)
     }
 
+    /// Removes an evicted lease from all queues. The locks that it holds count as changed, so that watchers see why.
+    mutating func evict(_ lease: LeaseID, _ leases: inout LeaseTable, _ change: ChangeContext) {
+        for claim in leases.paths(of: lease, .claim) {
+            if claim.position > 0 {
+                endClaim(of: lease, on: claim.path, claim.position, &leases, change)
+            } else if let location = locks.find(claim.path.bytes) {
+                update(location) { $0.changeRevision = change.revision }
+            }
+        }
+    }
+
     /// Removes timed-out waits, skipping any that were extended or granted after the expiry was proposed.
     /// - Returns: the number of waits removed.
     mutating func expire(_ waits: [LockWait], _ leases: inout LeaseTable, _ change: ChangeContext) -> Int {

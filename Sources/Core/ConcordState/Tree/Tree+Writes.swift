@@ -70,7 +70,11 @@ extension Tree {
         let present = node.body.lease
         if let present {
             if put.owner == .unspecified { throw RefusalError(.ownerNotSpecified, number: present.rawValue) }
-            if put.owner == .lease(present) { return present }
+            if put.owner == .lease(present) {
+                // Released levels let a restored lease overwrite its own nodes.
+                if change.featureLevel >= ModelLimits.holdersFeatureLevel { try leases.checkAlive(present, change) }
+                return present
+            }
         }
         guard let lease = try leases.owner(put.owner, change) else { return nil }
         if let present, lease.rawValue < present.rawValue {

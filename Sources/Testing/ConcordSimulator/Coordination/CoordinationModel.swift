@@ -128,7 +128,9 @@ struct CoordinationModel {
             ttls[LeaseID(revision.rawValue)] = ttlMilliseconds
             changed(LeaseID(revision.rawValue), agreed)
         case .lease(.revoke(let lease)): end([lease], isExpiry: false, agreed, state)
-        case .lease(.evict(let lease, _)): evictions[lease] = evictions[lease] ?? agreed.index
+        case .lease(.evict(let lease, _)): 
+            evictions[lease] = evictions[lease] ?? agreed.index
+            locks.evict(lease, at: revision)
         case .lease(.expire(let leases)):
             if agreed.command.requiredEpoch != Epoch(agreed.term.rawValue) {
                 note("an expiry is not bound to the term of its entry", agreed)

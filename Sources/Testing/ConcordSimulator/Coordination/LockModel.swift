@@ -107,6 +107,13 @@ struct LockModel {
         }
     }
 
+    mutating func evict(_ lease: LeaseID, at revision: Revision) {
+        for lock in present.keys.sorted() where present[lock]?.holder != lease {
+            endClaim(of: lease, to: lock, at: revision, ending: [lease])
+            remember(lock, at: revision)
+        }
+    }
+
     private mutating func endClaim(of lease: LeaseID, to lock: Key, at revision: Revision, ending: Set<LeaseID>) {
         guard var held = present[lock] else { return }
         guard held.holder == lease else {

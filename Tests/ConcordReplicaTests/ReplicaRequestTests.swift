@@ -197,7 +197,7 @@ import Testing
         #expect(cluster.reply(to: 999_999)?.failure == .overloaded)
     }
 
-    @Test func `a member that has not formed a cluster fails requests as recovering`() {
+    @Test func `a request fails as recovering if the cluster does not form in time`() {
         var replica = Replica(
             ReplicaStart(
                 record: .init(id: MemberID(1), name: "a", boot: 1), hardState: .init(term: .zero, votedFor: nil),
@@ -208,6 +208,8 @@ import Testing
                 ReplicaRequest(
                     id: RequestID(1), timeoutMilliseconds: 100,
                     body: .read(.node(NodeQuery(key: Key(text: "/k"))), .linearizable, minimum: .zero))))
+        #expect(replica.takeEffects().replies.isEmpty && replica.nextDeadline <= 100)
+        replica.step(.tick(now: 100, wallMilliseconds: 0))
         #expect(replica.takeEffects().replies.first?.failure == .recovering)
     }
 

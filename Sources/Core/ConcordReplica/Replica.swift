@@ -273,7 +273,7 @@ package struct Replica: Sendable {
     }
 
     private mutating func receive(_ request: ReplicaRequest) {
-        guard raft != nil else { return reply(request.id, .failed(.recovering)) }
+        guard raft != nil || awaitsFormation(request.body) else { return reply(request.id, .failed(.recovering)) }
         guard !isStateDiverged else { return reply(request.id, .failed(.diverged)) }
         guard waitingCount < ReplicaLimits.waitingRequestsMax else {
             return reply(request.id, .failed(.overloaded))

@@ -165,6 +165,21 @@ import Testing
         #expect(events == ["gave up in time: true", "ran"])
     }
 
+    @Test(arguments: 12...36)
+    func `a lease that is granted late in its TTL is not lost`(quarterSeconds: Int) async throws {
+        let events = try await RecipeScenario.events { run, _ in
+            let process = try run.cluster.process("a")
+            run.cluster.partition([process])
+            _ = process.start { client in
+                await run.attempt { try await client.withLock("/x") { _ in try await run.hold("a", for: 20) } }
+            }
+            try await run.wait(Double(quarterSeconds) / 4)
+            run.cluster.heal()
+            try await run.wait(40)
+        }
+        #expect(events == ["+a", "-a"])
+    }
+
     @Test(arguments: [2.0, 20, 45, 70])
     func `a kept lock is free at the later of the scope's end and the end of its time`(seconds: Double) async throws {
         let events = try await RecipeScenario.events { run, client in

@@ -35,8 +35,9 @@ final class LeaseKeeper: Sendable {
     }
 
     /// Renews the lease until it is lost, dropped or idle for too long.
-    func keep(_ lease: KeptLease) {
-        let next = executor.environment.now() + pause(lease.ttl)
+    /// - Parameter sent: the time from which its TTL counts.
+    func keep(_ lease: KeptLease, sent: Duration) {
+        let next = sent + pause(lease.ttl)
         let needsThread = state.withLock { state in
             state.renewals.append(Renewal(lease: lease, next: next, member: executor.ring.first))
             defer { state.hasThread = true }

@@ -74,7 +74,7 @@ final class LeasePool: Sendable {
             process.program = executor.options.program ?? process.program
             request.headers.append((name: ProcessDocument.headerName, value: process.header))
         }
-        for _ in 0..<ClientLimits.leaseRenewalsMax {
+        for attempt in 1...ClientLimits.leaseRenewalsMax {
             let owner = tokens.identity
             // Count the TTL from before the first attempt, because a retry may return that attempt's grant.
             let sent = executor.environment.now()
@@ -86,11 +86,12 @@ final class LeasePool: Sendable {
                 revision: document.revision,
                 environment: executor.environment)
             granted.store(true, ordering: .relaxed)
-            guard !lease.isLost else {
+            // A grant that has waited out an outage may leave too little time for its first renewal.
+            guard lease.remaining > (attempt < ClientLimits.leaseRenewalsMax ? ttl / 2 : .zero) else {
                 end(lease)
                 continue
             }
-            keeper.keep(lease)
+            keeper.keep(lease, sent: sent)
             return lease
         }
         throw ConcordError(.timeout, detail: "the cluster is too slow for a lease of \(ttl)")

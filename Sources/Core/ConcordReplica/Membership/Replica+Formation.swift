@@ -18,6 +18,15 @@ extension Replica {
         if state.members.wasMember(record.id.rawValue) { handleRemoval(at: appliedIndex) }
     }
 
+    /// Whether a request waits for the cluster to form, as it would for a leader. A joining member refuses it at once,
+    /// because the others can serve it.
+    func awaitsFormation(_ body: ReplicaRequest.Body) -> Bool {
+        switch body {
+        case .write, .keepAlive, .read, .poll, .watch: formation != nil && expectedCluster == nil
+        case .cluster, .backup, .transferLeadership: false
+        }
+    }
+
     /// Handles a handshake with a listed peer. This member announces its hash to all peers if the hash changed, and
     /// otherwise only to this peer. Receiving an announcement never triggers one in return.
     ///

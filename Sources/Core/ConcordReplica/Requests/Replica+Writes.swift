@@ -271,7 +271,8 @@ extension Replica {
 
     /// The failure for a request that timed out without any effect.
     var timeoutFailure: RequestFailure {
-        raftStatus.leader == nil
+        guard raft != nil else { return .recovering }
+        return raftStatus.leader == nil
             ? .noLeader(retryAfterMilliseconds: ReplicaLimits.noLeaderRetryMilliseconds) : .timeout
     }
 }

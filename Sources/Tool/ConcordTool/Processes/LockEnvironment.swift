@@ -25,7 +25,7 @@ struct LockEnvironment {
         }
         let isElsewhere = !around.isEmpty && !parsed[ToolDeclaration.endpoints].contains(where: around.contains)
         tokens = isElsewhere ? [] : locks.tokens
-        cluster = isElsewhere ? nil : environment[LockEnvironment.clusterName].flatMap { $0.isEmpty ? nil : $0 }
+        cluster = tokens.isEmpty ? nil : environment[LockEnvironment.clusterName].flatMap { $0.isEmpty ? nil : $0 }
     }
 
     /// - Returns: `nil` if the two variables are malformed or differ in length.

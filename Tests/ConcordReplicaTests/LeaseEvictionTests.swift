@@ -4,7 +4,7 @@ import ConcordState
 import Testing
 
 /// The eviction of a lease, and requests that need a higher feature level, in virtual time.
-@Suite struct EvictionTests {
+@Suite struct LeaseEvictionTests {
     @Test func `an evicted lease is not renewed, but keeps its lock for the time that it was promised`() {
         var cluster = LeaseHarness(level: 4)
         let (holder, waiter) = (cluster.grant(), cluster.grant(ttl: 60_000))
@@ -67,10 +67,10 @@ import Testing
     @Test(arguments: 0..<3)
     func `a lease is granted as the first request to a new cluster`(member: Int) {
         var members = MemberHarness(members: 3, levels: [1: 4, 2: 4, 3: 4])
-        members.settle()
-        members.connect()
         members.request(1, at: member, timeout: 10_000, .write(.lease(.grant(ttlMilliseconds: 1000)), .none))
         members.request(2, at: member, timeout: 10_000, .keepAlive(KeepAlive(leases: [LeaseID(9)], renews: true)))
+        members.settle()
+        members.connect()
         _ = members.elect()
         members.settle()
         guard case .outcome(let outcome)? = members.reply(to: 1)?.result, case .applied = outcome.verdict,

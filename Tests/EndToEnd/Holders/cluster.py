@@ -1,0 +1,207 @@
+"""Members and proxies on fixed ports, in the private network of one test."""
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import signal
+import socket
+import threading
+from collections import namedtuple
+from pathlib import Path
+
+from processes import PATIENCE, Process, until
+
+NEW = os.environ.get('CONCORD_BIN')
+OLD = os.environ.get('CONCORD_OLD_BIN')
+
+Reply = namedtuple('Reply', 'status headers body')
+
+
+def accepts(address):
+    with contextlib.suppress(ConnectionError), socket.create_connection(address):
+        return True
+    return False
+
+
+class Member:
+    def __init__(self, name='a', host='127.0.0.1', port=7400, flags=(), programs=NEW):
+        self.name = name
+        self.address = (host, port)
+        self.peer = f'{host}:{port + 1}'
+        self.url = f'http://{host}:{port}'
+        self.flags = list(flags)
+        self.programs = programs
+        self.process = None
+        self.token = None
+
+    def launch(self):
+        self.process = Process(f'member-{self.name}', [
+            f'{self.programs}/concordd', 'serve', '--name', self.name, '--data', self.name,
+            '--listen', self.url.removeprefix('http://'), '--peer-listen', self.peer,
+            '--admin-socket', f'{self.name}.socket',
+            # Other tests compete for the processor, which must not cause elections.
+            '--heartbeat', '100ms', '--election-timeout', '1s', *self.flags])
+        return self
+
+    def ready(self, level=3):
+        def is_ready():
+            assert self.process.is_running(), f'{self.name} has exited'
+            with contextlib.suppress(OSError):
+                status = self.ask('GET', '/v1/status').body
+                return status.get('ready') and status['feature_level'] >= level
+
+        until(is_ready, f'{self.name} is ready at feature level {level}')
+        return self
+
+    def start(self):
+        return self.launch().ready()
+
+    def stop(self, number=signal.SIGTERM):
+        self.process.signal(number)
+        self.process.wait()
+
+    def wipe(self):
+        self.stop(signal.SIGKILL)
+        shutil.rmtree(self.name)
+
+    def rebuild(self):
+        self.wipe()
+        self.start()
+
+    def restore(self, source, *flags):
+        command = [f'{self.programs}/concordd', 'restore', '--from', source, '--data', self.name, '--name', self.name]
+        assert Process('restore', [*command, *flags]).wait() == 0
+        self.start()
+
+    def ask(self, method, target, body=None, headers=None):
+        headers = {**({'Authorization': f'Bearer {self.token}'} if self.token else {}), **(headers or {})}
+        with contextlib.closing(http.client.HTTPConnection(*self.address, timeout=PATIENCE)) as connection:
+            connection.request(method, target, json.dumps(body) if isinstance(body, dict) else body, headers)
+            response = connection.getresponse()
+            is_document = response.headers.get_content_type() in ('application/json', 'application/problem+json')
+            # A stream has no end to wait for.
+            is_whole = response.getheader('Content-Length') is not None
+            content = response.read() if is_whole else b''
+        return Reply(response.status, response.headers, json.loads(content) if is_document and content else content)
+
+    def call(self, method, target, body=None, headers=None):
+        reply = self.ask(method, target, body, headers)
+        assert reply.status in (200, 201), f'{method} {target}: {reply.status} {reply.body}'
+        return reply.body
+
+    def get(self, target):
+        return self.call('GET', target)
+
+    def put(self, path, value):
+        return self.call('PUT', f'/v1/kv{path}?parents', value)
+
+    def lease(self, ttl='10m', headers=None):
+        return self.call('POST', '/v1/leases', {'ttl': ttl}, headers)['lease']
+
+    def take(self, path, ttl='10m', headers=None):
+        """Takes a lock under a new lease that nobody renews, and returns the lease."""
+        lease = self.lease(ttl, headers)
+        self.call('POST', f'/v1/locks{path}', {'lease': lease})
+        return lease
+
+    def holder(self, path):
+        return self.get(f'/v1/locks{path}')['holder']
+
+    @property
+    def cluster_id(self):
+        return self.get('/v1/status')['cluster_id']
+
+
+def three_members(addresses=(('127.0.0.1', 7400), ('127.0.0.1', 7410), ('127.0.0.1', 7420)), **options):
+    """Returns the members of one cluster, not yet started."""
+    members = [Member(name, *address, **options) for name, address in zip('abc', addresses)]
+    for member in members:
+        member.flags += ['--cluster', ','.join(f'{peer.name}={peer.peer}' for peer in members)]
+    return members
+
+
+def start_all(members):
+    """Returns the members once they are ready, the leader first."""
+    for member in members:
+        member.launch()
+    for member in members:
+        member.ready()
+    return sorted(members, key=lambda member: member.get('/v1/status')['role'] != 'leader')
+
+
+def urls(members):
+    return ','.join(member.url for member in members)
+
+
+class HAProxy:
+    """Sends every request to the first member that is ready, and answers 504 after `timeout` seconds."""
+
+    url = 'http://127.0.0.1:7480'
+
+    def __init__(self, members, timeout):
+        Path('haproxy.cfg').write_text('\n'.join([
+            'global', 'maxconn 100', 'nbthread 1', 'log stdout format raw local0',
+            'listen concord', 'bind 127.0.0.1:7480', 'mode http', 'log global', 'option httplog', 'balance first',
+            'timeout connect 5s', 'timeout client 10m', f'timeout server {timeout}s', 'timeout check 5s',
+            'option httpchk GET /readyz', 'default-server check inter 500ms fall 2 rise 1 maxconn 100',
+            *(f'server {member.name} {member.url.removeprefix("http://")}' for member in members), '']))
+        self.process = Process('haproxy', ['haproxy', '-db', '-f', 'haproxy.cfg'])
+        until(lambda: accepts(('127.0.0.1', 7480)), 'HAProxy listens')
+
+
+class Link:
+    """A TCP relay to one member. While it is cut, bytes wait as they do in a network partition."""
+
+    def __init__(self, member):
+        self.target = member.address
+        self.listener = socket.create_server(('127.0.0.1', 0))
+        self.url = f'http://127.0.0.1:{self.listener.getsockname()[1]}'
+        self.whole = threading.Event()
+        self.whole.set()
+        self.last_words = None
+        self.servers = []
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def cut(self):
+        self.whole.clear()
+
+    def heal(self):
+        self.whole.set()
+
+    def drop_connections(self):
+        """Keeps what the member sends from now on from arriving after `heal`."""
+        for server in self.servers:
+            with contextlib.suppress(OSError):
+                server.shutdown(socket.SHUT_RDWR)
+
+    def lose_reply_to(self, words):
+        """Delivers the next request that contains `words`, drops its reply, and cuts the link."""
+        self.last_words = words
+
+    def accept(self):
+        while True:
+            threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def serve(self, client):
+        self.whole.wait()
+        with client, contextlib.suppress(OSError), socket.create_connection(self.target) as server:
+            self.servers.append(server)
+            doomed = threading.Event()
+            threading.Thread(target=self.pump, args=[client, server, doomed, True], daemon=True).start()
+            self.pump(server, client, doomed, False)
+
+    def pump(self, source, sink, doomed, carries_requests):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                self.whole.wait()
+                if carries_requests and self.last_words and self.last_words in data:
+                    self.last_words = None
+                    doomed.set()
+                if not carries_requests and doomed.is_set():
+                    self.cut()
+                    break
+                sink.sendall(data)
+        self.whole.wait()
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)

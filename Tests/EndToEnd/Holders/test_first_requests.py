@@ -1,0 +1,132 @@
+"""A new or restarted member makes its first requests wait, and the guide's commands are safe to copy."""
+import re
+import signal
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from cluster import Member, accepts, start_all, three_members
+from processes import HERE, PATIENCE, Process
+from support import PATH, Case
+
+ROOT = HERE.parents[2]
+ROUNDS = 5
+PATIENT = f'timeout={PATIENCE - 5}s'
+GRANT = ('POST', f'/v1/leases?{PATIENT}', {'ttl': '10m'})
+WRITES = [
+    GRANT,
+    ('PUT', f'/v1/guards/invoices?{PATIENT}', {'lock': '/billing'}),
+    ('POST', f'/v1/topics/orders?{PATIENT}', 'message'),
+    ('PUT', f'/v1/kv/passing?ttl=10m&{PATIENT}', 'value'),
+    ('POST', f'/v1/txn?{PATIENT}', {}),
+]
+
+
+def first_requests(member, requests, meanwhile=lambda: None):
+    """Starts the member, sends all requests as soon as its port is open, and returns the refusals."""
+    def send(request):
+        deadline = time.monotonic() + PATIENCE
+        while not accepts(member.address):
+            assert time.monotonic() < deadline, f'{member.name} does not listen'
+            time.sleep(0.002)
+        return member.ask(*request)
+
+    with ThreadPoolExecutor(len(requests)) as pool:
+        replies = pool.map(send, requests)
+        member.launch()
+        meanwhile()
+        return [(request[1], reply.status, reply.body) for request, reply in zip(requests, replies)
+                if reply.status not in (200, 201)]
+
+
+class FirstRequests(Case):
+    def setUp(self):
+        pass
+
+    def check_restarts(self, member):
+        lease = member.lease()
+        requests = [*WRITES, ('POST', f'/v1/leases/{lease}/keepalive?{PATIENT}'),
+                    ('POST', f'/v1/leases/keepalive?{PATIENT}', {'leases': [lease]}),
+                    ('POST', f'/v1/locks{PATH}?{PATIENT}', {'lease': lease}),
+                    ('PUT', f'/v1/services/web/one?{PATIENT}', {'lease': lease, 'address': '127.0.0.1', 'port': 80})]
+        for index in range(ROUNDS):
+            member.stop(signal.SIGKILL if index % 2 else signal.SIGTERM)
+            self.assertEqual(first_requests(member, requests), [])
+
+    def test_a_new_member_answers_them(self):
+        member = Member()
+        for _ in range(ROUNDS):
+            self.assertEqual(first_requests(member, WRITES), [])
+            member.wipe()
+
+    def test_they_wait_for_the_rest_of_a_new_cluster(self):
+        first, *others = three_members()
+
+        def start_the_others():
+            time.sleep(1)
+            for member in others:
+                member.launch()
+
+        for _ in range(3):
+            self.assertEqual(first_requests(first, WRITES, start_the_others), [])
+            for member in first, *others:
+                member.wipe()
+
+    def test_a_restarted_single_member_answers_them(self):
+        self.check_restarts(Member().start())
+
+    def test_a_restarted_follower_answers_them(self):
+        self.check_restarts(start_all(three_members())[-1])
+
+    def test_a_joining_member_answers_them(self):
+        joining = Member('d', port=7430, flags=['--join', Member().start().url])
+        self.assertEqual(first_requests(joining, WRITES), [])
+
+    def test_a_member_without_a_cluster_does_not_blame_the_feature_level(self):
+        [(_, status, _)] = first_requests(three_members()[0], [('POST', '/v1/leases?timeout=1s', {'ttl': '10s'})])
+        self.assertEqual(status, 503)
+
+    def test_a_cluster_that_is_held_at_level_2_refuses_them(self):
+        member = Member(flags=['--feature-level-max', '2'])
+        for _ in range(2):
+            [(_, status, problem)] = first_requests(member, [GRANT])
+            self.assertEqual((status, problem['code']), (409, 'conflict'))
+            self.assertIn('feature level', problem['detail'])
+            member.ready(level=2)
+            self.assertEqual(member.ask(*GRANT).status, 409)
+            member.stop()
+
+    def test_a_cluster_that_is_held_at_level_3_grants_leases_and_evicts_none(self):
+        member = Member(flags=['--feature-level-max', '3']).start()
+        lease = member.take(PATH, headers={'Concord-Process': 'host=one&pid=1'})
+        self.assertIsNone(member.holder(PATH).get('process'))
+        refusal = member.ask('POST', f'/v1/leases/{lease}/evict')
+        self.assertEqual(refusal.status, 409)
+        self.assertIn('feature level', refusal.body['detail'])
+        member.call('POST', f'/v1/leases/{lease}/keepalive')
+
+    def test_no_page_polls_the_feature_level(self):
+        pages = [ROOT / 'README.md', *(ROOT / 'docs').rglob('*.md')]
+        loop = re.compile(r'until curl.*/v1/version.*feature_level')
+        self.assertEqual([page.name for page in pages if loop.search(page.read_text())], [])
+
+
+class Guide(Case):
+    def setUp(self):
+        self.member = start_all(three_members())[0]
+
+    def take(self):
+        """Runs the block as a reader would paste it, and returns `$token`."""
+        block = subprocess.check_output(['bash', '.ci/block', 'docs/guide/locks.md', 'take'], cwd=ROOT, text=True)
+        Process('take', ['bash', '-c', f'trap \'printf %s "$token" >token\' EXIT\n{block}']).wait()
+        return Path('token').read_text()
+
+    def test_the_block_take_gives_the_winner_its_token(self):
+        # The lease is the first revision of the cluster, and the grant is the second.
+        self.assertEqual(self.take(), '2')
+
+    def test_the_block_take_gives_the_loser_no_token(self):
+        lease = self.member.take('/billing')
+        self.assertEqual(self.take(), '')
+        self.assertEqual(self.member.holder('/billing')['lease'], lease)

@@ -5,6 +5,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -12,6 +13,9 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 SECONDS_PER_TEST = 150
+# A test needs the processor mostly when it starts, so the starts are this many seconds apart.
+STAGGER = 0.3
+STARTING = threading.Lock()
 NAMESPACES = ['unshare', '--net', '--uts', '--mount-proc', '--pid', '--kill-child']
 # The shell stays as the first process, which reaps orphans. The data is in memory, so a busy disk costs no lease.
 PREPARE = 'ip link set lo up && mount -t tmpfs scratch "$HOLDERS_SCRATCH" && "$@"; exit $?'
@@ -28,6 +32,8 @@ def run(test, scratch):
     """Returns the verdict and the text to show with it."""
     if reason := getattr(test, '__unittest_skip_why__', None):
         return 'skipped', reason
+    with STARTING:
+        time.sleep(STAGGER)
     began = time.monotonic()
     command = [*NAMESPACES, 'bash', '-c', PREPARE, 'bash', *UNITTEST, test.id()]
     try:

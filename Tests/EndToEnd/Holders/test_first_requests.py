@@ -12,6 +12,8 @@ from support import PATH, Case
 
 ROOT = HERE.parents[2]
 ROUNDS = 5
+# A member that needs others to become part of a cluster refers every write to another member until then.
+NO_CLUSTER_YET = ['recovering']
 PATIENT = f'timeout={PATIENCE - 5}s'
 GRANT = ('POST', f'/v1/leases?{PATIENT}', {'ttl': '10m'})
 WRITES = [
@@ -23,14 +25,17 @@ WRITES = [
 ]
 
 
-def first_requests(member, requests, meanwhile=lambda: None):
+def first_requests(member, requests, meanwhile=lambda: None, retry=()):
     """Starts the member, sends all requests as soon as its port is open, and returns the refusals."""
     def send(request):
         deadline = time.monotonic() + PATIENCE
         while not accepts(member.address):
             assert time.monotonic() < deadline, f'{member.name} does not listen'
             time.sleep(0.002)
-        return member.ask(*request)
+        while (reply := member.ask(*request)).body.get('code') in retry:
+            assert time.monotonic() < deadline, reply.body
+            time.sleep(0.01)
+        return reply
 
     with ThreadPoolExecutor(len(requests)) as pool:
         replies = pool.map(send, requests)
@@ -60,7 +65,7 @@ class FirstRequests(Case):
             self.assertEqual(first_requests(member, WRITES), [])
             member.wipe()
 
-    def test_they_wait_for_the_rest_of_a_new_cluster(self):
+    def test_a_new_cluster_of_three_answers_them(self):
         first, *others = three_members()
 
         def start_the_others():
@@ -69,7 +74,7 @@ class FirstRequests(Case):
                 member.launch()
 
         for _ in range(3):
-            self.assertEqual(first_requests(first, WRITES, start_the_others), [])
+            self.assertEqual(first_requests(first, WRITES, start_the_others, retry=NO_CLUSTER_YET), [])
             for member in first, *others:
                 member.wipe()
 
@@ -81,7 +86,7 @@ class FirstRequests(Case):
 
     def test_a_joining_member_answers_them(self):
         joining = Member('d', port=7430, flags=['--join', Member().start().url])
-        self.assertEqual(first_requests(joining, WRITES), [])
+        self.assertEqual(first_requests(joining, WRITES, retry=NO_CLUSTER_YET), [])
 
     def test_a_member_without_a_cluster_does_not_blame_the_feature_level(self):
         [(_, status, _)] = first_requests(three_members()[0], [('POST', '/v1/leases?timeout=1s', {'ttl': '10s'})])
@@ -90,7 +95,7 @@ class FirstRequests(Case):
     def test_a_cluster_that_is_held_at_level_2_refuses_them(self):
         member = Member(flags=['--feature-level-max', '2'])
         for _ in range(2):
-            [(_, status, problem)] = first_requests(member, [GRANT])
+            [(_, status, problem)] = first_requests(member, [GRANT], retry=NO_CLUSTER_YET)
             self.assertEqual((status, problem['code']), (409, 'conflict'))
             self.assertIn('feature level', problem['detail'])
             member.ready(level=2)

@@ -120,11 +120,11 @@ class Place(Case):
     def setUp(self):
         pass
 
-    def line_up(self, kind, via):
+    def line_up(self, kind, via, *flags):
         """Queues a waiter with these endpoints between a holder and another waiter."""
         self.jobs = Job('holder'), Job('waiter'), Job('last')
         self.hold(kind, self.jobs[0], ttl=15)
-        self.waiter = self.queue(kind, self.jobs[1], ttl=15, via=via)
+        self.waiter = self.queue(kind, self.jobs[1], *flags, ttl=15, via=via)
         self.queue(kind, self.jobs[2])
         self.order = self.claims(kind)
 
@@ -141,10 +141,20 @@ class Place(Case):
     def test_a_waiter_outlasts_the_timeouts_of_haproxy(self, kind):
         self.member = Member().start()
         proxy = HAProxy([self.member], timeout=2)
-        self.line_up(kind, proxy.url)
+        self.line_up(kind, proxy.url, '--timeout', '4s')
         self.assert_stays(kind, LONG_WAIT)
         self.assertRegex(proxy.process.out, ' s[HD]-- ', 'HAProxy has cut no request short')
         self.assert_is_next(kind)
+
+    @each(EXCLUSIVE)
+    def test_a_wait_behind_haproxy_ends_with_124(self, kind):
+        self.member = Member().start()
+        proxy = HAProxy([self.member], timeout=2)
+        self.hold(kind, Job('holder'), ttl=15)
+        began = time.monotonic()
+        self.assertEqual(self.contend(kind, ['true'], '--wait', '9s', '--timeout', '4s', via=proxy.url).wait(), 124)
+        self.assertGreaterEqual(time.monotonic() - began, 9)
+        self.assertEqual(len(self.claims(kind)), 1)
 
     def check_member_stops(self, kind, number, endpoints):
         members = start_all(three_members())

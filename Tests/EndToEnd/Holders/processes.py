@@ -13,12 +13,12 @@ HERE = Path(__file__).resolve().parent
 PATIENCE = 30
 
 
-def until(condition, what, seconds=PATIENCE):
+def until(condition, what, interval=0.05):
     """Returns the first true result of `condition`."""
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + PATIENCE
     while not (result := condition()):
         assert time.monotonic() < deadline, f'timed out waiting until {what}'
-        time.sleep(0.05)
+        time.sleep(interval)
     return result
 
 
@@ -30,7 +30,7 @@ def throughout(seconds, condition, what):
         assert condition(), f'after {elapsed:.1f} s it is no longer true that {what}'
         if elapsed >= seconds:
             return
-        time.sleep(0.1)
+        time.sleep(0.25)
 
 
 def status(pid):

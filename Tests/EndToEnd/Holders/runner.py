@@ -20,7 +20,7 @@ NAMESPACES = ['unshare', '--net', '--uts', '--mount-proc', '--pid', '--kill-chil
 # The shell stays as the first process, which reaps orphans. The data is in memory, so a busy disk costs no lease.
 PREPARE = 'ip link set lo up && mount -t tmpfs scratch "$HOLDERS_SCRATCH" && "$@"; exit $?'
 # The tests leave their processes and sockets to the namespaces.
-UNITTEST = [sys.executable, '-B', '-W', 'ignore::ResourceWarning', '-m', 'unittest']
+UNITTEST = [sys.executable, '-BS', '-W', 'ignore::ResourceWarning', '-m', 'unittest']
 
 
 def flatten(suite):

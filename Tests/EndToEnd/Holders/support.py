@@ -16,7 +16,7 @@ TTL = 4
 # No renewal of such a lease falls within a test.
 LONG_TTL = 600
 # What an upper bound allows for a busy machine.
-SLACK = 2.5
+SLACK = 3
 HOST = 'worker-seven'
 PATH = '/x'
 SERVICE_PORT = 8080

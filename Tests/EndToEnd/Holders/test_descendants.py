@@ -1,6 +1,7 @@
 """Whatever a command starts ends before the next holder begins, unless the command exits by itself."""
 import os
 import time
+from pathlib import Path
 from signal import SIGCONT, SIGINT, SIGKILL, SIGQUIT, SIGSTOP, SIGTERM
 
 from cluster import Link
@@ -39,6 +40,28 @@ class Loss(Case):
         self.assert_reports_loss(kind, holder)
         self.assertEqual(family.without(SIGTERM), [])
         until(lambda: not family.running(), 'all jobs end')
+
+    def test_a_script_that_keeps_forking_does_not_outrun_its_end(self):
+        job = Job('old', stubborn=True)
+        link = Link(self.member)
+        # Each short-lived process holds the job's file lock, and leaves a successor in a new session.
+        Path('hop').write_text('sleep 0.05; setsid sh hop &')
+        script = f'trap "" TERM; exec 9>>old.working; flock -s 9; sh hop; exec {job.line}'
+        self.hold('lock', job, command=['sh', '-c', script], via=link.url)
+        successor = self.successor('lock')
+        link.cut()
+        self.assert_starts_alone(successor)
+
+    @each(('cut_off', 'frozen'))
+    def test_every_descendant_ends_before_a_lock_with_hold_passes_on(self, fault):
+        link = Link(self.member)
+        holder = self.hold('lock', Family(), '--hold', '7s', via=link.url)
+        successor = self.successor('lock')
+        if fault == 'frozen':
+            holder.signal(SIGSTOP)
+        else:
+            link.cut()
+        self.assert_starts_alone(successor)
 
     def test_a_job_that_is_stopping_is_killed_when_its_holder_is_cut_off(self):
         family = Family()

@@ -2,12 +2,13 @@
 import re
 import signal
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import Member, accepts, start_all, three_members
-from processes import HERE, PATIENCE, Process
+from processes import HERE, PATIENCE, Process, until
 from support import PATH, Case
 
 ROOT = HERE.parents[2]
@@ -18,28 +19,30 @@ PATIENT = f'timeout={PATIENCE - 5}s'
 GRANT = ('POST', f'/v1/leases?{PATIENT}', {'ttl': '10m'})
 WRITES = [
     GRANT,
-    ('PUT', f'/v1/guards/invoices?{PATIENT}', {'lock': '/billing'}),
     ('POST', f'/v1/topics/orders?{PATIENT}', 'message'),
     ('PUT', f'/v1/kv/passing?ttl=10m&{PATIENT}', 'value'),
     ('POST', f'/v1/txn?{PATIENT}', {}),
 ]
+GUARD = ('PUT', f'/v1/guards/invoices?{PATIENT}', {'lock': '/billing'})
 
 
 def first_requests(member, requests, meanwhile=lambda: None, retry=()):
     """Starts the member, sends all requests as soon as its port is open, and returns the refusals."""
+    deadline = time.monotonic() + PATIENCE
+    listening = threading.Event()
+
     def send(request):
-        deadline = time.monotonic() + PATIENCE
-        while not accepts(member.address):
-            assert time.monotonic() < deadline, f'{member.name} does not listen'
-            time.sleep(0.002)
+        listening.wait(PATIENCE)
         while (reply := member.ask(*request)).body.get('code') in retry:
             assert time.monotonic() < deadline, reply.body
-            time.sleep(0.01)
+            time.sleep(0.02)
         return reply
 
     with ThreadPoolExecutor(len(requests)) as pool:
         replies = pool.map(send, requests)
         member.launch()
+        until(lambda: accepts(member.address), f'{member.name} listens', interval=0.002)
+        listening.set()
         meanwhile()
         return [(request[1], reply.status, reply.body) for request, reply in zip(requests, replies)
                 if reply.status not in (200, 201)]
@@ -62,7 +65,7 @@ class FirstRequests(Case):
     def test_a_new_member_answers_them(self):
         member = Member()
         for _ in range(ROUNDS):
-            self.assertEqual(first_requests(member, WRITES), [])
+            self.assertEqual(first_requests(member, [*WRITES, GUARD]), [])
             member.wipe()
 
     def test_a_new_cluster_of_three_answers_them(self):

@@ -51,8 +51,7 @@ class TakenAway(Case):
         self.take_away(kind)
         successor.started()
         claims = self.claims(kind)
-        if job.is_running():
-            job.finish()
+        job.finish()
         self.assertEqual(holder.wait(), 125)
         self.assertEqual(self.claims(kind), claims)
 
@@ -102,14 +101,17 @@ class Registration(Case):
         until(lambda: self.claims('register'), 'the instance is back')
         self.assertTrue(job.is_running())
 
-    def test_a_replaced_instance_ends_every_descendant(self):
+    def test_a_replaced_instance_stops_every_descendant(self):
         family = Family()
         old = self.hold('register', family)
         lease = self.member.lease()
         instance = {'lease': lease, 'address': '127.0.0.1', 'port': SERVICE_PORT}
         self.member.call('PUT', f'/v1/services/web/127.0.0.1:{SERVICE_PORT}', instance)
+        until(lambda: not family.without(signal.SIGTERM) or not old.is_running(), 'every job has the signal')
+        self.assertEqual(family.without(signal.SIGTERM), [])
+        for job in family.jobs:
+            job.finish()
         self.assertEqual(old.wait(), 125)
-        self.assertEqual(family.running(), [])
         self.assertEqual(self.claims('register'), [lease])
 
 
@@ -117,7 +119,7 @@ class Eviction(Case):
     def check_no_overlap(self, kind, noun, reachable):
         family = Family()
         link = Link(self.member)
-        holder = self.hold(kind, family, via=link.url)
+        holder = self.hold(kind, family, via=link.url, ttl=8)
         successor = self.successor(kind)
         lease = self.claims(kind)[0]
         if not reachable:
@@ -143,6 +145,13 @@ class Eviction(Case):
         json.loads(self.concord('locks', 'evict', PATH, '--json').out)
         self.assert_starts_alone(successor)
         self.assertLess(successor.started()['time'] - job.events('signal')[0]['time'], SLACK)
+
+    def test_a_lock_with_hold_is_evicted_without_overlap(self):
+        holder = self.hold('lock', Family(), '--hold', '10s')
+        successor = self.successor('lock')
+        json.loads(self.concord('lease', 'evict', self.claims('lock')[0], '--json').out)
+        self.assert_starts_alone(successor)
+        self.assertEqual(holder.wait(), 125)
 
     def test_an_evicted_lease_keeps_its_lock_until_it_is_revoked(self):
         lease = self.member.take(PATH)

@@ -7,7 +7,7 @@ from processes import Job, throughout, until
 from support import EXCLUSIVE, LOCKS, LONG_TTL, PATH, SLACK, TTL, Case, each
 
 # A holder outlasts the rebuild with this TTL, so that it meets the new cluster.
-REBUILD_TTL = 15
+REBUILD_TTL = 24
 OTHER_CLUSTER = '(other|different|rebuilt|new)[ _]cluster'
 GAP = 'no longer kept|compacted|cluster'
 

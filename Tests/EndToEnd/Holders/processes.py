@@ -13,12 +13,12 @@ HERE = Path(__file__).resolve().parent
 PATIENCE = 30
 
 
-def until(condition, what, interval=0.05):
+def until(condition, what):
     """Returns the first true result of `condition`."""
     deadline = time.monotonic() + PATIENCE
     while not (result := condition()):
         assert time.monotonic() < deadline, f'timed out waiting until {what}'
-        time.sleep(interval)
+        time.sleep(0.05)
     return result
 
 

@@ -2,13 +2,12 @@
 import re
 import signal
 import subprocess
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import Member, accepts, start_all, three_members
-from processes import HERE, PATIENCE, Process, until
+from cluster import Member, start_all, three_members
+from processes import HERE, PATIENCE, Process
 from support import PATH, Case
 
 ROOT = HERE.parents[2]
@@ -29,20 +28,22 @@ GUARD = ('PUT', f'/v1/guards/invoices?{PATIENT}', {'lock': '/billing'})
 def first_requests(member, requests, meanwhile=lambda: None, retry=()):
     """Starts the member, sends all requests as soon as its port is open, and returns the refusals."""
     deadline = time.monotonic() + PATIENCE
-    listening = threading.Event()
 
     def send(request):
-        listening.wait(PATIENCE)
-        while (reply := member.ask(*request)).body.get('code') in retry:
-            assert time.monotonic() < deadline, reply.body
+        while time.monotonic() < deadline:
+            try:
+                reply = member.ask(*request)
+            except ConnectionRefusedError:
+                time.sleep(0.001)
+                continue
+            if reply.body.get('code') not in retry:
+                return reply
             time.sleep(0.02)
-        return reply
+        raise AssertionError(f'{member.name} does not serve')
 
     with ThreadPoolExecutor(len(requests)) as pool:
         replies = pool.map(send, requests)
         member.launch()
-        until(lambda: accepts(member.address), f'{member.name} listens', interval=0.002)
-        listening.set()
         meanwhile()
         return [(request[1], reply.status, reply.body) for request, reply in zip(requests, replies)
                 if reply.status not in (200, 201)]
@@ -64,8 +65,14 @@ class FirstRequests(Case):
 
     def test_a_new_member_answers_them(self):
         member = Member()
+        for request in *WRITES, GUARD, *[GRANT] * ROUNDS:
+            self.assertEqual(first_requests(member, [request]), [])
+            member.wipe()
+
+    def test_a_new_member_does_not_blame_the_feature_level(self):
+        member = Member()
         for _ in range(ROUNDS):
-            self.assertEqual(first_requests(member, [*WRITES, GUARD]), [])
+            self.assertEqual(first_requests(member, [*WRITES, GUARD], retry=NO_CLUSTER_YET), [])
             member.wipe()
 
     def test_a_new_cluster_of_three_answers_them(self):

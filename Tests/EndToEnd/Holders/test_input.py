@@ -125,9 +125,10 @@ class Parameters(Refusing):
 
     def test_bad_command_lines_name_the_mistake(self):
         for words, mistake in [(['locks', 'show'], 'PATH'), (['locks', 'release'], 'PATH'),
-                               (['locks', 'evict'], 'PATH'), (['lease', 'evict', 'mine'], 'mine')]:
+                               (['locks', 'evict'], 'PATH'), (['lease', 'evict'], 'LEASE')]:
             self.assertIn(mistake, self.concord(*words, code=2).err)
         self.assertIn('invalid_path', self.concord('locks', 'evict', '/a//b', code=1).err)
+        self.assertIn('hexadecimal', self.concord('lease', 'evict', 'mine', code=1).err)
         waiter = self.contend('elect', ['true'], '--wait', 'soon')
         self.assertIn(waiter.wait(), (2, 125))
         self.assertIn('soon', waiter.err)

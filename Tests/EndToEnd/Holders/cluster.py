@@ -161,6 +161,7 @@ class Link:
         self.whole.set()
         self.last_words = None
         self.servers = []
+        self.used = threading.Event()
         threading.Thread(target=self.accept, daemon=True).start()
 
     def cut(self):
@@ -184,6 +185,7 @@ class Link:
             threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
 
     def serve(self, client):
+        self.used.set()
         self.whole.wait()
         with client, contextlib.suppress(OSError), socket.create_connection(self.target) as server:
             self.servers.append(server)

@@ -1,15 +1,18 @@
 """--wait, --hold, and waiters whose connections break."""
 import contextlib
 import os
+import threading
 import time
 from signal import SIGKILL, SIGTERM
 
-from cluster import HAProxy, Member, start_all, three_members, urls
-from processes import Job, throughout
-from support import EXCLUSIVE, PATH, SLACK, TTL, Case, each
+from cluster import HAProxy, Link, Member, start_all, three_members, urls
+from processes import PATIENCE, Job, throughout
+from support import EXCLUSIVE, PATH, SLACK, TTL, WORDS, Case, each
 
 # Longer than the default of --timeout.
 LONG_WAIT = 12
+# Milliseconds between the arrival of a grant and the time at which its holder gives it up.
+LEADS = (1500, 1000, 500, 100, 30, 10, 0, -200)
 
 
 class Wait(Case):
@@ -24,6 +27,23 @@ class Wait(Case):
         self.member.start()
         job.finish()
         self.assertEqual(waiter.wait(), 0)
+
+    @each(EXCLUSIVE)
+    def test_a_lease_that_is_granted_late_is_not_lost_at_once(self, kind):
+        """The TTL counts from the first attempt, so a grant may arrive with almost no time left."""
+        def start(delay):
+            link = Link(self.member)
+            link.cut()
+            words = [f'{PATH}{delay}' if word == PATH else word for word in WORDS[kind]]
+            waiter = self.spawn(*words, '--ttl', f'{TTL}s', '--wait', '5m', '--', 'sleep', str(TTL), via=link.url)
+            self.assertTrue(link.used.wait(PATIENCE))
+            threading.Timer(delay / 1000, link.heal).start()
+            return waiter
+
+        self.member.start()
+        deadline = TTL * 1000 * 4 // 5
+        waiters = {delay: start(delay) for delay in (deadline - lead for lead in LEADS)}
+        self.assertEqual({delay: it.err for delay, it in waiters.items() if it.wait() or 'lease' in it.err}, {})
 
     @each(EXCLUSIVE)
     def test_the_wait_for_an_absent_cluster_ends(self, kind):

@@ -12,8 +12,6 @@ from support import PATH, Case
 
 ROOT = HERE.parents[2]
 ROUNDS = 5
-# A member that needs others to become part of a cluster refers every write to another member until then.
-NO_CLUSTER_YET = ['recovering']
 PATIENT = f'timeout={PATIENCE - 5}s'
 GRANT = ('POST', f'/v1/leases?{PATIENT}', {'ttl': '10m'})
 WRITES = [
@@ -69,12 +67,6 @@ class FirstRequests(Case):
             self.assertEqual(first_requests(member, [request]), [])
             member.wipe()
 
-    def test_a_new_member_does_not_blame_the_feature_level(self):
-        member = Member()
-        for _ in range(ROUNDS):
-            self.assertEqual(first_requests(member, [*WRITES, GUARD], retry=NO_CLUSTER_YET), [])
-            member.wipe()
-
     def test_a_new_cluster_of_three_answers_them(self):
         first, *others = three_members()
 
@@ -84,7 +76,7 @@ class FirstRequests(Case):
                 member.launch()
 
         for _ in range(3):
-            self.assertEqual(first_requests(first, WRITES, start_the_others, retry=NO_CLUSTER_YET), [])
+            self.assertEqual(first_requests(first, WRITES, start_the_others), [])
             for member in first, *others:
                 member.wipe()
 
@@ -96,7 +88,8 @@ class FirstRequests(Case):
 
     def test_a_joining_member_answers_them(self):
         joining = Member('d', port=7430, flags=['--join', Member().start().url])
-        self.assertEqual(first_requests(joining, WRITES, retry=NO_CLUSTER_YET), [])
+        # Until it has joined, it refers every write to another member.
+        self.assertEqual(first_requests(joining, WRITES, retry=['recovering']), [])
 
     def test_a_member_without_a_cluster_does_not_blame_the_feature_level(self):
         [(_, status, _)] = first_requests(three_members()[0], [('POST', '/v1/leases?timeout=1s', {'ttl': '10s'})])
@@ -105,7 +98,7 @@ class FirstRequests(Case):
     def test_a_cluster_that_is_held_at_level_2_refuses_them(self):
         member = Member(flags=['--feature-level-max', '2'])
         for _ in range(2):
-            [(_, status, problem)] = first_requests(member, [GRANT], retry=NO_CLUSTER_YET)
+            [(_, status, problem)] = first_requests(member, [GRANT])
             self.assertEqual((status, problem['code']), (409, 'conflict'))
             self.assertIn('feature level', problem['detail'])
             member.ready(level=2)

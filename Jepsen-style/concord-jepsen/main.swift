@@ -7,6 +7,7 @@ let arguments = Array(CommandLine.arguments.dropFirst())
 // Trials launch this program again for the clients that they freeze or kill.
 if let holder = LockHolder(arguments) { exit(holder.run()) }
 if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
+if let job = LibraryJob(arguments) { exit(await job.run()) }
 if let worker = QueueWorker(arguments) { exit(await worker.run()) }
 let code = await Jepsen.run(arguments, environment: ProcessInfo.processInfo.environment) {
     await TrialCommand($0).run()

@@ -19,7 +19,8 @@ import Testing
         #expect(Set(quick + ["clock"]) == listed)
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
-        #expect(Set(Dictionary(grouping: singles, by: \.workload).values.map(\.count)) == [3])
+        let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
+        #expect(Set(counts.filter { $0.key != "jobs" }.values) == [3] && counts["jobs"] == 16)
     }
 
     @Test func `the seed decides the forty different pairs`() {
@@ -28,7 +29,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("80", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("98", []), ("upgrade", []),
+        ("jobs-release", ["80"]),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {
         let outcome = SuiteCommand(try parse("suite full --seed 1 --dry-run --only \(only)")).run()
@@ -42,6 +44,15 @@ import Testing
         #expect(!runs.contains { $0.workload == "zookeeper" && $0.nemeses.contains("upgrade") })
         let outcome = RunCommand(try parse("run --workload zookeeper --nemesis upgrade")).run()
         #expect(outcome.code == .usage && outcome.error.contains("old builds"))
+    }
+
+    @Test func `the faults of jobs run with no other workload`() throws {
+        let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) }.filter { $0.workload != "jobs" }
+        #expect(!runs.contains { $0.nemeses.contains { ["release", "freeze", "proxy", "rebuild"].contains($0) } })
+        for flags in ["--nemesis release", "--shapes timeout"] {
+            let outcome = RunCommand(try parse("run --workload lock \(flags)")).run()
+            #expect(outcome.code == .usage && outcome.error.contains("needs the workload 'jobs'"))
+        }
     }
 
     @Test(arguments: 3...9) func `in a ring each member reaches a majority of its own`(count: Int) {

@@ -13,6 +13,7 @@ struct CheckResult {
     let subject: String
     let verdict: Verdict
     let seconds: Double
+    private(set) var summary: String?
 
     /// Larger files are rejected because the whole history is held in memory.
     static let fileBytesMax = 4 << 30
@@ -38,6 +39,7 @@ struct CheckResult {
         subject = name
         verdict = workload.check(history, limits: CheckLimits(seconds: seconds))
         self.seconds = (ContinuousClock.now - start) / .seconds(1)
+        summary = workload.summary(of: history)
     }
 
     private static func history(in file: String) throws(CheckError) -> History {

@@ -9,7 +9,8 @@ enum Report {
         let processes = Set(history.operations.map(\.process)).count
         let what = "\(history.operations.count) operations of \(processes) processes, \(history.format.rawValue)"
         let time = String(format: "%.3f s", result.seconds)
-        let head = "\(file.printable): \(result.verdict.label) as \(result.subject) (\(what), \(time))\n"
+        var head = "\(file.printable): \(result.verdict.label) as \(result.subject) (\(what), \(time))\n"
+        if let summary = result.summary { head += "Covered: \(summary).\n" }
         switch result.verdict {
         case .valid where history.operations.allSatisfy({ $0.outcome != .ok }):
             return head + "No client operation succeeded, so this history is trivially valid and shows nothing.\n"

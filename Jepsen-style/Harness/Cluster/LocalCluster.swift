@@ -120,8 +120,12 @@ package final class LocalCluster: Sendable {
     /// Starts a client process that, like the members, is killed when the harness exits.
     /// - Parameter arguments: one of them must contain the cluster's directory, by which the reaper recognises it.
     package func startClient(_ program: String, _ arguments: [String]) throws -> Process {
+        try startClient(program, arguments, log: .standardError)
+    }
+
+    func startClient(_ program: String, _ arguments: [String], log: FileHandle) throws -> Process {
         let process = Process()
-        reaper.prepare(process, program, arguments, log: .standardError)
+        reaper.prepare(process, program, arguments, log: log)
         try process.run()
         return process
     }

@@ -24,10 +24,11 @@ enum Machine {
     /// Runs a program to its end and returns its output.
     @discardableResult
     static func run(_ name: String, _ arguments: [String]) throws -> String {
-        guard let path = program(name) else { throw RunError("\(name) is not installed") }
+        guard let path = name.hasPrefix("/") ? name : program(name) else { throw RunError("\(name) is not installed") }
         let (process, pipe) = (Process(), Pipe())
         process.executableURL = URL(fileURLWithPath: path)
         process.arguments = arguments
+        process.environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("CONCORD_") }
         process.standardOutput = pipe
         process.standardError = pipe
         try process.run()

@@ -3,7 +3,7 @@ import Foundation
 /// A helper process that kills the members and client processes if the harness itself is killed.
 ///
 /// It reads from a pipe that only the harness keeps open. Each member writes its process ID to the pipe before it execs
-/// the server, so no member is missed, whenever the harness dies.
+/// the server, so no member is missed, whenever the harness dies. The processes of jobs are found by a variable.
 final class MemberReaper: Sendable {
     /// The script ignores terminal signals and detects the harness's exit by the pipe closing.
     private static let script = """
@@ -14,6 +14,13 @@ final class MemberReaper: Sendable {
             grep -qF -e "${1%/}/" "/proc/$member/cmdline" "/proc/$member/environ" 2>/dev/null || continue
             kill -KILL "$member"
             rm -f "/dev/shm/faketime_shm_$member" "/dev/shm/sem.faketime_sem_$member"
+        done
+        for scan in 1 2 3; do
+            for file in $(grep -lsF -e "\(JobHolder.marker)=${1%/}/" /proc/[0-9]*/environ); do
+                file=${file%/environ}
+                kill -KILL "${file#/proc/}"
+            done
+            sleep 0.1
         done
         """
 

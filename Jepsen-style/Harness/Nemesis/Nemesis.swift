@@ -44,15 +44,18 @@ final class FaultContext: Sendable {
     let cluster: LocalCluster
     let recorder: HistoryRecorder
     let options: RunOptions
+    /// It is `nil` unless the workload is `jobs`.
+    let jobs: JobSite?
     let end = RunSignal()
     let start = ContinuousClock.now
     /// Held from the destruction of a member's data until its recovery, since only a minority may lose data.
     private let dataLoss = NSLock()
 
-    init(cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions) {
+    init(cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions, jobs: JobSite?) {
         self.cluster = cluster
         self.recorder = recorder
         self.options = options
+        self.jobs = jobs
     }
 
     /// Injects faults until `end` is set, and heals the last one before returning.

@@ -4,6 +4,10 @@ struct NemesisKind: Sendable {
         case fakeClock, faultyDisk, prlimit, concord, oldServer
         /// The other members must be a quorum, because the fault destroys one member's data.
         case spareMember
+        /// The fault applies only to the workload `jobs`.
+        case jobs
+        /// The holders of that workload must reach the members through proxies.
+        case holderProxy
     }
 
     let name: String
@@ -50,11 +54,26 @@ struct NemesisKind: Sendable {
         .init("membership", MembershipNemesis(), "a member is removed and a new one joins", .concord, .spareMember),
         .init("restart", RestartNemesis(), "a rolling restart with SIGTERM"),
         .init("upgrade", UpgradeNemesis(), "rolling upgrades and downgrades", .concord, .oldServer),
+        .init("release", TakingNemesis.release, "jobs: an operator releases a held lock", .jobs),
+        .init("revoke", TakingNemesis.revoke, "jobs: an operator revokes a holder's lease", .jobs),
+        .init("delete", TakingNemesis.delete, "jobs: an operator deletes the nodes of held permits", .jobs),
+        .init("evict", TakingNemesis.evict, "jobs: an operator evicts a holder", .jobs),
+        .init("wrapper-term", HolderNemesis.terminate, "jobs: SIGTERM to a holder's first process", .jobs),
+        .init("wrapper-int", HolderNemesis.interrupt, "jobs: SIGINT to a holder's first process", .jobs),
+        .init("wrapper-kill", HolderNemesis.kill, "jobs: SIGKILL to a holder's first process", .jobs),
+        .init("wrapper-stop", HolderNemesis.stop, "jobs: SIGSTOP to concord, but not to its job", .jobs),
+        .init("freeze", HolderNemesis.freeze, "jobs: SIGSTOP to all processes of a holder", .jobs),
+        .init("proxy", ProxyNemesis(), "jobs: a proxy cuts holders off or times out", .jobs, .holderProxy),
+        .init(
+            "rebuild", RebuildNemesis.rebuild, "jobs: an empty cluster takes over", .jobs, .holderProxy, .spareMember),
+        .init("restore", RebuildNemesis.restore, "jobs: the same, with a raised revision", .jobs, .spareMember),
     ]
 
     static let names = all.map(\.name)
 
     var destroysData: Bool { needs.contains(.spareMember) }
+
+    var isForJobs: Bool { needs.contains(.jobs) }
 
     /// Returns the reason why this fault must be skipped, if any.
     /// - Parameter adapter: `nil` for Concord.
@@ -68,7 +87,7 @@ struct NemesisKind: Sendable {
             case .faultyDisk where MemberDisk.compiler == nil: return "needs a C compiler (apt install gcc)"
             case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
             case .prlimit where Machine.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
-            case .concord where adapter != nil: return "works only with Concord"
+            case .concord where adapter != nil, .jobs where adapter != nil: return "works only with Concord"
             case .oldServer where !hasOldServer: return "needs --old-concordd"
             case .spareMember where membersCount < 3: return "needs three members"
             default: continue

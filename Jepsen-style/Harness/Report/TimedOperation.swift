@@ -50,8 +50,11 @@ struct TimedOperation {
 
     var latency: Double? { kind == .delivery ? nil : end.map { $0 - start } }
 
-    /// Whether the operation went to a resource outside the cluster, so that its success says nothing about recovery.
-    var isExternal: Bool { recorded.function == "fenced-write" && recorded.argument["lock"] == nil }
+    /// Whether the operation was no request to the cluster, so that its success says nothing about recovery.
+    var isExternal: Bool {
+        recorded.function == "fenced-write" && recorded.argument["lock"] == nil
+            || ["fault", "strike", "outage"].contains(recorded.function)
+    }
 
     var request: String {
         var words = [recorded.function]

@@ -39,20 +39,26 @@ package final class HistoryRecorder: Sendable {
     /// Nanoseconds since the start of the run, including time that the machine was suspended.
     var time: Int64 { Int64((ContinuousClock.now - start) / .nanoseconds(1)) }
 
-    package func record(_ event: HistoryEvent) {
-        state.withLock { state in
-            var event = event
-            event.time = time
-            state.text += event.line
-            switch event.kind {
-            case .invoke: break
-            case .ok where RecordedOperation.deliveryFunctions.contains(event.function): state.counts.deliveries += 1
-            case .ok: state.counts.ok += 1
-            case .fail: state.counts.failed += 1
-            case .info: state.counts.unknown += 1
-            }
-            if state.text.utf8.count >= Self.bufferBytes { flush(&state) }
+    /// An event without a time gets the current one.
+    package func record(_ event: HistoryEvent) { state.withLock { append(event, &$0) } }
+
+    /// Records events with no other between them.
+    func record(_ events: [HistoryEvent]) {
+        state.withLock { state in for event in events { append(event, &state) } }
+    }
+
+    private func append(_ event: HistoryEvent, _ state: inout State) {
+        var event = event
+        event.time = event.time ?? time
+        state.text += event.line
+        switch event.kind {
+        case .invoke: break
+        case .ok where RecordedOperation.deliveryFunctions.contains(event.function): state.counts.deliveries += 1
+        case .ok: state.counts.ok += 1
+        case .fail: state.counts.failed += 1
+        case .info: state.counts.unknown += 1
         }
+        if state.text.utf8.count >= Self.bufferBytes { flush(&state) }
     }
 
     /// Records a nemesis event, which checkers ignore.

@@ -22,10 +22,11 @@ package struct RunCommand {
             guard skipped.isEmpty || !options.nemeses.isEmpty else {
                 throw RunError("no fault can be injected: " + skipped.joined(separator: "; "))
             }
+            if workload is JobsWorkload { _ = try Self.program("concord", at: options.tool) }
             let directory = try Self.store(arguments, name: options.name)
             for line in skipped { StandardStream.error.write("skipped     \(line.printable)\n") }
             var report = try TrialRun(options, target: target, workload: workload, directory: directory).run()
-            report.skipped = skipped
+            report.skipped = skipped + report.skipped
             do {
                 try report.write()
                 try RunPage.write(directory: directory)
@@ -47,6 +48,15 @@ package struct RunCommand {
         guard workload != "zookeeper" || !names.contains("upgrade") else {
             throw RunError("the workload 'zookeeper' cannot run with 'upgrade', because old builds do not support it")
         }
+        if workload != "jobs" {
+            if let kind = NemesisKind.all.first(where: { $0.isForJobs && names.contains($0.name) }) {
+                throw RunError("the fault '\(kind.name)' needs the workload 'jobs'")
+            }
+            guard arguments[RunDeclaration.shapes] == nil else { throw RunError("--shapes needs the workload 'jobs'") }
+        }
+        guard !names.contains("upgrade") || !names.contains("rebuild") && !names.contains("restore") else {
+            throw RunError("'upgrade' cannot be combined with a fault that replaces the cluster")
+        }
         let clientsCount = arguments[RunDeclaration.clients] ?? RunOptions.defaultClients(of: workload)
         guard clientsCount >= Workloads.clientsMin(workload) else {
             throw RunError("the workload '\(workload)' needs at least \(Workloads.clientsMin(workload)) clients")
@@ -57,7 +67,8 @@ package struct RunCommand {
             membersCount: arguments[RunDeclaration.members], clientsCount: clientsCount,
             rate: arguments[RunDeclaration.rate], operationsMin: arguments[RunDeclaration.operationsMin],
             checkSeconds: arguments[JepsenDeclaration.seconds],
-            program: arguments[RunDeclaration.program], oldProgram: try Self.oldServer(arguments))
+            program: arguments[RunDeclaration.program], oldProgram: try Self.oldServer(arguments),
+            tool: arguments[RunDeclaration.tool], shapes: arguments[RunDeclaration.shapes])
     }
 
     static func seed(_ arguments: ParsedArguments) -> UInt64 {
@@ -86,10 +97,13 @@ package struct RunCommand {
 
     /// Returns the path of the server binary to test.
     /// - Parameter path: the value of `--concordd`, if given.
-    package static func server(_ path: String?) throws -> String {
-        let program = try path ?? besideThisProgram("concordd")
+    package static func server(_ path: String?) throws -> String { try program("concordd", at: path) }
+
+    /// - Parameter path: the value of the flag that has the program's name, if given.
+    static func program(_ name: String, at path: String?) throws -> String {
+        let program = try path ?? besideThisProgram(name)
         guard FileManager.default.isExecutableFile(atPath: program) else {
-            throw RunError("there is no program '\(program)': build it, or say where it is with --concordd")
+            throw RunError("there is no program '\(program)': build it, or say where it is with --\(name)")
         }
         return URL(fileURLWithPath: program).path
     }

@@ -24,8 +24,14 @@ enum RunDeclaration {
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "How many members.")
     static let program = OptionalFlag(
         "concordd", .path("PATH"), help: "The server to test; by default the one beside this program.")
+    static let tool = OptionalFlag(
+        "concord", .path("PATH"),
+        help: "The tool that runs the workload 'jobs'; by default the one beside this program.")
+    static let shapes = OptionalFlag(
+        "shapes", .list(of: .name(of: JobShape.allCases.map(\.rawValue))),
+        help: "The shapes of job in the workload 'jobs', such as timeout,python; by default all.")
     static let clients = OptionalFlag(
-        "clients", .integer(in: 1...200), help: "How many clients; by default 10, or 30 for mix.")
+        "clients", .integer(in: 1...200), help: "How many clients; by default 10, 22 for jobs, or 30 for mix.")
     static let rate = Flag(
         "rate", .integer(in: 1...100_000), default: "400",
         help: "Operations per second, across all clients.")
@@ -43,7 +49,8 @@ enum RunDeclaration {
             'concord-jepsen list' shows the workloads and faults. Faults that this machine cannot do are skipped.
             """,
         flags: [
-            workload, nemesis, time, seed, store, target, members, program, oldProgram, clients, rate, operationsMin,
+            workload, nemesis, time, seed, store, target, members, program, oldProgram, tool, shapes, clients, rate,
+            operationsMin,
             JepsenDeclaration.seconds,
         ],
         examples: [

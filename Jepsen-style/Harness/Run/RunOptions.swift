@@ -16,8 +16,13 @@ struct RunOptions: Sendable {
     /// The values of `--concordd` and `--old-concordd`.
     var program: String?
     var oldProgram: String?
+    /// The values of `--concord` and `--shapes`, for the workload `jobs`.
+    var tool: String?
+    var shapes: [String]?
 
-    static func defaultClients(of workload: String) -> Int { max(10, Workloads.clientsMin(workload) * 3 / 2) }
+    static func defaultClients(of workload: String) -> Int {
+        workload == "jobs" ? JobLock.seats.count : max(10, Workloads.clientsMin(workload) * 3 / 2)
+    }
 
     /// For example, `lock-kill+ring`.
     var name: String { "\(workload)-\(nemeses.isEmpty ? "none" : nemeses.joined(separator: "+"))" }
@@ -37,17 +42,14 @@ struct RunOptions: Sendable {
             "seconds": checkSeconds == 60 ? nil : "\(checkSeconds)",
             "concordd": program,
             "old-concordd": nemeses.contains("upgrade") ? oldProgram : nil,
+            "concord": workload == "jobs" ? tool : nil,
+            "shapes": shapes?.joined(separator: ","),
         ]
         return ["run"] + flags.flatMap { flag, value in value.map { ["--\(flag)", $0] } ?? [] }
     }
 
     /// The same, quoted for a shell.
-    var command: String {
-        (["concord-jepsen"] + arguments).map { word in
-            let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_.,/+".contains($0) }
-            return isPlain ? word : "'\(word.replacingOccurrences(of: "'", with: "'\\''"))'"
-        }.joined(separator: " ")
-    }
+    var command: String { (["concord-jepsen"] + arguments).shellLine }
 
     var kinds: [NemesisKind] { NemesisKind.all.filter { nemeses.contains($0.name) } }
 
@@ -64,5 +66,15 @@ struct RunOptions: Sendable {
             nemeses.removeAll { $0 == kind.name }
         }
         return skipped
+    }
+}
+
+extension [String] {
+    /// The words, quoted for a shell.
+    var shellLine: String {
+        map { word in
+            let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_.,/+".contains($0) }
+            return isPlain ? word : "'\(word.replacingOccurrences(of: "'", with: "'\\''"))'"
+        }.joined(separator: " ")
     }
 }

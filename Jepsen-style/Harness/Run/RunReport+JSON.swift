@@ -26,7 +26,7 @@ extension RunReport {
             "started": .text(started.ISO8601Format()), "command": .text(options.command),
             "began": .int(began), "ended": .int(ended), "verdict": .text(label.lowercased()), "operations": operations,
             "faults": .list(faults.map(Self.document)), "skipped": Self.list(skipped), "problems": Self.list(problems),
-            "failures": Self.list(reasons), "violation": violation,
+            "failures": Self.list(reasons), "violation": violation, "summary": summary.map(HistoryValue.text),
         ])
         try Data((document.json + "\n").utf8).write(to: URL(fileURLWithPath: directory + "/run.json"), options: .atomic)
     }

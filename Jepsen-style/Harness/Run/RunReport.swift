@@ -16,6 +16,7 @@ struct RunReport {
     var skipped: [String] = []
     var verdict = Verdict.unknown("the history was not checked")
     var history: History?
+    var summary: String?
     /// Cluster failures that the history does not show, such as members that crashed or did not recover.
     var problems: [String] = []
     /// Harness failures that make the run inconclusive.
@@ -40,6 +41,7 @@ struct RunReport {
 
             """
         if counts.deliveries > 0 { text += "deliveries  \(counts.deliveries)\n" }
+        if let summary { text += "covered     \(summary)\n" }
         if counts.faults.isEmpty { text += "faults      none\n" }
         for (name, count) in counts.faults.sorted(by: { $0.key < $1.key }) {
             let effects = faults.filter { $0.name == name }.compactMap(\.effect)

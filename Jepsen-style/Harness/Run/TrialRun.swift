@@ -13,28 +13,35 @@ struct TrialRun {
     private let cluster: LocalCluster
     private let recorder: HistoryRecorder
     private let workload: any Workload
+    private let jobs: JobSite?
 
     init(_ options: RunOptions, target: any Target, workload: any Workload, directory: String) throws {
         self.options = options
         self.directory = directory
-        self.workload = workload
         let needs = options.kinds.flatMap(\.needs)
         cluster = try LocalCluster(
             options.membersCount, target: target, directory: directory,
             clock: needs.contains(.fakeClock) ? MemberClock() : nil, hasFaultyDisks: needs.contains(.faultyDisk))
         recorder = try HistoryRecorder(path: directory + "/history.jsonl")
+        jobs =
+            workload is JobsWorkload
+            ? try JobSite(options, cluster: cluster, recorder: recorder, directory: directory) : nil
+        self.workload = jobs.map(JobsWorkload.init) ?? workload
         guard needs.contains(.oldServer) else { return }
         for index in cluster.addresses.indices { cluster.configure(index) { $0.program = options.oldProgram } }
     }
 
     func run() -> RunReport {
-        Interruption.install { [cluster, recorder, directory] in
+        Interruption.install { [cluster, recorder, directory, jobs] in
+            jobs?.end()
             cluster.end()
             cluster.removeFiles(includingData: true)
             _ = recorder.finish()
             StandardStream.error.write("interrupted; the history so far is in \(directory)/history.jsonl\n")
         }
         var report = RunReport(options: options, directory: directory, target: cluster.target.name)
+        report.skipped = jobs?.programs.skipped ?? []
+        for line in report.skipped { StandardStream.error.write("skipped     \(line)\n") }
         do {
             try start()
             exercise(&report)
@@ -42,6 +49,7 @@ struct TrialRun {
             report.problems = cluster.unexpectedEnds + report.problems
             check(&report)
         } catch {
+            jobs?.end()
             cluster.end()
             report.failures += ["\(error)"] + cluster.unexpectedEnds
         }
@@ -110,6 +118,7 @@ struct TrialRun {
         report.ended = recorder.time
         clients.join()
         report.problems += workload.problems
+        report.failures += jobs?.end() ?? []
     }
 
     private func client(_ index: Int) -> WorkloadClient {
@@ -143,7 +152,7 @@ struct TrialRun {
     /// - Returns: the nemeses that failed.
     private func runNemeses() -> [(name: String, error: any Error)] {
         let threads = RunThreads()
-        let context = FaultContext(cluster: cluster, recorder: recorder, options: options)
+        let context = FaultContext(cluster: cluster, recorder: recorder, options: options, jobs: jobs)
         let errors = Mutex<[(name: String, error: any Error)]>([])
         for (number, kind) in NemesisKind.all.enumerated() where options.nemeses.contains(kind.name) {
             threads.start("nemesis \(kind.name)") {
@@ -177,6 +186,7 @@ struct TrialRun {
                 file: directory + "/history.jsonl", workload: workload, name: options.workload,
                 seconds: options.checkSeconds)
             (report.verdict, report.history) = (result.verdict, result.history)
+            report.summary = result.summary
         } catch {
             report.failures.append("the history could not be read: \(error.message)")
         }

@@ -46,7 +46,8 @@ package struct SuiteCommand {
                 clientsCount: RunOptions.defaultClients(of: run.workload),
                 rate: arguments[SuiteDeclaration.rate], operationsMin: arguments[RunDeclaration.operationsMin],
                 checkSeconds: arguments[JepsenDeclaration.seconds],
-                program: arguments[RunDeclaration.program], oldProgram: oldProgram)
+                program: arguments[RunDeclaration.program], oldProgram: oldProgram, tool: arguments[RunDeclaration.tool]
+            )
             return SuiteRunner.Run(number: index + 1, options: options)
         }
         guard let words = arguments[SuiteDeclaration.only] else { return runs }

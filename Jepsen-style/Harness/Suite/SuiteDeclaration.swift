@@ -17,18 +17,18 @@ enum SuiteDeclaration {
     static let command = CommandDeclaration(
         "suite", summary: "Runs every workload and every fault.",
         discussion: """
-            'quick' has 13 short runs. 'full' runs each workload with three faults in turn, and then 40 random pairs \
-            of faults. Each result is printed with the command that repeats it.
+            'quick' has 15 short runs. 'full' runs each workload with three faults in turn, then 40 random pairs of \
+            faults, and then 'jobs' with each of its faults. Each result is printed with the command that repeats it.
             """,
         arguments: [name],
         flags: [
             jobs, only, time, rate, RunDeclaration.operationsMin, dryRun, RunDeclaration.seed, RunDeclaration.store,
             RunDeclaration.target,
-            RunDeclaration.program, RunDeclaration.oldProgram, JepsenDeclaration.seconds,
+            RunDeclaration.program, RunDeclaration.oldProgram, RunDeclaration.tool, JepsenDeclaration.seconds,
         ],
         examples: [
             .init("suite quick", "Everything once"),
-            .init("suite full --jobs 4 --seed 1", "79 runs of a minute, four at a time"),
+            .init("suite full --jobs 4 --seed 1", "97 runs of a minute, four at a time"),
             .init("suite full --only lock,power-all", "The runs with locks or power cuts"),
         ])
 

@@ -17,6 +17,15 @@ package enum SuitePlan {
         "service": "disk-hang halves descriptors", "mix": "kill-one restart", "zookeeper": "kill pause partition",
     ]
 
+    /// The runs of `jobs` come last in both suites. Its faults fit no other workload.
+    private static let quickJobs = [
+        "release delete wrapper-term wrapper-stop proxy restore",
+        "revoke evict wrapper-int wrapper-kill freeze rebuild",
+    ]
+    private static let fullJobs =
+        NemesisKind.all.filter(\.isForJobs).map(\.name)
+        + ["kill", "pause", "partition", "restart", "release revoke kill", "evict freeze partition"]
+
     /// Each fault gets a run of its own. `upgrade` needs a workload that old builds support.
     private static let singles: KeyValuePairs = [
         "register": "leader-alone kill rot", "tree": "kill-all membership upgrade",
@@ -37,17 +46,20 @@ package enum SuitePlan {
         }
         guard suite == "full" else {
             for (workload, faults) in quick { add(workload, faults.split(separator: " ").map(String.init)) }
+            for faults in quickJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
             return runs
         }
         for (workload, faults) in singles {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
-        let workloads = Workloads.names.shuffled(using: &random)
+        let workloads = Workloads.names.filter { $0 != "jobs" }.shuffled(using: &random)
+        let faults = NemesisKind.all.filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
         var pairs: Set<[String]> = []
         while pairs.count < pairsCount {
-            let pair = NemesisKind.names.filter { $0 != "upgrade" }.shuffled(using: &random).prefix(2).sorted()
+            let pair = faults.shuffled(using: &random).prefix(2).sorted()
             if pairs.insert(pair).inserted { add(workloads[pairs.count % workloads.count], pair) }
         }
+        for faults in fullJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
         return runs
     }
 }

@@ -10,10 +10,14 @@ package protocol Workload: Sendable {
     func check(_ history: History, limits: CheckLimits) -> Verdict
     /// Violations that the history cannot show.
     var problems: [String] { get }
+    /// Says how much the history has exercised, if its number of operations does not.
+    func summary(of history: History) -> String?
 }
 
 extension Workload {
     package var problems: [String] { [] }
+
+    package func summary(of history: History) -> String? { nil }
 }
 
 extension History {

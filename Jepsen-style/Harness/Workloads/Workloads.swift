@@ -13,15 +13,21 @@ enum Workloads {
         "topic": "publishers and subscribers of one topic",
         "service": "instances are registered, drained, taken over and looked up",
         "zookeeper": "ZooKeeper sessions pipeline ephemeral nodes, move, close or fall silent",
-        "mix": "all but tree and zookeeper, on one cluster",
+        "mix": "all but tree, zookeeper and jobs, on one cluster",
+        "jobs": "real processes run jobs under locks, elections and permits",
     ]
 
     static let names = summaries.map(\.key)
-    private static let mixed = names.filter { !["tree", "zookeeper", "mix"].contains($0) }
+    private static let mixed = names.filter { !["tree", "zookeeper", "mix", "jobs"].contains($0) }
 
     /// Watches and topics need a reader and a writer.
     static func clientsMin(_ name: String) -> Int {
-        name == "mix" ? 2 * mixed.count : name == "watch" || name == "topic" ? 2 : 1
+        switch name {
+        case "mix": 2 * mixed.count
+        case "jobs": JobLock.seats.count
+        case "watch", "topic": 2
+        default: 1
+        }
     }
 
     static func named(_ name: String) -> any Workload {
@@ -38,6 +44,7 @@ enum Workloads {
         case "service": ServiceWorkload()
         case "zookeeper": ZooKeeperWorkload()
         case "mix": MixedWorkload(parts: mixed.map { ($0, named($0)) })
+        case "jobs": JobsWorkload()
         default: RegisterWorkload()
         }
     }

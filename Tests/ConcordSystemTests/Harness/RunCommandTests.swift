@@ -86,11 +86,11 @@ import Testing
         #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)\(outcome.error)")
     }
 
-    /// Returns the processes whose command line contains `path`.
-    private func processes(naming path: String) throws -> [Int32] {
+    /// Returns the processes whose command line, or another of their files in `/proc`, contains `path`.
+    private func processes(naming path: String, in file: String = "cmdline") throws -> [Int32] {
         try FileManager.default.contentsOfDirectory(atPath: "/proc").compactMap { Int32($0) }.filter { process in
             // The process may have exited since `/proc` was listed.
-            let line = try? FileHandle(forReadingAtPath: "/proc/\(process)/cmdline")?.readToEnd()
+            let line = try? FileHandle(forReadingAtPath: "/proc/\(process)/\(file)")?.readToEnd()
             return String(decoding: line ?? Data(), as: UTF8.self).contains(path)
         }
     }
@@ -106,5 +106,22 @@ import Testing
         #expect(kill(paused, SIGSTOP) == 0)
         harness.killAndWait()
         try eventually("all processes of the run end") { try processes(naming: directory).isEmpty }
+    }
+
+    @Test(arguments: [SIGKILL, SIGTERM])
+    func `no job outlives the harness, not even an orphan whose holder is frozen`(signal: Int32) throws {
+        let directory = newDirectory()
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let program = ServerProcess.path.replacing("/concordd", with: "/concord-jepsen")
+        let harness = try ChildProcess(
+            path: program, arguments: ["run", "-w", "jobs", "--shapes", "orphan", "--store", directory])
+        defer { harness.killAndWait() }
+        func holders() throws -> [Int32] { try processes(naming: "JEPSEN_HOLDER=\(directory)/", in: "environ") }
+        try eventually("jobs work", within: 60_000) {
+            try !Set(holders()).isDisjoint(with: processes(naming: "bash\0job\0"))
+        }
+        for process in try holders() { _ = kill(process, SIGSTOP) }
+        for process in try processes(naming: "--store\0\(directory)") { _ = kill(process, signal) }
+        try eventually("all processes of the jobs end", within: 30_000) { try holders().isEmpty }
     }
 }

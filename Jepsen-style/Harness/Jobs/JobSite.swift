@@ -1,0 +1,160 @@
+import ConcordChecker
+import Foundation
+import Synchronization
+
+/// Everything around the cluster in a run of `jobs`: the holders, their resources, and the proxies in between.
+final class JobSite: Sendable {
+    private struct State {
+        var startsByShape: [JobShape: Int] = [:]
+        /// The locks whose jobs a fault is hitting.
+        var claimed: Set<JobLock> = []
+        var failures: [String] = []
+    }
+
+    /// A member that takes longer to answer a read counts as unreachable.
+    private static let probeTime = Duration.milliseconds(250)
+    /// A shape that never worked in this many starts is broken, and not just unlucky.
+    private static let futileStartsMax = 10
+
+    let programs: JobPrograms
+    let ledger: Mutex<JobLedger>
+    /// One for each route, or none if the holders talk to the members directly.
+    let proxies: [HolderProxy]
+    let rebuildsCount = Atomic(0)
+    private let cluster: LocalCluster
+    private let recorder: HistoryRecorder
+    private let directory: String
+    private let log: FileHandle
+    private let state = Mutex(State())
+    private let isOver = RunSignal()
+    private let threads = RunThreads()
+
+    init(_ options: RunOptions, cluster: LocalCluster, recorder: HistoryRecorder, directory: String) throws {
+        self.cluster = cluster
+        self.recorder = recorder
+        self.directory = directory
+        programs = try JobPrograms(options, directory: directory)
+        log = try LocalCluster.appending("\(directory)/holders.log")
+        ledger = Mutex(JobLedger(recorder, stride: options.clientsCount + 1))
+        let routes = options.kinds.contains { $0.needs.contains(.holderProxy) } ? 2 : 0
+        proxies = try (0..<routes).map { _ in try HolderProxy(to: cluster.addresses.map(\.clientPort)) }
+    }
+
+    /// Neighbours share a lock, so one route being cut leaves each lock with a client on the other.
+    static func route(of client: Int) -> Int { client % 2 }
+
+    /// The ID that the first member to answer reports.
+    var clusterID: String? {
+        cluster.addresses.lazy.compactMap {
+            ConcordTarget.get("/v1/cluster", port: $0.clientPort)?.document["cluster_id"]?.text
+        }.first
+    }
+
+    func start() throws {
+        guard let clusterID else { throw RunError("the cluster did not report its ID") }
+        ledger.withLock { $0.admit(clusterID, continuesTokens: true) }
+        threads.start("resources") { [self] in
+            while !isOver.wait(for: .milliseconds(40)) { ledger.withLock { $0.advance() } }
+        }
+        for address in cluster.addresses { threads.start("probe") { self.probe(address) } }
+    }
+
+    /// - Returns: `nil` if the run is over, no shape fits the client's lock, or the process could not be started.
+    func startHolder(for client: WorkloadClient) -> JobHolder? {
+        let lock = JobLock.seats[client.index % JobLock.seats.count]
+        guard let shape = programs.shapes.filter({ $0.fits(lock) }).randomElement(using: &client.random) else {
+            return nil
+        }
+        let ports = proxies.isEmpty ? cluster.addresses.map(\.clientPort) : proxies[Self.route(of: client.index)].ports
+        let number = state.withLock { state in
+            state.startsByShape[shape, default: 0] += 1
+            return state.startsByShape.values.reduce(0, +)
+        }
+        // The reaper kills a holder that starts while the run is being interrupted.
+        guard !isOver.isSet else { return nil }
+        do {
+            let holder = try JobHolder(
+                number, client: client.index, shape,
+                milliseconds: Int.random(in: lock.workMilliseconds, using: &client.random), programs,
+                ports: ports.shuffled(using: &client.random), directory: directory, log: log)
+            ledger.withLock { $0.follow(holder) }
+            return holder
+        } catch {
+            state.withLock { $0.failures = ["a holder could not be started: \(error)"] }
+            return nil
+        }
+    }
+
+    /// Kills all holders and completes the history.
+    /// - Returns: what makes the run inconclusive.
+    @discardableResult
+    func end() -> [String] {
+        state.withLock { state in
+            guard !isOver.isSet else { return state.failures }
+            isOver.set()
+            threads.join()
+            // The history ends first, since killing wrappers and jobs one by one could make overlaps.
+            ledger.withLock { ledger in
+                ledger.advance(isFinal: true)
+                state.failures += ledger.failure.map { [$0] } ?? []
+                for (shape, count) in state.startsByShape
+                where count >= Self.futileStartsMax && !ledger.workingShapes.contains(shape) {
+                    state.failures.append("no job of the shape \(shape.rawValue) worked; see holders.log")
+                }
+            }
+            if !JobHolder.killAll(in: directory) { state.failures.append("some processes of jobs could not be killed") }
+            for proxy in proxies { proxy.stop() }
+            for fault in recorder.faults {
+                note("fault", ["name": .text(fault.name)], from: fault.start, to: fault.end)
+            }
+            programs.removeFiles()
+            return state.failures
+        }
+    }
+
+    // MARK: Faults
+
+    /// Records something that is over, as an operation that the checker can read.
+    func note(
+        _ function: String, _ fields: KeyValuePairs<String, HistoryValue?>, on lock: JobLock? = nil, from start: Int64,
+        to end: Int64? = nil
+    ) {
+        let process = HistoryValue.text(function)
+        let key = lock.map { HistoryValue.text($0.path) }
+        recorder.record([
+            HistoryEvent(.invoke, process: process, function, .object(fields), key: key, time: start),
+            HistoryEvent(.ok, process: process, function, key: key, time: end ?? recorder.time),
+        ])
+    }
+
+    /// Returns the jobs that have written in the last quarter of a second.
+    func working(on lock: JobLock) -> [JobLedger.Job] {
+        ledger.withLock { ledger in
+            let since = recorder.time - 250_000_000
+            ledger.advance()
+            return ledger.jobs.filter { $0.holder.lock == lock && $0.last > since }
+        }
+    }
+
+    /// Reserves a lock for one fault until `unclaim`, and returns whether it was free.
+    func claim(_ lock: JobLock) -> Bool { state.withLock { $0.claimed.insert(lock).inserted } }
+
+    func unclaim(_ lock: JobLock) { state.withLock { _ = $0.claimed.remove(lock) } }
+
+    /// Records the times in which a member served no linearizable read, which excuse a holder for noticing a loss late.
+    private func probe(_ address: LocalCluster.MemberAddress) {
+        let http = HTTPClient()
+        var outage: Int64?
+        repeat {
+            let sent = recorder.time
+            let reply = http.send(.init("GET", "/v1/kv/probe"), to: address.clientPort, within: Self.probeTime)
+            if case .refused("not_found", _) = reply.effect {
+                if let outage { note("outage", ["member": .text(address.name)], from: outage) }
+                outage = nil
+            } else if outage == nil {
+                outage = sent
+            }
+        } while !isOver.wait(for: .milliseconds(100))
+        if let outage { note("outage", ["member": .text(address.name)], from: outage) }
+    }
+}

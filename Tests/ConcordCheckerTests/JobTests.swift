@@ -126,6 +126,15 @@ import Testing
         #expect(isValid ? story.verdict == .valid : story.isOverlap)
     }
 
+    @Test(arguments: ["wrapper-stop", "wrapper-kill"])
+    func `a wrapper that cannot run is bounded by its TTL`(fault: String) {
+        for end in [3999, 4001] {
+            var story = Story.overlap("rebuild", until: end)
+            story.note("strike", ["name": .text(fault), "holder": .int(1)], 900...5000)
+            #expect(end < 4000 ? story.verdict == .valid : story.isOverlap)
+        }
+    }
+
     @Test func `a second loss gives no more time`() {
         var story = Story.overlap("release", until: 3000)
         story.note("strike", ["name": .text("revoke"), "job": .int(1)], 2000...2010)

@@ -82,8 +82,9 @@ extension JobHistory {
         let end = crowd.map(\.time.upperBound).min() ?? start(crowd)
         let count = job.limit == 1 && crowd.count == 2 ? "Two" : "With a limit of \(job.limit), \(crowd.count)"
         let others = crowds.count > 1 ? " This is the first of \(crowds.count) overlaps." : ""
+        let time = "from \(seconds(start(crowd))) to \(seconds(end))"
         return violation(
-            "\(count) jobs of \(job.lock.label) worked at once from \(seconds(start(crowd))) to \(seconds(end)).\(others)",
+            "\(count) jobs of \(job.lock.label) worked at once \(time).\(others)",
             crowd.map(\.job), at: start(crowd))
     }
 
@@ -143,9 +144,8 @@ extension JobHistory {
         for job in involved {
             guard let strike = strikes(on: job).last(where: { $0.start <= time }) else { continue }
             let allowed = exception(strike, for: job).map { "an overlap until \(seconds($0.upperBound))" }
-            sentences.append(
-                "The fault: \(strike.name) hit \(job.name) at \(seconds(strike.start)), which allows \(allowed ?? "no overlap")."
-            )
+            let hit = "\(strike.name) hit \(job.name) at \(seconds(strike.start))"
+            sentences.append("The fault: \(hit), which allows \(allowed ?? "no overlap").")
             causes.append(strike.operation)
         }
         if causes.isEmpty, let fault = faults.filter({ $0.start <= time }).max(by: { $0.start < $1.start }) {

@@ -70,7 +70,6 @@ struct JobHistory {
             }
         }
         duration = max(0, latest - earliest)
-        outages.sort { $0.start < $1.start }
         let ordered = jobs.indices.sorted { jobs[$0].first < jobs[$1].first }
         locks = Dictionary(grouping: ordered) { jobs[$0].lock }.values.sorted { $0[0] < $1[0] }
     }
@@ -95,10 +94,19 @@ struct JobHistory {
         guard Self.takingFaults.contains(strike.name) else { return nil }
         let reaction = job.ttl / 3 + job.ttl / 10 + JobChecker.allowance
         var reachable = strike.end
-        for outage in outages where outage.start < reachable + reaction && outage.end > reachable {
-            if outage.operation.argument["route"].map({ $0 == job["route"] }) ?? true { reachable = outage.end }
-        }
+        for gap in gaps(of: job) where gap.start < reachable + reaction { reachable = max(reachable, gap.end) }
         return strike.start...min(reachable + reaction, strike.end + max(job.ttl, reaction))
+    }
+
+    /// The times in which a job's holder could not ask the cluster, by their start.
+    private func gaps(of job: Job) -> [(start: Int64, end: Int64)] {
+        var gaps = outages.filter { $0.operation.argument["route"].map { $0 == job["route"] } ?? true }
+            .map { (start: $0.start, end: $0.end) }
+        for strike in strikes(on: job) {
+            if strike.name == "wrapper-stop" { gaps.append((strike.start, strike.end)) }
+            if strike.name == "wrapper-kill" { gaps.append((strike.start, Self.never)) }
+        }
+        return gaps.sorted { $0.start < $1.start }
     }
 
     private static func period(of operation: RecordedOperation) throws(MalformedHistory) -> Period {

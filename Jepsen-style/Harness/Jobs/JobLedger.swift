@@ -1,7 +1,7 @@
 import ConcordChecker
 import Foundation
 
-/// The fenced resources of all locks. Each line that a job prints is a write, which is accepted or refused, and recorded.
+/// The fenced resources of all locks. Each line that a job prints is a write, which they accept or refuse.
 struct JobLedger {
     struct Job: Sendable {
         let number: Int

@@ -40,7 +40,8 @@ import Testing
                     try await other.withLock("/x") { lock in
                         started.continuation.yield(lock)
                         for await _ in finish.stream {}
-                        #expect(try await other.getIfPresent("/data") == nil)
+                        let data = try await other.getIfPresent("/data")
+                        #expect(data == nil)
                     }
                 }
                 let new = try #require(await started.stream.first { _ in true })

@@ -75,6 +75,7 @@ import Testing
             (.overloaded, 429, true), (.limitExceeded, 429, false), (.internal, 500, false), (.noLeader, 503, true),
             (.noSpace, 507, true), (.unsupported, 501, false), (.recovering, 503, true), (.readOnly, 503, false),
             (.lockHeld, 409, false), (.unauthenticated, 401, false), (.forbidden, 403, false),
+            (.otherCluster, 409, false),
         ]
         #expect(table.count == ErrorCode.allCases.count)
         for (code, status, isRetryable) in table {

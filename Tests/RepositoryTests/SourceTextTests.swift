@@ -11,7 +11,7 @@ import Testing
 
     @Test func `comments and literals are not code`() {
         let text = SourceText(
-            path: "Sources/A/a.swift",
+            path: "Sources/Core/A/a.swift",
             text: """
                 let a = "word \\(b + "inner") word" // remark word
                 /* block word /* nested */ word */ let c = #"raw " word"#

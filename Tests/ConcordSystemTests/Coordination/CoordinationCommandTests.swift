@@ -95,7 +95,7 @@ import Testing
         let run = try scripts.run(
             """
             concord lock --ttl 1h --hold 1h /reboots -- true
-            lease=$(concord lease list | sed -n 's/ *1h$//p')
+            lease=$(concord lease list | awk '$2 == "1h" { print $1 }')
             for attempt in 1 2; do concord lease end "$lease" >revision; echo $?; test -s revision; echo $?; done
             concord lease list | grep -c 1h
             concord put /own >revision; concord guard /own --lock /own >rule

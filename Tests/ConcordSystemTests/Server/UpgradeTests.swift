@@ -112,7 +112,7 @@ import Testing
         #expect(status.output.contains(", feature level 4\n"))
         #expect(status.output.contains("BUILD") && status.output.contains("LEVEL"))
         let list = await ToolRun.run(["--endpoints", urls, "member", "list", "--json"], on: try SocketTransport())
-        #expect(list.json["feature_level"] as? Int == 3)
+        #expect(list.json["feature_level"] as? Int == 4)
     }
 
     @Test func `a build that is too old for a cluster exits without asking to join`() throws {

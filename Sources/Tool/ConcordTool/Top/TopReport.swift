@@ -86,15 +86,15 @@ struct TopReport: Encodable {
         var parts = [heading.joined(separator: ", ") + "\n", table.text(style)]
         if let locks, !locks.isEmpty {
             var table = TextTable([
-                ("LOCK", .left), ("WAITING", .right), ("TOKEN", .right), ("HOLDER", .left), ("SINCE", .left),
-                ("PROCESS", .left),
+                ("LOCK", .left), ("WAITING", .right), ("TOKEN", .right), ("SINCE", .left), ("PROCESS", .left),
+                ("HOLDER", .left),
             ])
             for lock in locks {
                 let holder = String((lock.holder ?? "-").prefix(60))
                 table.append(
                     [
-                        lock.path, "\(lock.waiting)", lock.token.map { "\($0)" } ?? "-", holder,
-                        lock.sinceMilliseconds.map(Tool.time) ?? "-", lock.process?.text ?? "-",
+                        lock.path, "\(lock.waiting)", lock.token.map { "\($0)" } ?? "-",
+                        lock.sinceMilliseconds.map(Tool.time) ?? "-", lock.process?.text ?? "-", holder,
                     ].map(Tool.sanitized))
             }
             parts.append(table.text(style))

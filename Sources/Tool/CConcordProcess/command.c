@@ -30,6 +30,8 @@ static int had_terminal;
 static int64_t kill_time = INT64_MAX;
 // The latest signal to stop that was sent to all descendants, and whether SIGTERM was among them.
 static int stop_signal, is_terminated;
+// The signal by which a terminal or a user may have asked the command's group alone to stop.
+static int group_signal;
 // How the command has ended. Its descendants may still be running.
 static struct report ending = {.kind = STARTED};
 
@@ -115,6 +117,7 @@ static void dismiss_guard(void) {
 // Ends the descendants of a watchdog that was killed, which have become those of this process.
 static void end_orphans(void) {
     dismiss_guard();
+    concord_witness_finish();
     dprintf(2, "concord: its watchdog was killed, so it ends the command\n");
     int64_t end = concord_clock_ms() + ORPHAN_GRACE_MS;
     if (!is_terminated) concord_terminate_rest(getpid(), command, 0, 0);
@@ -149,6 +152,7 @@ int concord_command_start(void) {
     }
     if (report.kind == STARTED) {
         command = report.value;
+        if (terminal >= 0) concord_witness_start(command);
         return 0;
     }
     dismiss_guard();
@@ -173,6 +177,7 @@ void concord_command_send(int number) {
     if (guard <= 0) return;
     int stops = number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGKILL;
     if (stops) stop_signal = number;
+    if (number == SIGHUP) group_signal = number;
     if (number == SIGTERM || number == SIGKILL) is_terminated = 1;
     if (stops || number == SIGCONT) concord_signal_descendants(guard, command, number);
     else if (ending.kind == STARTED) kill(-command, number);
@@ -210,9 +215,9 @@ static void reap_orphans(void) {
 // Makes sure that all descendants have been asked to stop. Many programs abort their shutdown on a second signal.
 static void stop_rest(void) {
     if (is_terminated) return;
-    int is_typed = had_terminal && ending.kind == KILLED && (ending.value == SIGINT || ending.value == SIGQUIT);
     if (stop_signal) concord_terminate_rest(guard, command, stop_signal, 0);
-    else concord_terminate_rest(guard, command, is_typed ? ending.value : 0, command);
+    // To many programs, SIGHUP means "reload".
+    else concord_terminate_rest(guard, command, group_signal == SIGHUP ? 0 : group_signal, command);
 }
 
 // Returns whether the job is over: all descendants have ended, or the command has exited of its own accord.
@@ -224,7 +229,9 @@ static int take(struct report report) {
     }
     ending = report;
     take_terminal();
-    if (report.kind == EXITED && !stop_signal) return 1;
+    int witnessed = concord_witness_finish();
+    if (witnessed) group_signal = witnessed;
+    if (report.kind == EXITED && !stop_signal && !group_signal) return 1;
     stop_rest();
     return 0;
 }
@@ -258,7 +265,7 @@ void concord_command_reset(void) {
     if (reports >= 0) close(reports);
     if (terminal >= 0) close(terminal);
     deadlines = reports = terminal = -1;
-    command = guard = had_terminal = stop_signal = is_terminated = 0;
+    command = guard = had_terminal = stop_signal = is_terminated = group_signal = 0;
     ending.kind = STARTED;
     kill_time = INT64_MAX;
 }

@@ -55,13 +55,17 @@ static void launch(int reports, void (*become)(int failure)) {
     _exit(1);
 }
 
+void concord_close_from(int first) {
+    if (syscall(SYS_close_range, first, ~0u, 0) == 0) return;
+    for (int number = first; number < 4096; number += 1) close(number);
+}
+
 // Closes everything else, so that the watchdog does not delay EOF for readers of the command's output.
 static void keep_only(int deadlines, int reports) {
     reports = fcntl(reports, F_DUPFD, DESCRIPTORS_COUNT);
     dup2(deadlines, DEADLINES);
     dup2(reports, REPORTS);
-    if (syscall(SYS_close_range, DESCRIPTORS_COUNT, ~0u, 0) == 0) return;
-    for (int number = DESCRIPTORS_COUNT; number < 4096; number += 1) close(number);
+    concord_close_from(DESCRIPTORS_COUNT);
 }
 
 // Reaps the children that have ended, and exits after the last.
@@ -79,11 +83,15 @@ static void reap(void) {
     }
 }
 
-// A command that signals its parent means `concord`.
+// A command that signals its parent means `concord`, also from a subshell that has exited since. A service manager
+// signals both processes, so its signal is not passed on.
 static void pass_on_signals(int signals) {
     struct signalfd_siginfo info;
-    while (read(signals, &info, sizeof info) == sizeof info)
-        if (info.ssi_code == SI_USER && (pid_t)info.ssi_pid == command) signal_parent((int)info.ssi_signo);
+    while (read(signals, &info, sizeof info) == sizeof info) {
+        if (info.ssi_code != SI_USER || (pid_t)info.ssi_pid == getpid()) continue;
+        pid_t group = getpgid((pid_t)info.ssi_pid);
+        if (group == command || group < 0) signal_parent((int)info.ssi_signo);
+    }
 }
 
 void concord_guard(int deadlines, int reports, int64_t deadline, void (*become)(int failure)) {

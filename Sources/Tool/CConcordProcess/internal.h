@@ -29,3 +29,11 @@ void concord_signal_descendants(pid_t root, pid_t group, int number);
 // Sends SIGTERM to the descendants of `root`, except those that are handling the signal `earlier`. That signal went to
 // the process group `reached`, or to all if that is 0.
 void concord_terminate_rest(pid_t root, pid_t group, int earlier, pid_t reached);
+
+// Starts a process in `group` that notes the signals of the terminal.
+void concord_witness_start(pid_t group);
+// Ends that process, if there is one. Returns SIGHUP, SIGINT or SIGQUIT if the group got one, and otherwise 0.
+int concord_witness_finish(void);
+
+// Closes all descriptors from `first` on.
+void concord_close_from(int first);

@@ -110,6 +110,25 @@ import Testing
         #expect(events == [])
     }
 
+    @Test func `a leader that has finished does not run again because its lock was released`() async throws {
+        let events = try await RecipeScenario.events { run, client in
+            try await run.start("a") {
+                try await $0.withLeadership(of: "/x", as: "a") { _ in try await run.hold("a", for: 0.5) }
+            }
+            try await Scope.lock.take(from: client.onlyLease(), client)
+            try await run.wait(5)
+        }
+        #expect(events == ["+a", "-a", "lease_expired"])
+    }
+
+    @Test func `a waiter replaces an idle lease that was evicted`() async throws {
+        let events = try await RecipeScenario.events { run, client in
+            try await client.withLock("/x") { try await client.operate("POST", "/v1/leases/\($0.lease.id)/evict") }
+            try await client.withPermit("/s", limit: 1) { _ in run.note("ran") }
+        }
+        #expect(events == ["ran"])
+    }
+
     @Test func `a leader whose lock is released stops, and campaigns again`() async throws {
         let events = try await RecipeScenario.events { run, client in
             try await run.start("a") {

@@ -93,6 +93,35 @@ import Testing
         #expect(try scripts.run("concord lock --wait 0s /tf -- true").code == 0)
     }
 
+    @Test(arguments: [true, false])
+    func `a command that catches Ctrl-C or SIGHUP and exits leaves no job behind`(isTyped: Bool) throws {
+        let script = """
+            concord lock /tf -- sh -c 'trap "exit 1" INT HUP; echo $PPID >parent
+            nohup sleep 100 >/dev/null 2>&1 & echo $! >job; sleep 1; touch ready; wait'
+            echo $? >ended
+            """
+        let holder = isTyped ? try atTerminal(script) : try scripts.start(script)
+        try eventually("the command runs") { scripts.hasFile("ready") }
+        if isTyped {
+            try type("\\003")
+        } else {
+            #expect(try scripts.run("kill -HUP $(cut -d' ' -f4 /proc/$(cat parent)/stat)").code == 0)
+        }
+        #expect(holder.exitCode() == 0)
+        #expect(try scripts.text("ended") == "1\n")
+        #expect(try !scripts.isRunning("job"))
+    }
+
+    @Test func `a signal to the command's parent reaches concord, also from a subshell`() throws {
+        #expect(try scripts.run("concord lock /x -- sh -c '(kill $PPID); sleep 15'").code == 143)
+    }
+
+    @Test func `an elected command that has finished does not run again because its lock was released`() throws {
+        let run = try scripts.run(
+            "concord elect --ttl 1h /e -- sh -c 'echo ran; concord locks release /e >/dev/null'")
+        #expect(run.code == 125 && run.output == "ran\n")
+    }
+
     @Test func `Ctrl-Z returns the terminal to the shell, and fg resumes the command`() throws {
         let terminal = try atTerminal(
             """

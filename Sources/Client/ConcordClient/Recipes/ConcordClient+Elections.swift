@@ -13,7 +13,8 @@ extension ConcordClient {
     /// An election is a lock, so the rules of `withLock` apply, and ``holders(of:)`` follows the leader.
     /// - Parameter candidate: published to observers while this process leads, for example its address.
     /// - Throws: any error thrown by `body` while it leads; a common error if the cluster is unavailable at the start.
-    ///   Later outages are waited out.
+    ///   Later outages are waited out. `leaseExpired` if `body` returned without having been cancelled, but the lock
+    ///   turns out to have been taken away.
     @discardableResult
     public func withLeadership<Result>(
         of election: String, as candidate: ConcordValue, ttl: Duration = .seconds(10),
@@ -24,13 +25,16 @@ extension ConcordClient {
         leases.giveBack(try await leases.take(ttl))
         while true {
             var term: ConcordLock?
+            var hasFinished = false
             do {
                 return try await withLock(election, value: candidate, ttl: ttl, isolation: isolation) { lock in
                     term = lock
-                    return try await body(lock)
+                    let result = try await body(lock)
+                    hasFinished = !lock.lease.kept.isLost
+                    return result
                 }
             } catch let error as ConcordError {
-                let isLoss = error.code == .leaseExpired && term?.lease.kept.isLost == true
+                let isLoss = error.code == .leaseExpired && term?.lease.kept.isLost == true && !hasFinished
                 guard isLoss || term == nil && error.isTransient else { throw error }
                 try LeaseScope.requireValid()
                 try await backOff()

@@ -4,7 +4,15 @@ extension ConcordLease {
     /// Joins the queue of waiters below `parent` with an ephemeral sequential node. Names with the same prefix sort in
     /// order of arrival.
     func join(_ parent: String, prefix: String, _ value: ConcordValue = "") async throws(ConcordError) -> ConcordNode {
-        guard let node = try await createSequential(in: parent, prefix: prefix, value, createsParents: true).node else {
+        let result: WriteResult
+        do {
+            result = try await createSequential(in: parent, prefix: prefix, value, createsParents: true)
+        } catch {
+            // A lease from the pool may have been revoked or evicted since its last renewal.
+            if let cause = error.leaseLossCause { kept.lose(because: cause) }
+            throw error
+        }
+        guard let node = result.node else {
             throw ConcordError(.invalidReply, detail: "the reply lacks the path of the waiter's node", path: parent)
         }
         return node

@@ -118,10 +118,11 @@ final class CommandProcess: Sendable {
     }
 
     /// Forgets the child that has exited, so that `start` can be called again.
-    /// - Returns: false if a signal has asked this process to stop.
+    /// - Returns: false if a signal has asked this process to stop, or the child has exited of its own accord.
     func prepareRestart() -> Bool {
         state.withLock { state in
             guard !state.isRunning, !state.isStopRequested else { return false }
+            if case .exited = state.ending, !state.isTerminated { return false }
             state = State(onSignal: state.onSignal)
             concord_command_reset()
             return true

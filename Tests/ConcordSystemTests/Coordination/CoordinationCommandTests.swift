@@ -95,9 +95,9 @@ import Testing
         let run = try scripts.run(
             """
             concord lock --ttl 1h --hold 1h /reboots -- true
-            lease=$(concord lease list | awk '$2 == "1h" { print $1 }')
+            lease=$(concord lease list | awk '$3 == "true" { print $1 }')
             for attempt in 1 2; do concord lease end "$lease" >revision; echo $?; test -s revision; echo $?; done
-            concord lease list | grep -c 1h
+            concord lease list | grep -c true
             concord put /own >revision; concord guard /own --lock /own >rule
             for attempt in 1 2; do concord lock /own -- concord guard /own --remove >rule; echo $?; done
             concord guard /own; echo $?

@@ -73,7 +73,8 @@ extension ClusterSimulation {
         // An upper bound on the time until the leader's next turn ends.
         let turnMicroseconds: UInt64 = 1000
         for heard in coordination.observations.heard {
-            guard let end = model.ends[heard.lease], end.isExpiry, end.term == heard.term, model.evictions[heard.lease] == nil,
+            guard let end = model.ends[heard.lease], end.isExpiry, end.term == heard.term,
+                model.evictions[heard.lease] == nil,
                 end.index.rawValue < coordination.observations.proposals.count
             else { continue }
             let proposal = coordination.observations.proposals[Int(end.index.rawValue)]

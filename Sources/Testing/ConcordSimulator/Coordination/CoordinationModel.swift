@@ -128,7 +128,7 @@ struct CoordinationModel {
             ttls[LeaseID(revision.rawValue)] = ttlMilliseconds
             changed(LeaseID(revision.rawValue), agreed)
         case .lease(.revoke(let lease)): end([lease], isExpiry: false, agreed, state)
-        case .lease(.evict(let lease, _)): 
+        case .lease(.evict(let lease, _)):
             evictions[lease] = evictions[lease] ?? agreed.index
             locks.evict(lease, at: revision)
         case .lease(.expire(let leases)):

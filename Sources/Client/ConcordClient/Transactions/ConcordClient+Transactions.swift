@@ -30,7 +30,11 @@ extension ConcordClient {
     }
 
     /// Runs a transaction given in the format of the HTTP API.
-    package func transaction(json: [UInt8], under lease: ConcordLease? = nil) async throws(ConcordError) -> (
+    package func transaction(json: [UInt8]) async throws(ConcordError) -> (result: TransactionResult, json: [UInt8]) {
+        try await transaction(json: json, under: nil)
+    }
+
+    private func transaction(json: [UInt8], under lease: ConcordLease?) async throws(ConcordError) -> (
         result: TransactionResult, json: [UInt8]
     ) {
         guard json.count <= ParsedTransaction.bytesMax else {

@@ -242,3 +242,8 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+// `.ci/test NAME` sets this variable, so that only the tests of one module and their dependencies are built.
+if let name = Context.environment["CONCORD_TEST_TARGET"] {
+    package.targets.removeAll { $0.isTest && $0.name != name }
+}

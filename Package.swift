@@ -14,7 +14,10 @@ let folders = [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
         "ConcordBackup", "CConcordChecksum",
     ],
-    "Protocols": ["ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS", "ConcordZooKeeper"],
+    "Protocols": [
+        "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
+        "ConcordZooKeeper",
+    ],
     "Server": ["ConcordServer", "ConcordLinux", "CConcordLinux", "concordd"],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
@@ -108,20 +111,26 @@ let package = Package(
         module(
             "ConcordBackup",
             ["ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
+        module("ConcordGateway", ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordDNS", ["ConcordAPI"]),
-        module("ConcordZooKeeper", ["ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"]),
+        module(
+            "ConcordZooKeeper",
+            ["ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
         module(
             "ConcordEndpoints",
-            ["ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordModel", "ConcordBytes", "ConcordConsole"]),
+            [
+                "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
+                "ConcordModel", "ConcordBytes", "ConcordConsole",
+            ]),
         module(
             "ConcordServer",
             [
                 "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup", "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-                "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper",
+                "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway",
             ]),
         module(
             "ConcordClient",
@@ -135,7 +144,7 @@ let package = Package(
             "ConcordTestKit",
             [
                 "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
-                "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks",
+                "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
             ]),
         module("ConcordCommandLine"),
         module(
@@ -199,7 +208,7 @@ let package = Package(
             "ConcordReplicaTests",
             [
                 "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI",
+                "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI", "ConcordGateway",
             ]),
         tests(
             "ConcordEndpointsTests",
@@ -211,7 +220,7 @@ let package = Package(
             "ConcordServerTests",
             [
                 "ConcordServer", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux", "ConcordBytes",
-                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP",
+                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP", "ConcordGateway",
             ]),
         tests(
             "ConcordSimulatorTests",

@@ -1,3 +1,4 @@
+import ConcordGateway
 import ConcordLinux
 import ConcordModel
 import ConcordRaft
@@ -153,13 +154,14 @@ import Testing
         _ = try cluster.ask("GET /v1/kv", as: cluster.admin)
         cluster.lagging = cluster.follower
         cluster.pass(milliseconds: 5000)
-        cluster.followerConnections.localMember.refresh(
-            status: cluster.replicas[cluster.follower].status, readiness: .ready)
-        cluster.followerConnections.localMember.isAtBackupLimit = true
         let forged = String(cluster.admin.dropLast(64)) + String(repeating: "0", count: 64)
+        let waiting = try (0..<2).map { _ in
+            try cluster.start("GET /v1/snapshot?consistency=local&min_revision=999&timeout=60s", as: cluster.admin)
+        }
         let statuses = try [nil, forged, cluster.admin].map {
             try cluster.ask("GET /v1/snapshot?consistency=local", as: $0).status
         }
+        withExtendedLifetime(waiting) {}
         #expect(statuses == [401, 401, 429])
     }
 
@@ -167,7 +169,7 @@ import Testing
         let path = FileManager.default.temporaryDirectory.path + "/concord-audit-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         let (cluster, audit) = (try SecuredCluster(), try AuditLog(path, log: try Logger(minimum: .error)))
-        cluster.followerConnections.startAuditing(to: audit)
+        cluster.followerDriver.gateway.isAuditing = true
         let token = try cluster.token("gone")
         let (holder, waiter) = (try cluster.lease(as: cluster.admin), try cluster.lease(as: token))
         try cluster.arrange(#"POST /v1/locks/l {"lease":"\#(holder)"}"#)
@@ -178,6 +180,7 @@ import Testing
         _ = try cluster.read(watch, until: "forbidden")
         try cluster.arrange("DELETE /v1/leases/\(holder)")
         _ = try cluster.read(claim)
+        for case .audit(let entry) in cluster.followerDriver.gateway.notices { audit.append(entry) }
         audit.flush(milliseconds: 10_000)
         let results = try String(contentsOfFile: path, encoding: .utf8).components(separatedBy: #""result":""#)
         #expect(

@@ -1,4 +1,5 @@
 import ConcordDNS
+import ConcordEndpoints
 import ConcordModel
 import ConcordReplica
 import ConcordServer
@@ -85,34 +86,37 @@ import Testing
         #expect(domains.filter { DNSZone(domain: $0) != nil } == [longest])
     }
 
-    @Test func `queries share only a read that began after them, and draining instances are left out`() throws {
+    @Test func `queries share only a read that began after them`() throws {
         var lookups = DNSLookups<Int>(zone: zone)
         let query = try #require(DNSQuery(message("web.concord", 1), isStream: false))
-        func finish(_ requests: [ReplicaRequest], _ result: ReplicaReply.Result) -> [String] {
-            for request in requests {
-                let reply = ReplicaReply(id: request.id, result: result, revision: .zero, epoch: .zero)
-                lookups.deliver(reply, now: 0) { $0 }
-            }
+        let web = Array("web".utf8)
+        let service = DNSService((0..<2).map { (ArraySlice("10.0.0.\($0)".utf8), 80, 1) })
+        func finish(_ result: Result<DNSService, DNSCode>, count: Int = 0) -> [String] {
+            lookups.finishRead(of: web, named: web, result, instancesCount: count, now: 0)
             var responses: [String] = []
             while let (response, _) = lookups.takeResponse() { responses.append(summary(response)) }
             return responses
         }
         _ = lookups.add(query, from: 0)
-        let first = lookups.takeRequests(now: 0) { $0 }
+        #expect(lookups.takeReads(now: 0) { $0 }.map(\.name) == [web])
         let refused = (1...ServerLimits.dnsQueriesMax).compactMap { lookups.add(query, from: $0)?.code }
-        let instances = (0..<ServerLimits.dnsInstancesPerMillisecond).map {
-            ServiceInstanceView(
-                id: [UInt8($0)], document: Array(#"{"address":"10.0.0.\#($0)","port":80}"#.utf8), isDraining: $0 > 1,
-                lease: LeaseID(1), revision: .zero)
-        }
-        #expect(finish(first, .answer(.coordination(.instances(instances)))) == ["NOERROR 2 0 0"])
-        let (early, second) = (lookups.takeRequests(now: 0) { $0 }, lookups.takeRequests(now: 1) { $0 })
+        #expect(finish(.success(service), count: ServerLimits.dnsInstancesPerMillisecond) == ["NOERROR 2 0 0"])
+        let (early, second) = (lookups.takeReads(now: 0) { $0 }, lookups.takeReads(now: 1) { $0 })
         #expect(refused == [.serverFailure] && early.isEmpty && second.count == 1)
         let failures = Array(repeating: "SERVFAIL 0 0 0", count: ServerLimits.dnsQueriesMax - 1)
-        #expect(finish(second, .failed(.timeout)) == failures)
+        #expect(finish(.failure(.serverFailure)) == failures)
         _ = lookups.add(query, from: 0)
-        let outdated = lookups.takeRequests(now: 1) { _ in Array("Web".utf8) }
-        #expect(finish(outdated, .answer(.coordination(.instances([])))) == ["SERVFAIL 0 0 0"])
+        _ = lookups.takeReads(now: 1) { _ in Array("Web".utf8) }
+        #expect(finish(.success(service)) == ["SERVFAIL 0 0 0"])
+    }
+
+    @Test func `a draining instance has no address`() {
+        let ports = [false, true].map {
+            let document = Array(#"{"address":"10.0.0.1","port":80}"#.utf8)
+            return ServiceInstanceView(id: [1], document: document, isDraining: $0, lease: LeaseID(1), revision: .zero)
+                .listedAddress?.port
+        }
+        #expect(ports == [80, nil])
     }
 
     private func wire(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xFF)] }

@@ -1,4 +1,4 @@
-import ConcordServer
+import ConcordGateway
 import Testing
 
 @Suite struct MetricsTests {
@@ -9,7 +9,9 @@ import Testing
         for line in ["GET /livez", "HEAD /livez", "GET /livez?x", "GET /nowhere", "not HTTP"] {
             _ = try member.driver.request(line)
         }
-        let lines = MetricsPage(member.connections, member.replica).text.split(separator: "\n")
+        var page = MetricsText()
+        member.gateway.writeMetrics(to: &page)
+        let lines = page.text.split(separator: "\n")
         let expected: [Substring] = [
             #"concord_http_requests_total{method="GET",endpoint="/livez",code="200"} 2"#,
             #"concord_http_requests_total{method="GET",endpoint="/livez",code="400"} 1"#,
@@ -17,7 +19,6 @@ import Testing
             #"concord_http_requests_total{method="other",endpoint="other",code="400"} 1"#,
             #"concord_http_requests_total{method="POST",endpoint="/v1/watch",code="200"} 1"#,
             #"concord_http_request_duration_seconds_bucket{method="GET",endpoint="/livez",le="10.0"} 3"#,
-            "concord_watches 1", "concord_nodes 1", "concord_raft_is_leader 1",
         ]
         #expect(expected.filter { !lines.contains($0) } == [])
         #expect(lines.count { $0.contains("/v1/watch") } == 1)

@@ -1,13 +1,15 @@
 import ConcordEndpoints
+import ConcordGateway
 import ConcordLinux
 import ConcordModel
+import ConcordRaft
 import ConcordReplica
 import ConcordServer
 import Testing
 
 @Suite struct OverloadTests {
     private let driver: ConnectionDriver
-    private var server: ClientConnections { driver.connections }
+    private var server: Gateway { driver.gateway }
     private let read = "GET /v1/kv/a?timeout=9s HTTP/1.1\r\nHost: localhost\r\n\r\n"
     private let keepAlive = "POST /v1/leases/0000000000000001/keepalive HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
@@ -24,48 +26,51 @@ import Testing
         let clients = try [read, read, read, read, keepAlive].map { try send($0) }
         #expect(try driver.request("GET /readyz").hasPrefix("HTTP/1.1 200"))
         answer(0)
-        server.serveQueue(isInputDrained: true, now: OverloadLimits.queueMilliseconds)
-        #expect(server.submittedRequests.map(\.timeoutMilliseconds) == [9000, 9000, 5000, 8000])
-        server.tick(now: OverloadLimits.queueMilliseconds + 1)
+        serveQueue(at: OverloadLimits.queueMilliseconds)
+        #expect(server.requests.map(\.timeoutMilliseconds) == [9000, 9000, 5000, 8000])
+        driver.tick(OverloadLimits.queueMilliseconds + 50)
         #expect(try isRefused(clients[3]))
     }
 
     @Test func `a slow turn lowers the admitted count until turns are fast again`() throws {
         let least = OverloadLimits.admittedRequestsMin
         var clients = try (0..<least).map { _ in try send(read) }
-        server.adaptAdmission(turnMilliseconds: OverloadLimits.slowTurnMilliseconds - 1, now: 0)
+        server.endTurn(milliseconds: OverloadLimits.slowTurnMilliseconds - 1)
         clients.append(try send(read))
-        server.adaptAdmission(turnMilliseconds: OverloadLimits.slowTurnMilliseconds, now: 0)
+        server.endTurn(milliseconds: OverloadLimits.slowTurnMilliseconds)
         clients += try (0..<9).map { _ in try send(read) }
-        let lowered = server.submittedRequests.count
-        server.adaptAdmission(turnMilliseconds: 1, now: OverloadLimits.recoveryMilliseconds)
-        server.serveQueue(isInputDrained: true, now: OverloadLimits.recoveryMilliseconds)
-        #expect([lowered, server.submittedRequests.count] == [least + 1, least + least / 8])
+        let lowered = server.requests.count
+        driver.tick(OverloadLimits.slowTurnMilliseconds + OverloadLimits.recoveryMilliseconds)
+        server.endTurn(milliseconds: 0)
+        server.serveQueue()
+        #expect([lowered, server.requests.count] == [least + 1, least + least / 8])
         withExtendedLifetime(clients) {}
     }
 
     @Test func `without a leader a queued request gets the real cause`() throws {
         server.limits.admittedRequestsMax = 0
-        let (client, status) = (try send(read), server.localMember.status)
-        server.localMember.refresh(status: status, readiness: .notReady("no leader is known"))
-        server.tick(now: OverloadLimits.queueMilliseconds + 1)
+        let client = try send(read)
+        var status = server.member.status
+        status.raftStatus.leader = nil
+        server.member = MemberView(status: status)
+        driver.tick(OverloadLimits.queueMilliseconds + 1)
         #expect(try driver.response(on: client).contains("no_leader"))
     }
 
     @Test func `a lagging event loop reads before it admits`() throws {
-        for now in [0, OverloadLimits.inputLagMilliseconds] { server.serveQueue(isInputDrained: false, now: now) }
+        for now in [0, OverloadLimits.inputLagMilliseconds] { serveQueue(at: now, isInputDrained: false) }
         let clients = try [read, keepAlive].map { try send($0) }
-        server.serveQueue(isInputDrained: true, now: 30)
-        #expect(server.submittedRequests.map(\.timeoutMilliseconds) == [5000, 8970])
+        serveQueue(at: OverloadLimits.inputLagMilliseconds + 30)
+        #expect(server.requests.map(\.timeoutMilliseconds) == [5000, 8970])
         withExtendedLifetime(clients) {}
     }
 
     @Test func `only a standing queue sheds pipelined requests, and it keeps the newest`() throws {
         server.limits.admittedRequestsMax = 0
         var clients = [try send(read)]
-        server.serveQueue(isInputDrained: true, now: OverloadLimits.standingQueueMilliseconds - 1)
+        serveQueue(at: OverloadLimits.standingQueueMilliseconds - 1)
         clients.append(try send(read + read))
-        server.serveQueue(isInputDrained: true, now: OverloadLimits.standingQueueMilliseconds)
+        serveQueue(at: OverloadLimits.standingQueueMilliseconds)
         clients.append(try send(read + read, held: read.utf8.count))
         #expect(try isRefused(clients[2]))
     }
@@ -73,13 +78,14 @@ import Testing
     @Test func `a pipelining client that was idle for long gets its response under overload`() throws {
         server.limits.admittedRequestsMax = 1
         let clients = try [read, read].map { try send($0) }
-        server.serveQueue(isInputDrained: true, now: OverloadLimits.standingQueueMilliseconds)
+        serveQueue(at: OverloadLimits.standingQueueMilliseconds)
         try clients[0].send("GET /v1/kv/a")
         var turns = 0..<3
         try driver.run { turns.popFirst() == nil }
         answer(0)
-        server.flush(now: ServerLimits.sendMilliseconds)
-        server.tick(now: ServerLimits.sendMilliseconds)
+        server.beginTurn(now: ServerLimits.sendMilliseconds, wallMilliseconds: 0)
+        driver.flush()
+        driver.port.tick()
         #expect(try driver.response(on: clients[0]).hasPrefix("HTTP/1.1 404"))
     }
 
@@ -111,15 +117,16 @@ import Testing
     @Test func `unread responses share a budget, and slow readers make way`() throws {
         let clients = try (0..<4).map { _ in try send("GET /v1/services/a HTTP/1.1\r\nHost: localhost\r\n\r\n") }
         answer(0, instances(1000))
-        server.flush(now: 0)
+        driver.flush()
         server.limits.responseBytesMax = server.buffered.responses
         for (position, count) in [(1, 5), (2, 5), (3, 1)] { answer(position, instances(count)) }
         #expect(try clients[1...].map(isRefused) == [false, true, false])
         server.limits.responseBytesMax = server.buffered.responses - 1
-        server.tick(now: OverloadLimits.slowReaderMilliseconds - 50)
-        let before = server.count
-        server.tick(now: OverloadLimits.slowReaderMilliseconds)
-        #expect([before, server.count, server.buffered.responses] == [4, 3, 0])
+        driver.tick(OverloadLimits.slowReaderMilliseconds - 50)
+        let before = driver.port.count
+        driver.tick(OverloadLimits.slowReaderMilliseconds)
+        driver.flush()
+        #expect([before, driver.port.count, server.buffered.responses] == [4, 3, 0])
         withExtendedLifetime(clients) {}
     }
 
@@ -127,18 +134,18 @@ import Testing
         let client = try send("GET /v1/services/a HTTP/1.1\r\nHost: localhost\r\n\r\n")
         answer(0, instances(1000))
         server.limits.responseBytesMax = (server.buffered.responses - 1) / 2
-        server.flush(now: 0)
-        #expect(server.count == 0 && server.buffered.responses == 0)
+        driver.flush()
+        #expect(driver.port.count == 0 && server.buffered.responses == 0)
         withExtendedLifetime(client) {}
     }
 
     @Test func `beyond the limit of its address a connection can still renew a lease`() throws {
-        server.limits.connectionsPerAddress = 2
+        driver.port.limits.connectionsPerAddress = 2
         var clients = [try driver.connect(), try send(read), try send(keepAlive)]
         #expect(try driver.request("GET /v1/version").contains("from your address"))
-        #expect(server.submittedRequests.count == 2)
+        #expect(server.requests.count == 2)
         clients.removeFirst()
-        try driver.run { server.count == 2 }
+        try driver.run { driver.port.count == 2 }
         #expect(try driver.request("GET /v1/version").hasPrefix("HTTP/1.1 200"))
         withExtendedLifetime(clients) {}
     }
@@ -151,9 +158,15 @@ import Testing
         return client
     }
 
+    private func serveQueue(at now: UInt64, isInputDrained: Bool = true) {
+        driver.tick(now)
+        server.serveQueue(isInputDrained: isInputDrained)
+    }
+
     private func answer(_ position: Int, _ result: QueryResult = .notFound) {
-        let id = server.submittedRequests[position].id
-        server.deliver(ReplicaReply(id: id, result: .answer(result), revision: Revision(1), epoch: Epoch(1)), now: 0)
+        let id = server.requests[position].id
+        server.deliver(ReplicaReply(id: id, result: .answer(result), revision: Revision(1), epoch: Epoch(1)))
+        driver.runJobs()
     }
 
     /// A list with about 2 KB per instance.

@@ -1,3 +1,5 @@
+import ConcordEndpoints
+import ConcordGateway
 import ConcordModel
 import ConcordServer
 import Testing
@@ -10,12 +12,13 @@ import Testing
         let clients = try ["/a", "/a", "/b"].map { try member.watch($0) }
         for path in ["/a", "/b"] { member.put(path, WatchDriver.padding) }
         let taken = 256 << 20 - free
-        member.connections.captureBudget.usedBytes += taken
+        member.driver.frontEnd.watches.captureBudget.usedBytes += taken
         // The watchers of /a share one copy, so the second needs no budget.
         for path in ["/a", "/b", "/c", "/c", "/c", "/c"] { member.put(path, "kept") }
         let received = try clients.map { try member.read($0, until: "compacted").contains("kept") }
         #expect(received == expected)
-        #expect(member.connections.captureBudget.usedBytes == taken, "sending a revision releases its memory")
+        #expect(
+            member.driver.frontEnd.watches.captureBudget.usedBytes == taken, "sending a revision releases its memory")
     }
 
     @Test func `a watch with a backlog does not starve the others on its stream`() throws {

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordState
 import ConcordZooKeeper
@@ -12,7 +13,7 @@ private let connectRequest: [UInt8] = [0, 0, 0, 28] + [UInt8](repeating: 0, coun
 /// may hold the packet back for a pipeline.
 func fuzz(_ input: [UInt8]) {
     var (fixture, bytes) = (ZooKeeperFixture(), InputBytes(input))
-    var sessions: [(connection: ZooKeeperConnection, unsent: ByteWriter, asked: Int32, answered: Int32)] = []
+    var sessions: [(connection: Channel, unsent: ByteWriter, asked: Int32, answered: Int32)] = []
     while !bytes.isEmpty {
         let (choice, packet) = (bytes.byte(), bytes.piece())
         let index = Int(choice & 1)

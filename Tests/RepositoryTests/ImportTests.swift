@@ -14,24 +14,28 @@ import Testing
         "ConcordBackup": [
             "ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes",
         ],
+        "ConcordGateway": ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"],
         "ConcordHTTP": ["ConcordBytes"],
         "ConcordDNS": ["ConcordAPI"],
-        "ConcordZooKeeper": ["ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"],
+        "ConcordZooKeeper": [
+            "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes",
+        ],
         "ConcordLinux": ["CConcordLinux", "ConcordBytes"],
         "ConcordConsole": [],
         "ConcordEndpoints": [
-            "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordModel", "ConcordBytes", "ConcordConsole",
+            "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
+            "ConcordModel", "ConcordBytes", "ConcordConsole",
         ],
         "ConcordServer": [
             "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS", "ConcordZooKeeper",
+            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway",
         ],
         // HTTP, Linux and Bytes are used only with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],
         "ConcordTestKit": [
             "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
-            "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks",
+            "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
         ],
         "ConcordCommandLine": [],
         "ConcordTool": [

@@ -88,9 +88,11 @@ import Testing
         for file in Repository.product where file.target == "ConcordServer" {
             let text = file.lines.joined(separator: "\n")
             pieces += CaseDescriptions.advice(in: text)
-            pieces += text.matches(of: /\.notReady\("([^"\\]+)"\)/).map { String($0.output.1) }
         }
-        #expect(pieces.count >= 20)
+        let view = Repository.text(of: "Sources/Protocols/ConcordGateway/MemberView.swift")
+        let unreadyReasons = view.matches(of: /return "([^"\\]+)"/).map { String($0.output.1) }
+        pieces += unreadyReasons
+        #expect(pieces.count >= 20 && unreadyReasons.count == 4)
         for piece in pieces where !page.contains(piece) {
             Issue.record("\(OperationsTests.page) lacks: \(piece)")
         }

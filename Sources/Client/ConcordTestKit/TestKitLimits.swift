@@ -21,7 +21,4 @@ enum TestKitLimits {
     static let snapshotLogBytes: UInt64 = 128 << 10
     /// Virtual memory does not decay, so scrubbing it often would only slow tests down.
     static let scrubStepMilliseconds: UInt64 = 10_000
-    /// The size of one part of a watch's response.
-    static let watchPartEvents = 500
-    static let watchPartBytes = 256 << 10
 }

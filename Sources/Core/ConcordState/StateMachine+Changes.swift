@@ -66,7 +66,8 @@ extension StateMachine {
     /// Returns a subject's events after `revision`, and the last revision scanned. The caller must check that the
     /// history reaches back far enough.
     ///
-    /// The scan stops at the first revision boundary after `limit` events or `bytesMax` bytes of values.
+    /// The scan stops at the first revision boundary after `limit` events or `bytesMax` bytes of values, and before a
+    /// large revision.
     package func events(
         of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max
     ) -> ([Event], through: Revision) {
@@ -77,7 +78,7 @@ extension StateMachine {
             let event = tree.history.events[number]
             if event.revision != last,
                 found.count >= limit || scannedCount >= StateMachine.scannedEventsMax
-                    || bytes >= bytesMax
+                    || bytes >= bytesMax || scannedCount > 0 && beginsLargeRevision(number)
             {
                 return (found, Revision(last))
             }
@@ -90,6 +91,37 @@ extension StateMachine {
             scannedCount += 1
         }
         return (found, self.revision)
+    }
+
+    /// Returns the number of events after `revision`, or `nil` if some are compacted.
+    package func eventsCount(after revision: Revision) -> Int? {
+        guard revision.next >= historyFloor else { return nil }
+        return Int(tree.history.next - tree.history.firstNumber(after: revision.rawValue))
+    }
+
+    /// Returns the revision of the first event after `revision` if it has too many events to be scanned in one turn.
+    package func largeRevision(after revision: Revision) -> Revision? {
+        let number = tree.history.firstNumber(after: revision.rawValue)
+        return beginsLargeRevision(number) ? Revision(tree.history.events.read(number) { $0.revision }) : nil
+    }
+
+    private func beginsLargeRevision(_ number: UInt64) -> Bool {
+        let later = number + UInt64(StateMachine.scannedEventsMax)
+        return tree.history.events.contains(later)
+            && tree.history.events.read(later) { $0.revision } == tree.history.events.read(number) { $0.revision }
+    }
+
+    /// Returns the events of several subjects in one scan, which has no limit.
+    package func events(of subjects: Set<WatchSubject>, after: Revision, through: Revision) -> [WatchSubject: [Event]] {
+        var found: [WatchSubject: [Event]] = [:]
+        let first = tree.history.firstNumber(after: after.rawValue)
+        for position in first..<tree.history.firstNumber(after: through.rawValue) {
+            let event = tree.history.events[position]
+            for subject in WatchSubject.all(touchedBy: event.body.key) where subjects.contains(subject) {
+                found[subject, default: []].append(Tree.event(event))
+            }
+        }
+        return found
     }
 
     /// Returns the subjects that changed after `revision`, or `nil` if the events are too many or compacted.

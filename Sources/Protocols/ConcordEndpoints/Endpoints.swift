@@ -35,7 +35,7 @@ package struct Endpoints: Sendable {
     }
 
     /// Returns whether the request is for `/livez` or `/readyz`, which are always answered without the replica.
-    package static func isHealthCheck(_ request: HTTPRequest) -> Bool {
+    static func isHealthCheck(_ request: HTTPRequest) -> Bool {
         request.path.equals(Resource.live.template) || request.path.equals(Resource.ready.template)
     }
 

@@ -1,14 +1,17 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordGateway
 import ConcordHTTP
 package import ConcordReplica
 
-/// This member's status, for response headers and local endpoints. The server refreshes it on every event loop turn.
+/// This member's status, for response headers and local endpoints. The front end refreshes it in every turn.
 package struct LocalMember: Sendable {
     package enum Readiness: Equatable, Sendable {
         case ready
         /// Carries a human-readable reason.
         case notReady(String)
+
+        init(_ member: MemberView) { self = member.unreadyReason.map(Readiness.notReady) ?? .ready }
     }
 
     /// Updated by `refresh`.

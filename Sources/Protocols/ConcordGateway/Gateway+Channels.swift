@@ -1,104 +1,108 @@
-internal import ConcordBytes
-internal import ConcordEndpoints
-internal import ConcordHTTP
-internal import ConcordReplica
+import ConcordBytes
 
-/// The bytes that one connection, or all of them, hold in memory.
-package struct BufferedBytes {
-    package var requests = 0
-    package var responses = 0
-}
+// The channels of all ports, and the two memory budgets that they share.
 
-extension ClientConnections {
-    /// Brings the totals up to date with this connection's buffers.
-    func account(_ connection: ClientConnection) {
-        let requests = connection.unparsedBytes + connection.request.bytes
-        let held = BufferedBytes(requests: requests, responses: connection.output.count)
-        buffered.requests += held.requests - connection.accounted.requests
-        buffered.responses += held.responses - connection.accounted.responses
-        connection.accounted = held
+extension Gateway {
+    /// - Parameter key: the port's name for the connection.
+    package func open(_ frontEnd: any FrontEnd, key: UInt64, from origin: Channel.Origin, queues: ChannelQueues)
+        -> Channel
+    {
+        let slot = channelSlots.allocate()
+        let channel = Channel(key: key, slot: slot, origin: origin, frontEnd: frontEnd, queues: queues, now: now)
+        channels.insert(channel, at: slot)
+        frontEnd.open(channel)
+        return channel
     }
 
-    /// Frees the buffers of a closed connection, which the work queues may still refer to.
-    func releaseMemory(of connection: ClientConnection) {
-        (connection.input, connection.output, connection.request) = (ByteQueue(), ByteQueue(), RequestRecord())
-        connection.parser.abandon()
-        account(connection)
+    /// Closes a channel at once, without its unsent output. The port finds it among the dirty ones.
+    package func close(_ channel: Channel, because reason: String? = nil) {
+        guard channel.stage != .closed else { return }
+        channel.stage = .closed
+        channel.closeReason = reason
+        channel.frontEnd.close(channel)
+        // The work queues may still refer to the channel.
+        channel.discardBuffers()
+        markDirty(channel)
+        channels.remove(at: channel.slot)
+        channelSlots.release(channel.slot)
     }
 
-    // MARK: Requests
-
-    /// Large batches of keep-alives may exceed the limit by half, so that other requests cannot crowd them out.
-    func exceedsRequestBytes(_ connection: ClientConnection, isUrgent: Bool) -> Bool {
-        account(connection)
-        return buffered.requests > limits.requestBytesMax + (isUrgent ? limits.requestBytesMax / 2 : 0)
+    /// Has the port look at the channel at the end of this turn.
+    package func markDirty(_ channel: Channel) {
+        account(channel)
+        guard !channel.isDirty else { return }
+        channel.isDirty = true
+        channel.queues.dirty.append(channel)
     }
 
-    /// Discards the connection's unfinished and pipelined requests if there is no memory for them.
-    func limitInput(of connection: ClientConnection, now: UInt64) {
-        guard connection.unparsedBytes > OverloadLimits.smallBytes else { return }
-        let route = connection.parser.unfinishedRequest.map(Endpoints.route) ?? Metrics.otherRoute
-        guard exceedsRequestBytes(connection, isUrgent: Endpoints.isUrgent(route: route)) else { return }
-        connection.input = ByteQueue()
-        connection.parser.abandon()
-        if connection.pending != nil, !connection.holdsBackup {
-            // Closing after the current response tells the client that its later requests were not started.
-            connection.pending?.reply.keepAlive = false
-        } else if connection.hasRequestInFlight {
-            drop(connection, now: now)
-        } else if connection.stage == .open {
-            refuse(connection, .requestBytes, keepAlive: false)
-            metrics.routes[route].count(status: 429)
+    /// Has the port wake the channel in the next turn if it has input, in its buffer or left in the kernel.
+    package func markRunnable(_ channel: Channel) {
+        guard !channel.isRunnable, channel.stage == .open, !channel.input.isEmpty || channel.isReadPaused else {
+            return
         }
+        channel.isRunnable = true
+        channel.queues.runnable.append(channel)
     }
 
-    // MARK: Responses
-
-    var exceedsResponseBytes: Bool { buffered.responses > limits.responseBytesMax }
-
-    /// Replaces the large response to a read, which begins at `offset`, if the other responses leave no memory for it.
-    func limitResponse(to reply: ReplicaReply, on connection: ClientConnection, at offset: Int, keepAlive: Bool) {
-        guard exceedsResponseBytes, connection.output.count - offset > OverloadLimits.smallBytes,
-            case .answer = reply.result
-        else { return }
-        let earlier = connection.output.take(offset)
-        connection.output = ByteQueue()
-        connection.output.append(earlier)
-        refuse(connection, .responseBytes, keepAlive: keepAlive)
+    /// The port calls this after it has sent what it could.
+    package func didSend(on channel: Channel) {
+        // Some responses cannot be refused, such as that of a write that has happened. At twice the limit, a client
+        // that does not take one at once is disconnected.
+        if isOutOfMemory, channel.unsentBytes > OverloadLimits.smallBytes { return dropSlowReader(channel) }
+        channel.unreadSince = channel.output.isEmpty ? nil : channel.unreadSince ?? now
+        channel.refillOutput()
+        channel.frontEnd.didSend(on: channel)
+        account(channel)
+        guard channelSlots.count > OverloadLimits.cachingConnectionsMax else { return }
+        let capacity = max(channel.input.storage.capacity, channel.output.storage.capacity)
+        if capacity > 2 * OverloadLimits.smallBytes { channel.releaseBuffers() }
     }
 
-    /// Some responses cannot be refused, such as that of a write that has happened. At twice the limit, a client that
-    /// does not take one at once is disconnected.
-    /// - Returns: whether the connection was closed.
-    func dropIfOutOfMemory(_ connection: ClientConnection, now: UInt64) -> Bool {
-        guard buffered.responses > 2 * limits.responseBytesMax else { return false }
-        if connection.flush(now: now), connection.output.count <= OverloadLimits.smallBytes { return false }
+    // MARK: Memory
+
+    /// Brings the totals up to date with this channel's buffers.
+    package func account(_ channel: Channel) {
+        var held = BufferedBytes()
+        if channel.stage != .closed {
+            held.requests = channel.input.count + channel.held.requests
+            held.responses = channel.unsentBytes + channel.held.responses
+        }
+        buffered.requests += held.requests - channel.accounted.requests
+        buffered.responses += held.responses - channel.accounted.responses
+        channel.accounted = held
+    }
+
+    /// How far a kind of request may fill the memory for requests, in quarters of the limit.
+    package enum RequestShare: Int {
+        case ordinary = 4
+        /// A protocol without refusals stops reading at the limit, and closes connections only beyond this.
+        case unfinished = 5
+        /// Other requests cannot crowd out large batches of keep-alives.
+        case urgent = 6
+    }
+
+    package func exceedsRequestBytes(share: RequestShare = .ordinary) -> Bool {
+        buffered.requests > limits.requestBytesMax * share.rawValue / 4
+    }
+
+    package var exceedsResponseBytes: Bool { buffered.responses > limits.responseBytesMax }
+
+    /// Whether the ports must send before any further response is written.
+    package var isOutOfMemory: Bool { buffered.responses > 2 * limits.responseBytesMax }
+
+    package func dropSlowReader(_ channel: Channel) {
         metrics.slowReadersDropped += 1
-        drop(connection, now: now)
-        return true
+        close(channel, because: "the buffers of all connections are full, and this client reads or sends too slowly")
     }
 
-    /// Closes the connections that have been behind the longest, until the rest fit. Backups have their own limits.
-    func dropSlowReaders(now: UInt64) {
+    /// Closes the channels that have been behind the longest, until the rest fit.
+    func dropSlowReaders() {
         guard exceedsResponseBytes else { return }
-        let slow = connections.elements.filter {
-            $0.backup == nil && ($0.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
+        let slow = channels.elements.filter {
+            !$0.isDownloading && ($0.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
         }
-        for connection in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 }) where exceedsResponseBytes {
-            metrics.slowReadersDropped += 1
-            drop(connection, now: now)
+        for channel in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 }) where exceedsResponseBytes {
+            dropSlowReader(channel)
         }
     }
-
-    func noteFlush(of connection: ClientConnection, now: UInt64) {
-        connection.unreadSince = connection.output.isEmpty ? nil : connection.unreadSince ?? now
-        account(connection)
-        guard count > OverloadLimits.cachingConnectionsMax else { return }
-        let capacity = max(connection.input.storage.capacity, connection.output.storage.capacity)
-        if capacity > 2 * OverloadLimits.smallBytes { connection.releaseBuffers() }
-    }
-}
-
-extension ClientConnection {
-    fileprivate var unparsedBytes: Int { input.count + parser.bufferedBytes }
 }

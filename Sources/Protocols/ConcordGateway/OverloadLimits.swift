@@ -1,5 +1,5 @@
-/// The limits that all client connections share. Tests lower them.
-package struct OverloadLimits {
+/// The limits that the clients of all ports share. Tests lower them.
+package struct OverloadLimits: Sendable {
     /// The requests that the replica works on at once. This fills its batches, and leaves space in its tables for
     /// keep-alives.
     package var admittedRequestsMax = 1024
@@ -9,8 +9,20 @@ package struct OverloadLimits {
     package var requestBytesMax = 128 << 20
     /// The total size of unsent responses, beyond which large reads are refused and watches pause.
     package var responseBytesMax = 256 << 20
-    /// There is no limit by default, because all clients behind a proxy share one address.
-    package var connectionsPerAddress: Int?
+
+    /// The time budget of one step of an event loop turn. Remaining work is deferred to the next turn.
+    package static let turnNanoseconds: UInt64 = 2_000_000
+    /// The limit on buffered output per connection. The next request waits until the buffer drains below it.
+    package static let outputBytesMax = 1 << 20
+    /// The next chunk of a backup or watch is produced when the buffered output falls below this size.
+    package static let streamOutputBytes = 256 << 10
+    /// More than this is encoded on the worker thread, where it cannot delay a heartbeat. It takes about 2 ms.
+    package static let inlineBytesMax = 512 << 10
+    /// What a node, an event or an instance counts towards that, besides its key and value.
+    package static let itemBytes = 256
+    /// The timeout of a shared read barrier, after which it must be requested again.
+    static let barrierMilliseconds: UInt64 = 2000
+    static let slowLineMilliseconds: UInt64 = 1000
 
     /// A turn of this length halves the number of admitted requests, down to the minimum. Their replies come in one
     /// turn, which on a slow machine could outlast an election timeout.
@@ -37,4 +49,20 @@ package struct OverloadLimits {
     static let cachingConnectionsMax = 512
 
     package init() {}
+}
+
+/// The limit that made a member refuse a request.
+package enum OverloadReason: Int, CaseIterable, Sendable {
+    case queue, requestBytes, responseBytes, connections, address, waits
+
+    var label: String {
+        switch self {
+        case .queue: "queue"
+        case .requestBytes: "request_bytes"
+        case .responseBytes: "response_bytes"
+        case .connections: "connections"
+        case .address: "address"
+        case .waits: "waits"
+        }
+    }
 }

@@ -1,5 +1,7 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
+import ConcordReplica
 import ConcordState
 
 /// A text command in place of a connect request. Read as a length, four letters would exceed any packet.
@@ -15,34 +17,33 @@ struct FourLetterWord {
 
 extension ZooKeeperFrontEnd {
     /// Answers in ZooKeeper's layout, which monitoring tools parse, and closes the connection.
-    func answer(_ word: FourLetterWord, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) -> Bool
-    {
-        connection.output.append(Array(text(for: word.text, on: connection, member).utf8))
-        close(connection, .closing)
+    func answer(_ word: FourLetterWord, on connection: ZooKeeperConnection, _ state: StateMachine) -> Bool {
+        connection.channel.output.append(Array(text(for: word.text, on: connection, state).utf8))
+        close(connection)
         return true
     }
 
-    private func text(for word: String, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember)
+    private func text(for word: String, on connection: ZooKeeperConnection, _ state: StateMachine)
         -> String
     {
         if word == "ruok" { return "imok" }
         guard ["srvr", "stat", "mntr", "isro", "envi", "conf", "cons", "wchs"].contains(word) else {
             return "\(word) is not executed because it is not in the whitelist.\n"
         }
-        guard !connection.lacksTLS else { return "\(word) is not executed because this port requires TLS.\n" }
-        let denial = member.state.denial(of: .settings, to: connection.certificate, clock: member.clusterClock)
-        guard word == "isro" || denial == nil && !member.awaitsFirstToken else {
+        guard !connection.channel.lacksTLS else { return "\(word) is not executed because this port requires TLS.\n" }
+        let denial = state.denial(of: .settings, to: connection.channel.certificate, clock: gateway.member.access.clock)
+        guard word == "isro" || denial == nil && !gateway.member.awaitsFirstToken else {
             return "\(word) is not executed because it needs the right cluster:read.\n"
         }
         if word == "envi" { return "Environment:\nzookeeper.version=\(version)\n" }
-        guard let mode = member.mode, member.refusal == nil else {
+        guard let mode = mode(in: state), outageReason == nil else {
             return word == "isro" ? "null" : "This ZooKeeper instance is not currently serving requests\n"
         }
         switch word {
         case "isro": return "rw"
-        case "srvr": return "Zookeeper version: \(version)\n" + summary(mode, member)
+        case "srvr": return "Zookeeper version: \(version)\n" + summary(mode, state)
         case "stat":
-            return "Zookeeper version: \(version)\nClients:\n\(clients(withSessions: false))\n" + summary(mode, member)
+            return "Zookeeper version: \(version)\nClients:\n\(clients(withSessions: false))\n" + summary(mode, state)
         case "cons": return clients(withSessions: true) + "\n"
         case "wchs":
             return "\(watches.connectionsCount) connections watching \(watches.pathsCount) paths\n"
@@ -50,8 +51,16 @@ extension ZooKeeperFrontEnd {
         case "conf":
             return "clientPort=\(settings.port)\nminSessionTimeout=\(settings.sessionMilliseconds.lowerBound)\n"
                 + "maxSessionTimeout=\(settings.sessionMilliseconds.upperBound)\n"
-        default: return monitor(mode, member)
+        default: return monitor(mode, state)
         }
+    }
+
+    /// `nil` while no leader is known.
+    private func mode(in state: StateMachine) -> String? {
+        guard gateway.member.hasLeader else { return nil }
+        let voters = state.members.members.filter { $0.role != .learner }
+        if gateway.member.isLeader { return voters.count == 1 ? "standalone" : "leader" }
+        return voters.contains { $0.id == gateway.member.id && $0.role == .voter } ? "follower" : "observer"
     }
 
     /// Clients choose features by the number. Tools expect a build date, which Concord's builds do not record.
@@ -63,39 +72,39 @@ extension ZooKeeperFrontEnd {
 
     private var averageLatency: UInt64 { counters.latency.sum / max(counters.latency.count, 1) }
 
-    private func summary(_ mode: ZooKeeperMember.Mode, _ member: borrowing ZooKeeperMember) -> String {
+    private func summary(_ mode: String, _ state: StateMachine) -> String {
         """
         Latency min/avg/max: \(counters.latency.min)/\(averageLatency)/\(counters.latency.max)
         Received: \(counters.packetsReceived)
         Sent: \(counters.packetsSent)
         Connections: \(connections.count)
         Outstanding: \(outstandingCount)
-        Zxid: 0x\(String(member.state.revision.rawValue, radix: 16))
+        Zxid: 0x\(String(state.revision.rawValue, radix: 16))
         Mode: \(mode)
-        Node count: \(member.state.nodesCount + 1)
+        Node count: \(state.nodesCount + 1)
 
         """
     }
 
-    private func monitor(_ mode: ZooKeeperMember.Mode, _ member: borrowing ZooKeeperMember) -> String {
+    private func monitor(_ mode: String, _ state: StateMachine) -> String {
         let values: [(String, String)] = [
-            ("version", version), ("server_state", "\(mode)"), ("avg_latency", "\(averageLatency)"),
+            ("version", version), ("server_state", mode), ("avg_latency", "\(averageLatency)"),
             ("max_latency", "\(counters.latency.max)"), ("min_latency", "\(counters.latency.min)"),
             ("packets_received", "\(counters.packetsReceived)"), ("packets_sent", "\(counters.packetsSent)"),
             ("num_alive_connections", "\(connections.count)"), ("outstanding_requests", "\(outstandingCount)"),
-            ("znode_count", "\(member.state.nodesCount + 1)"), ("watch_count", "\(watches.count)"),
-            ("approximate_data_size", "\(member.state.stateBytes)"),
+            ("znode_count", "\(state.nodesCount + 1)"), ("watch_count", "\(watches.count)"),
+            ("approximate_data_size", "\(state.stateBytes)"),
         ]
         return values.map { "zk_\($0)\t\($1)\n" }.joined()
     }
 
     private func clients(withSessions: Bool) -> String {
-        connections.values.sorted { $0.key < $1.key }.map { connection in
+        connections.values.sorted { $0.channel.key < $1.channel.key }.map { connection in
             var details = "queued=\(connection.queue.count)"
             if withSessions, let session = connection.attachment?.session {
                 details += ",sid=0x\(String(session.rawValue, radix: 16)),to=\(connection.timeoutMilliseconds)"
             }
-            return " /\(connection.address)[\(connection.wantsInput ? 1 : 0)](\(details))\n"
+            return " /\(connection.address)[\(connection.channel.wantsInput ? 1 : 0)](\(details))\n"
         }.joined()
     }
 }

@@ -31,9 +31,9 @@ extension WatchModes {
 /// The watches of all connections, which are named by their keys.
 struct WatchTable {
     /// One-shot watches are apart from the others, so that a change visits only the watches that it fires.
-    private var tables = [[Key: Set<UInt64>]](repeating: [:], count: 4)
-    private var byConnection: [UInt64: [Key: WatchModes]] = [:]
-    private var abandoned: [(connection: UInt64, keys: ArraySlice<Key>)] = []
+    private var tables = [ShardedDictionary<Set<UInt64>>](repeating: ShardedDictionary(), count: 4)
+    private var byConnection: [UInt64: ShardedDictionary<WatchModes>] = [:]
+    private var abandoned: [UInt64] = []
     private var bytes = 0
     private(set) var count = 0
 
@@ -45,11 +45,14 @@ struct WatchTable {
 
     /// Adds a watch of a single mode.
     mutating func add(_ mode: WatchModes, on key: Key, for connection: UInt64) throws(ZooKeeperError) {
-        guard !modes(on: key, of: connection).contains(mode) else { return }
+        let present = modes(on: key, of: connection)
+        guard !present.contains(mode) else { return }
         guard bytes + WatchTable.size(key) <= ZooKeeperLimits.watchedBytesMax else { throw .quotaExceeded }
-        byConnection[connection, default: [:]][key, default: []].insert(mode)
-        tables[mode.rawValue.trailingZeroBitCount][key, default: []].insert(connection)
-        (count, bytes) = (count + 1, bytes + WatchTable.size(key))
+        byConnection[connection, default: ShardedDictionary()][key] = present.union(mode)
+        let index = mode.rawValue.trailingZeroBitCount
+        if tables[index][key]?.insert(connection) == nil { tables[index][key] = [connection] }
+        count += 1
+        bytes += WatchTable.size(key)
     }
 
     mutating func remove(_ modes: WatchModes, on key: Key, for connection: UInt64) {
@@ -57,7 +60,8 @@ struct WatchTable {
         for index in tables.indices where (present.rawValue & modes.rawValue) >> index & 1 == 1 {
             tables[index][key]?.remove(connection)
             if tables[index][key]?.isEmpty == true { tables[index][key] = nil }
-            (count, bytes) = (count - 1, bytes - WatchTable.size(key))
+            count -= 1
+            bytes -= WatchTable.size(key)
         }
         byConnection[connection]?[key] = present.isSubset(of: modes) ? nil : present.subtracting(modes)
         if byConnection[connection]?.isEmpty == true { byConnection[connection] = nil }
@@ -65,20 +69,24 @@ struct WatchTable {
 
     /// Removes the watches of a closed connection: a few at once, and the rest in later turns.
     mutating func abandon(by connection: UInt64) {
-        guard let keys = byConnection[connection].map({ ArraySlice($0.keys) }) else { return }
-        guard keys.count <= 16 else { return abandoned.append((connection, keys)) }
-        for key in keys { remove(.all, on: key, for: connection) }
+        guard let count = byConnection[connection]?.count else { return }
+        if count <= 16 { _ = removeSome(of: connection) }
+        if byConnection[connection] != nil { abandoned.append(connection) }
     }
 
     mutating func removeAbandoned() {
-        for _ in 0..<ZooKeeperLimits.workPerTurn {
-            guard let connection = abandoned.last?.connection else { return }
-            if let key = abandoned[abandoned.count - 1].keys.popLast() {
-                remove(.all, on: key, for: connection)
-            } else {
-                abandoned.removeLast()
-            }
+        var work = 0
+        while work < ZooKeeperLimits.workPerTurn / 2, let connection = abandoned.last {
+            work += 1 + removeSome(of: connection)
+            if byConnection[connection] == nil { abandoned.removeLast() }
         }
+    }
+
+    /// - Returns: the number of paths whose watches were removed.
+    private mutating func removeSome(of connection: UInt64) -> Int {
+        let keys = byConnection[connection]?.someKeys ?? []
+        for key in keys { remove(.all, on: key, for: connection) }
+        return keys.count
     }
 
     /// Returns the connections that have one of `modes` on `key`, and uses up their one-shot watches among these. A

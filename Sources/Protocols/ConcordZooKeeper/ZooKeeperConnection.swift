@@ -1,61 +1,46 @@
-package import ConcordBytes
-package import ConcordModel
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
 
-/// One client's connection without its socket. The server fills `input` and drains `output`.
-package final class ZooKeeperConnection {
-    package enum Stage: Sendable {
-        case open
-        /// The socket is to be closed once `output` is sent.
-        case closing
-        /// The socket is to be closed at once.
-        case closed
-    }
-
+/// The ZooKeeper state of a channel.
+final class ZooKeeperConnection {
     /// A request that has not been answered yet.
     struct Pending {
         let xid: Int32
-        let request: Request
+        var request: Request
         let bytesCount: Int
-        let receivedAt: UInt64
+        var call: Call
         /// The read barrier that must complete first; 0 if none.
         let barrier: UInt64
         /// Whether the token's rate limit has counted the request.
         var isAdmitted = false
         /// What the log made of a write, or of the start or end of a session.
         var result: ZNodeResult?
-        /// The revision right after a write.
+        /// The revision right after a write, or that of the state from which the worker answers a read.
         var revision: Revision?
+        /// The worker's reply to a large read.
+        var reply: (packet: [UInt8], error: ZooKeeperError?)?
     }
 
-    package let key: UInt64
-    package let address: String
-    package var input = ByteQueue()
-    package var output = ByteQueue()
-    package internal(set) var stage = Stage.open
-    /// Set when the client has finished sending. Its remaining requests are still answered.
-    package var hasInputEnded = false
-    /// Set if the port requires TLS and the client does not use it.
-    package var lacksTLS = false
-    /// The name in the client's verified certificate, or anonymous.
-    package var certificate = Principal.anonymous
-
+    let channel: Channel
+    let address: String
     /// The token that the client has shown in an `auth` request.
     var token: Principal?
     var identities: [ACLIdentity]
     var queue: ArraySlice<Pending> = []
-    var queuedBytes = 0
     /// The notifications that wait for the replies to earlier writes, so that a client learns of both in their order.
     private var held: ArraySlice<(revision: Revision, packet: [UInt8])> = []
-    private var heldBytes = 0
     var hasGreeted = false
-    /// Whether a command of this connection is on its way through the log. There is never more than one, which keeps
-    /// the requests in order.
-    var isWriting = false
+    /// Whether a command of this connection is on its way through the log, or the worker answers a read. There is never
+    /// more than one of these, which keeps the requests in order.
+    var isWaiting = false
     /// Requests wait until this time, after overload or because of a rate limit.
     var notBefore: UInt64 = 0
     var isRunnable = false
-    var isDirty = false
-    var awaitsBarrier = false
+    /// What the channel had sent at the last look.
+    var sentBytes: UInt64 = 0
+    /// Whether the connection waits for a read barrier, or for the end of a burst of notifications.
+    var isParked = false
 
     /// `nil` until the session has been started or resumed.
     var attachment: SessionAttachment?
@@ -74,44 +59,64 @@ package final class ZooKeeperConnection {
     var isExpired = false
 
     /// - Parameter randomBytes: 16 bytes from a secure source.
-    package init(key: UInt64, address: String, randomBytes: [UInt8], now: UInt64) {
-        (self.key, password, heardAt) = (key, randomBytes, now)
+    init(_ channel: Channel, randomBytes: [UInt8], now: UInt64) {
+        self.channel = channel
+        password = randomBytes
+        heardAt = now
         // A socket for both IP versions shows an IPv4 client like this.
+        let address = channel.origin.address ?? ""
         self.address = address.hasPrefix("::ffff:") && address.contains(".") ? String(address.dropFirst(7)) : address
         identities = [ACLIdentity(.ip, Array(self.address.utf8))]
     }
 
-    var principal: Principal { token ?? certificate }
+    var isOpen: Bool { channel.stage == .open }
+    var principal: Principal { token ?? channel.certificate }
+    var unsentBytes: Int { channel.unsentBytes + channel.held.responses }
 
-    var unsentBytes: Int { output.count + heldBytes }
+    func enqueue(_ pending: Pending) {
+        queue.append(pending)
+        channel.held.requests += pending.bytesCount + ZooKeeperLimits.pendingBytes
+    }
 
-    var bufferedBytes: Int { input.count + queuedBytes + unsentBytes }
+    func removeFirstRequest() {
+        channel.held.requests -= queue.removeFirst().bytesCount + ZooKeeperLimits.pendingBytes
+        if queue.isEmpty { queue = [] }
+        if queue.first?.revision == nil { releaseNotifications() }
+    }
+
+    func discardRequests() {
+        channel.input = ByteQueue()
+        channel.held.requests = 0
+        queue = []
+        releaseNotifications()
+    }
 
     func send(notification packet: [UInt8], of revision: Revision) {
-        guard queue.first?.revision != nil else { return output.append(packet) }
+        guard queue.first?.revision != nil else { return channel.append(packet) }
         held.append((revision, packet))
-        heldBytes += packet.count
+        channel.held.responses += packet.count
     }
 
     /// Sends the notifications that have waited, up to `revision`, or all of them.
     func releaseNotifications(through revision: Revision? = nil) {
         while let first = held.first, first.revision <= revision ?? first.revision {
-            output.append(first.packet)
-            heldBytes -= first.packet.count
+            channel.append(first.packet)
+            channel.held.responses -= first.packet.count
             held = held.count == 1 ? [] : held.dropFirst()
         }
     }
 
-    /// Whether the server should read from the socket.
-    package var wantsInput: Bool { stage == .open && !hasInputEnded && hasRoomForRequests }
+    /// Whether a request may be waiting for the output to drain.
+    var hasWaitingRequests: Bool { !queue.isEmpty && !isWaiting && !isParked }
 
-    /// Whether a request may be waiting for `output` to drain.
-    package var hasWaitingRequests: Bool { !queue.isEmpty && !isWriting && !awaitsBarrier }
-
-    var hasRoomForRequests: Bool {
+    func hasRoomForRequests(isMemoryShort: Bool) -> Bool {
         // Until it has a session, a client gets one request's worth of memory.
-        guard attachment != nil else { return !hasGreeted || input.count <= ZooKeeperLimits.greetingBytesMax }
-        return queue.count < ZooKeeperLimits.queuedRequestsMax && queuedBytes < ZooKeeperLimits.queuedBytesMax
+        guard attachment != nil else { return !hasGreeted || channel.input.count <= ZooKeeperLimits.greetingBytesMax }
+        guard !isMemoryShort || queue.isEmpty else {
+            return channel.held.requests < OverloadLimits.smallBytes
+        }
+        return queue.count < ZooKeeperLimits.queuedRequestsMax
+            && channel.held.requests < ZooKeeperLimits.queuedBytesMax
     }
 
     /// Whether the session outlives the two thirds of its timeout for which a client trusts a reply.

@@ -1,97 +1,118 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordState
 
 // Replies to the requests within a session. Reads are answered from the member's state, after their barrier.
 
 extension ZooKeeperFrontEnd {
-    func answer(
-        _ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember
-    ) {
+    /// - Returns: the error in the reply's header.
+    func answer(_ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ state: StateMachine)
+        -> ZooKeeperError?
+    {
+        if let (packet, error) = pending.reply {
+            connection.channel.held.responses -= packet.count
+            connection.channel.append(packet)
+            return error
+        }
         switch pending.request {
         case .auth(let scheme, let credentials):
-            let isAccepted = authenticate(connection, scheme: scheme, credentials, member)
-            connection.output.write {
-                $0.writePacket { $0.writeReplyHeader(xid: pending.xid, zxid: 0, isAccepted ? nil : .authFailed) }
-            }
-            if !isAccepted { deny(.auth, [], .authFailed, connection) }
-            if !isAccepted { close(connection, .closing) }
+            let error: ZooKeeperError? =
+                authenticate(connection, scheme: scheme, credentials, state) ? nil : .authFailed
+            connection.channel.output.write { $0.writePacket { $0.writeReplyHeader(xid: pending.xid, zxid: 0, error) } }
+            guard let error else { return nil }
+            deny(.auth, [], error, connection)
+            close(connection)
+            return error
         case .refused(let error, closes: true):
-            connection.output.write { $0.writePacket { $0.writeReplyHeader(xid: pending.xid, zxid: -1, error) } }
+            connection.channel.output.write {
+                $0.writePacket { $0.writeReplyHeader(xid: pending.xid, zxid: -1, error) }
+            }
             refuse(connection, error == .authFailed ? "SASL is not supported" : "a request has an unknown type")
-        case .setWatches(let zxid, let lists):
-            // The notifications that are due precede the reply.
-            restoreWatches(lists, after: zxid, on: connection, member)
-            if connection.stage == .open { reply(to: pending, on: connection, member) { _ in } }
+            return error
         default:
-            reply(to: pending, on: connection, member) { writer throws(ZooKeeperError) in
-                try writeBody(for: pending, on: connection, member, into: &writer)
+            return reply(to: pending, on: connection, state) { writer throws(ZooKeeperError) in
+                try writeBody(for: pending, on: connection, state, into: &writer)
             }
         }
     }
 
-    /// Writes a reply with what `body` appends, or with its error and no body.
-    func reply(
-        to pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection,
-        _ member: borrowing ZooKeeperMember,
+    @discardableResult func reply(
+        to pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ state: StateMachine,
         _ body: (inout ByteWriter) throws(ZooKeeperError) -> Void
-    ) {
-        let zxid = Int64((pending.revision ?? member.state.revision).rawValue)
-        connection.output.write { writer in
-            writer.writePacket { writer in
-                writer.writeReplyHeader(xid: pending.xid, zxid: zxid)
-                let end = writer.count
-                do throws(ZooKeeperError) {
-                    try body(&writer)
-                } catch {
-                    writer.bytes.removeLast(writer.count - end)
-                    writer.patchInt(error.rawValue, at: end - 4)
-                }
+    ) -> ZooKeeperError? {
+        let revision = pending.revision ?? state.revision
+        // The notifications that this reply has waited for can have filled the channel.
+        guard connection.channel.isFull else {
+            return connection.channel.output.write { $0.writeReply(xid: pending.xid, at: revision, body) }
+        }
+        var writer = ByteWriter()
+        defer { connection.channel.append(writer.bytes) }
+        return writer.writeReply(xid: pending.xid, at: revision, body)
+    }
+
+    /// Has the worker answer the connection's first request if it is a read that is too large for a turn. The watch is
+    /// set now, and its notification follows the reply.
+    /// - Returns: whether the request went to the worker.
+    func offloadRead(_ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ state: StateMachine)
+        -> Bool
+    {
+        guard pending.reply == nil, ZNodeReader.isLarge(pending.request, in: state) else { return false }
+        let caller = caller(connection, state)
+        var request = pending.request
+        if case .read(let code, let path, let setsWatch) = request {
+            // A read that fails is answered at once.
+            let key = Key(znodePath: path)
+            guard (try? ZNodeReader.node(key, for: code, as: caller, in: state)) != nil else { return false }
+            if setsWatch, (try? watches.add(.children, on: key, for: connection.channel.key)) == nil {
+                request = .refused(.quotaExceeded, closes: false)
             }
         }
+        connection.isWaiting = true
+        connection.queue[connection.queue.startIndex].revision = state.revision
+        gateway.offload { [xid = pending.xid, request] in
+            var (reader, writer) = (ZNodeReader(caller: caller), ByteWriter())
+            let error = writer.writeReply(xid: xid, at: state.revision) { writer throws(ZooKeeperError) in
+                try reader.answer(request, from: state, into: &writer)
+            }
+            return (writer.bytes, error, reader.denials)
+        } then: { [self] packet, error, denials in
+            for (code, path) in denials { deny(code, path, .noAuth, connection) }
+            connection.isWaiting = false
+            guard connection.isOpen else { return }
+            connection.queue[connection.queue.startIndex].reply = (packet, error)
+            connection.channel.held.responses += packet.count
+            schedule(connection)
+        }
+        return true
     }
 
     private func writeBody(
         for pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection,
-        _ member: borrowing ZooKeeperMember, into writer: inout ByteWriter
+        _ state: StateMachine, into writer: inout ByteWriter
     ) throws(ZooKeeperError) {
         switch pending.request {
         case .write(let steps, let isMulti):
             if let result = pending.result { try answer(steps, isMulti: isMulti, result, into: &writer) }
-        case .read(let code, let path, let watches):
-            try read(code, path, setsWatch: watches, on: connection, member, into: &writer)
-        case .multiRead(let reads):
-            let limit = writer.count + ZooKeeperLimits.multiReadBytesMax
-            for (code, path) in reads {
-                let start = writer.count
-                do throws(ZooKeeperError) {
-                    guard start < limit, workLeft > -ZooKeeperLimits.multiReadWorkMax else { throw .quotaExceeded }
-                    writer.writeMultiHeader(code)
-                    try read(code, path, setsWatch: false, on: connection, member, into: &writer)
-                } catch {
-                    writer.bytes.removeLast(writer.count - start)
-                    writer.writeMultiError(error)
-                }
-            }
-            writer.writeMultiEnd()
+        case .read, .multiRead: try read(pending.request, on: connection, state, into: &writer)
         case .sync(let path): writer.writeBuffer(path?[...])
         case .getEphemerals(let prefix):
-            let (caller, isBlank) = (caller(connection, member), prefix.allSatisfy { $0 <= 0x20 })
-            let owned = connection.attachment.map { member.state.ephemeralNodes(of: $0.session) } ?? []
+            let (caller, isBlank) = (caller(connection, state), prefix.allSatisfy { $0 <= 0x20 })
+            let owned = connection.attachment.map { state.ephemeralNodes(of: $0.session) } ?? []
             workLeft -= owned.count / 4
             let keys = owned.filter { isBlank || $0.bytes.starts(with: prefix) }.filter(
-                caller.mayRead(in: member.state))
+                caller.mayRead(in: state))
             writer.writeInt(Int32(keys.count))
             for key in keys { writer.writePath(key) }
         case .addWatch(let path, let mode):
             let key = Key(znodePath: path)
-            guard member.state.allows(caller(connection, member), .read, on: key) else { throw .noAuth }
-            try watches.add(mode, on: key, for: connection.key)
+            guard state.allows(caller(connection, state), .read, on: key) else { throw .noAuth }
+            try watches.add(mode, on: key, for: connection.channel.key)
             writer.writeInt(0)
         case .findWatches(let path, let modes, let removes):
             let key = Key(znodePath: path)
-            guard !watches.modes(on: key, of: connection.key).isDisjoint(with: modes) else { throw .noWatcher }
-            if removes { watches.remove(modes, on: key, for: connection.key) }
+            guard !watches.modes(on: key, of: connection.channel.key).isDisjoint(with: modes) else { throw .noWatcher }
+            if removes { watches.remove(modes, on: key, for: connection.channel.key) }
         case .whoAmI:
             writer.writeInt(Int32(connection.identities.count))
             for identity in connection.identities {
@@ -104,64 +125,46 @@ extension ZooKeeperFrontEnd {
     }
 
     private func read(
-        _ code: OpCode, _ path: [UInt8], setsWatch: Bool, on connection: ZooKeeperConnection,
-        _ member: borrowing ZooKeeperMember, into writer: inout ByteWriter
+        _ request: Request, on connection: ZooKeeperConnection, _ state: StateMachine, into writer: inout ByteWriter
     ) throws(ZooKeeperError) {
-        if code == .exists, path.contains(0) { throw .badArguments }
-        let (key, caller) = (Key(znodePath: path), caller(connection, member))
-        let node: ZNode
+        var reader = ZNodeReader(caller: caller(connection, state))
+        defer {
+            workLeft -= reader.work
+            for (code, path) in reader.denials { deny(code, path, .noAuth, connection) }
+        }
+        guard case .read(let code, let path, watches: true) = request else {
+            return try reader.answer(request, from: state, into: &writer)
+        }
+        let mode: WatchModes = code.listsChildren ? .children : .data
+        let key = Key(znodePath: path)
         do {
-            node = try member.state.znode(
-                key, needing: code == .exists ? [] : code == .getACL ? [.read, .admin] : .read, as: caller)
+            try reader.answer(request, from: state, into: &writer)
         } catch {
-            if error == .noNode, code == .exists, setsWatch { try watches.add(.data, on: key, for: connection.key) }
-            if error == .noAuth { deny(code, path, error, connection) }
+            if error == .noNode, code == .exists { try watches.add(mode, on: key, for: connection.channel.key) }
             throw error
         }
-        let listsChildren = code == .getChildren || code == .getChildren2
-        if listsChildren { try writeChildren(of: key, count: node.stat.childrenCount, member, into: &writer) }
-        if setsWatch { try watches.add(listsChildren ? .children : .data, on: key, for: connection.key) }
-        switch code {
-        case .getData: writer.writeBuffer(node.value)
-        case .getACL:
-            write(node.acl, masksDigests: !member.state.grants(node.acl, .admin, on: key, to: caller), into: &writer)
-        case .getAllChildrenNumber:
-            let count = member.state.descendantsCount(of: key)
-            writer.writeInt(Int32(clamping: count))
-            workLeft -= Int(count) / 1000
-        default: break
+        try watches.add(mode, on: key, for: connection.channel.key)
+    }
+}
+
+extension ByteWriter {
+    /// Writes a reply with what `body` appends, or with its error and no body.
+    fileprivate mutating func writeReply(
+        xid: Int32, at revision: Revision, _ body: (inout ByteWriter) throws(ZooKeeperError) -> Void
+    ) -> ZooKeeperError? {
+        var failure: ZooKeeperError?
+        writePacket { writer in
+            writer.writeReplyHeader(xid: xid, zxid: Int64(revision.rawValue))
+            let end = writer.count
+            do throws(ZooKeeperError) {
+                try body(&writer)
+            } catch {
+                writer.bytes.removeLast(writer.count - end)
+                writer.patchInt(error.rawValue, at: end - 4)
+                failure = error
+            }
         }
-        if code != .getChildren, code != .getAllChildrenNumber { writer.writeStat(node.stat) }
-    }
-
-    private func writeChildren(
-        of key: Key, count: UInt64, _ member: borrowing ZooKeeperMember, into writer: inout ByteWriter
-    ) throws(ZooKeeperError) {
-        guard count <= StateLimits.listedZNodesMax else { throw .quotaExceeded }
-        let limit = writer.count + ZooKeeperLimits.listingBytesMax
-        writer.writeInt(Int32(count))
-        member.state.forEachChildName(of: key) { if writer.count <= limit { writer.writeBuffer($0) } }
-        workLeft -= Int(count) / 8
-        guard writer.count <= limit else { throw .quotaExceeded }
-    }
-
-    private func write(_ acl: ACL, masksDigests: Bool, into writer: inout ByteWriter) {
-        let entries = acl.entries
-        writer.writeInt(Int32(entries.count))
-        for entry in entries {
-            let identity = entry.identity
-            writer.writeInt(Int32(bitPattern: entry.permissions.rawValue))
-            writer.writeBuffer(ArraySlice(identity.scheme.name.utf8))
-            let isMasked = masksDigests && identity.scheme == .digest
-            writer.writeBuffer(isMasked ? DigestCredentials(identity.id).user + ":x".utf8 : identity.id[...])
-        }
-    }
-
-    private func deny(_ code: OpCode, _ path: [UInt8], _ error: ZooKeeperError, _ connection: ZooKeeperConnection) {
-        guard let audit else { return }
-        var record = auditRecord(code, path, connection)
-        record.fail(error)
-        audit(record)
+        return failure
     }
 }
 

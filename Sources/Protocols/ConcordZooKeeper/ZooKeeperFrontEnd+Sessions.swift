@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import ConcordState
@@ -9,24 +10,24 @@ import ConcordState
 extension ZooKeeperFrontEnd {
     /// Serves the first packet of a connection, after its read barrier.
     /// - Returns: whether it has been answered.
-    func serve(_ request: ConnectRequest, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember)
+    func serve(_ request: ConnectRequest, on connection: ZooKeeperConnection, _ state: StateMachine)
         -> Bool
     {
         if let attachment = connection.attachment {
-            guard isAttached(connection, member), mayReply(on: connection) else { return false }
-            connection.output.write {
+            guard isAttached(connection, state), mayReply(on: connection) else { return false }
+            connection.channel.output.write {
                 request.writeResponse(
                     session: attachment.session.rawValue, password: connection.password,
                     timeoutMilliseconds: connection.timeoutMilliseconds, into: &$0)
             }
             return true
         }
-        if let reason = refusal(of: request, on: connection, member) {
+        if let reason = refusal(of: request, on: connection, state) {
             refuse(connection, reason)
         } else if request.session == 0 {
             let range = settings.sessionMilliseconds
             let wanted = min(max(UInt64(clamping: request.timeoutMilliseconds), range.lowerBound), range.upperBound)
-            let timeout = max(wanted, member.state.setting(.leaseTTLMillisecondsMin))
+            let timeout = max(wanted, state.setting(.leaseTTLMillisecondsMin))
             connection.timeoutMilliseconds = timeout
             submit(
                 .openSession(ttlMilliseconds: timeout, passwordDigest: SHA256.digest(connection.password[...])),
@@ -34,59 +35,63 @@ extension ZooKeeperFrontEnd {
         } else {
             // The password is checked here too, so that strangers cannot write to the log.
             let (session, digest) = (LeaseID(request.session), SHA256.digest(request.password[...]))
-            guard let timeout = member.state.sessionTimeout(of: session, passwordDigest: digest) else {
+            guard let timeout = state.sessionTimeout(of: session, passwordDigest: digest) else {
                 let none = [UInt8](repeating: 0, count: 16)
-                connection.output.write {
+                connection.channel.output.write {
                     request.writeResponse(session: 0, password: none, timeoutMilliseconds: 0, into: &$0)
                 }
-                close(connection, .closing)
+                close(connection)
                 return true
             }
-            (connection.timeoutMilliseconds, connection.password) = (timeout, request.password)
+            connection.timeoutMilliseconds = timeout
+            connection.password = request.password
             submit(.resumeSession(session, passwordDigest: digest), of: connection)
         }
         return false
     }
 
     private func refusal(
-        of request: ConnectRequest, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember
+        of request: ConnectRequest, on connection: ZooKeeperConnection, _ state: StateMachine
     )
         -> String?
     {
-        if connection.lacksTLS { return "this port requires TLS" }
-        if member.awaitsFirstToken { return "the cluster has no token yet; run 'concord token init'" }
-        if member.state.featureLevel < ZNodeLimits.featureLevel { return "the cluster's feature level has no sessions" }
+        if connection.channel.lacksTLS { return "this port requires TLS" }
+        if gateway.member.awaitsFirstToken { return "the cluster has no token yet; run 'concord token init'" }
+        if state.featureLevel < ZNodeLimits.featureLevel { return "the cluster's feature level has no sessions" }
         // A client with a session from elsewhere is told that it has expired, which makes it start afresh.
-        guard request.session == 0, request.lastSeenZxid > member.state.revision.rawValue else { return nil }
+        guard request.session == 0, request.lastSeenZxid > state.revision.rawValue else { return nil }
         return "the client has seen a zxid beyond this cluster's revision; restart it"
     }
 
     /// - Returns: whether the request has been answered.
     func closeSession(
-        _ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember
+        _ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ state: StateMachine
     ) -> Bool {
         guard pending.result != nil else {
             if let attachment = connection.attachment { submit(.closeSession(attachment), of: connection) }
             return false
         }
-        reply(to: pending, on: connection, member) { _ in }
-        close(connection, .closing)
+        reply(to: pending, on: connection, state) { _ in }
+        close(connection)
         return true
     }
 
     /// Closes the connection if its session has ended or moved. A client that connects again then learns which.
-    func isAttached(_ connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) -> Bool {
-        if !connection.isExpired, let attachment = connection.attachment, member.state.refusal(of: attachment) == nil {
+    func isAttached(_ connection: ZooKeeperConnection, _ state: StateMachine) -> Bool {
+        if !connection.isExpired, let attachment = connection.attachment, state.refusal(of: attachment) == nil {
             return true
         }
         connection.deservesRenewal = false
-        close(connection, .closing)
+        close(connection)
         return false
     }
 
     /// A client takes any reply as proof that its session lives, so replies wait for a renewal if the last one is old.
     func mayReply(on connection: ZooKeeperConnection) -> Bool {
-        guard connection.output.count < ZooKeeperLimits.outputBytesMax else { return false }
+        // A client that keeps up gets its replies even while slow readers have used up the memory for responses.
+        guard !connection.channel.isFull, connection.channel.output.isEmpty || !gateway.exceedsResponseBytes else {
+            return false
+        }
         if connection.isSessionFresh(now: now) { return true }
         if !connection.isRenewing { connection.deservesRenewal = true }
         renew(connection)
@@ -105,20 +110,24 @@ extension ZooKeeperFrontEnd {
         guard connection.deservesRenewal, !connection.isRenewing, connection.attachment != nil,
             now >= connection.renewsAfter
         else { return }
-        (connection.deservesRenewal, connection.isRenewing) = (false, true)
+        connection.deservesRenewal = false
+        connection.isRenewing = true
         renewals.append(connection)
     }
 
     /// Sends one keep-alive for all sessions of a caller. A session belongs to the certificate that started it.
     func requestRenewals() {
         guard !renewals.isEmpty else { return }
-        let groups = Dictionary(grouping: renewals, by: \.certificate)
+        let groups = Dictionary(grouping: renewals, by: \.channel.certificate)
         renewals = []
         for (principal, group) in groups {
             for start in stride(from: 0, to: group.count, by: ReplicaLimits.leasesPerKeepAliveMax) {
                 let batch = Array(group[start...].prefix(ReplicaLimits.leasesPerKeepAliveMax))
                 let keepAlive = KeepAlive(leases: batch.compactMap(\.attachment?.session), renews: true)
-                submit(.keepAlive(keepAlive), .renewal(batch, requestedAt: now), as: principal)
+                let ticket = gateway.submit(
+                    .keepAlive(keepAlive), as: principal, timeoutMilliseconds: ZooKeeperLimits.leaderMilliseconds,
+                    cost: nil, for: self)
+                submissions.insert(.renewal(batch, requestedAt: now), at: ticket.slot)
             }
         }
     }
@@ -133,13 +142,14 @@ extension ZooKeeperFrontEnd {
                     break
                 }
                 connection.renewedAt = requestedAt
-                if connection.stage != .open { renew(connection) }
+                if !connection.isOpen { renew(connection) }
             case .failed(.denied): refuse(connection, "the client has lost the right leases:write")
             // The next sweep tries again.
             default:
-                (connection.deservesRenewal, connection.renewsAfter) = (true, now + ZooKeeperLimits.sweepMilliseconds)
+                connection.deservesRenewal = true
+                connection.renewsAfter = now + ZooKeeperLimits.sweepMilliseconds
             }
-            if !connection.queue.isEmpty { wake(connection) }
+            if !connection.queue.isEmpty { schedule(connection) }
         }
     }
 
@@ -147,7 +157,7 @@ extension ZooKeeperFrontEnd {
 
     /// - Returns: false if the credentials are refused.
     func authenticate(
-        _ connection: ZooKeeperConnection, scheme: [UInt8], _ credentials: [UInt8], _ member: borrowing ZooKeeperMember
+        _ connection: ZooKeeperConnection, scheme: [UInt8], _ credentials: [UInt8], _ state: StateMachine
     ) -> Bool {
         if ACLIdentity.Scheme(name: scheme) == .ip { return true }
         guard ACLIdentity.Scheme(name: scheme) == .digest, credentials.count <= ZooKeeperLimits.credentialsBytesMax
@@ -157,7 +167,7 @@ extension ZooKeeperFrontEnd {
         let digest = DigestCredentials(credentials)
         if let token = digest.token {
             connection.token = token
-            guard member.state.caller(token, [], clock: member.clusterClock).isVerified else { return false }
+            guard state.caller(token, [], clock: gateway.member.access.clock).isVerified else { return false }
         }
         let identity = digest.identity
         if connection.identities.contains(identity) { return true }
@@ -166,7 +176,7 @@ extension ZooKeeperFrontEnd {
         return true
     }
 
-    func caller(_ connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) -> ZNodeCaller {
-        member.state.caller(connection.principal, connection.identities, clock: member.clusterClock)
+    func caller(_ connection: ZooKeeperConnection, _ state: StateMachine) -> ZNodeCaller {
+        state.caller(connection.principal, connection.identities, clock: gateway.member.access.clock)
     }
 }

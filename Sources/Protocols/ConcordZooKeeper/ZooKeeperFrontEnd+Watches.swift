@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordState
 
@@ -12,86 +13,82 @@ extension ZooKeeperFrontEnd {
         case childrenChanged = 4
     }
 
-    func notifyWatchers(_ member: borrowing ZooKeeperMember) {
-        readChanges(member)
+    func notifyWatchers(_ state: StateMachine) {
+        readChanges(state)
         var work = 0
-        while work < ZooKeeperLimits.notificationsPerTurn, let change = unannounced.popFirst() {
+        while work < ZooKeeperLimits.notificationsPerTurn, let change = changes.next() {
             let type: EventType = change.kind == .created ? .created : change.kind == .deleted ? .deleted : .dataChanged
             let watchers = watches.fire(type == .deleted ? .all : [.data, .persistent, .recursive], on: change.key)
-            notify(watchers, type, change.key, at: change.revision, ifReadableUnder: change.acl, member)
+            notify(watchers, type, change.key, at: change.revision, ifReadableUnder: change.acl, state)
             work += 1 + watchers.count
             guard type != .dataChanged, let parent = change.key.parent else { continue }
             let listers = watches.fire([.children, .persistent], on: parent)
             guard !listers.isEmpty else { continue }
-            let acl = deletedACLs[parent] ?? member.state.znode(parent)?.acl ?? .open
-            notify(listers, .childrenChanged, parent, at: change.revision, ifReadableUnder: acl, member)
+            let acl = changes.deletedACL(of: parent) ?? state.znode(parent)?.acl ?? .open
+            notify(listers, .childrenChanged, parent, at: change.revision, ifReadableUnder: acl, state)
             work += listers.count
         }
-        if unannounced.isEmpty { (unannounced, deletedACLs) = ([], [:]) }
     }
 
-    /// Copies the new changes out of the history, which may compact them in the next turn.
-    private func readChanges(_ member: borrowing ZooKeeperMember) {
-        defer { notifiedRevision = member.state.revision }
-        guard watches.count > 0 else { return unannounced = [] }
-        let limit = ZooKeeperLimits.unannouncedChangesMax - unannounced.count
-        guard member.refusal == nil, let changes = member.state.znodeChanges(after: notifiedRevision, limit: limit)
-        else {
-            // Clients set their watches again when they reconnect, and then learn what has changed.
-            for connection in connections.values where connection.attachment != nil {
-                refuse(connection, member.refusal ?? "this member's watches have fallen too far behind")
-            }
-            return unannounced = []
+    private func readChanges(_ state: StateMachine) {
+        guard watches.count > 0 else { return changes.skip(to: state.revision) }
+        guard outageReason != nil || !changes.read(state) else { return }
+        changes.skip(to: state.revision)
+        // Clients set their watches again when they reconnect, and then learn what has changed.
+        for connection in connections.values where connection.attachment != nil {
+            refuse(connection, outageReason ?? "this member's watches have fallen too far behind")
         }
-        for change in changes where change.kind == .deleted && change.acl != .open {
-            deletedACLs[change.key] = change.acl
-        }
-        unannounced += changes
     }
 
     /// Sets the watches that a client had on its previous connection, or fires those whose node has changed since.
+    /// - Returns: the watches that must wait for another turn.
     func restoreWatches(
-        _ lists: Request.WatchLists, after zxid: Int64, on connection: ZooKeeperConnection,
-        _ member: borrowing ZooKeeperMember
-    ) {
-        let caller = caller(connection, member)
-        func restore(_ paths: [[UInt8]], _ mode: WatchModes, _ missed: (ZNodeStat?) -> EventType?) {
-            workLeft -= paths.count
-            for key in paths.map(Key.init(znodePath:)) where connection.stage == .open {
-                guard member.state.allows(caller, .read, on: key) else { continue }
-                if let type = missed(member.state.znode(key)?.stat) {
-                    send(type, key, at: member.state.revision, to: connection)
-                } else if (try? watches.add(mode, on: key, for: connection.key)) == nil {
-                    // Clients ignore an error in this reply, and would wait for ever.
-                    refuse(connection, "this member has too many watches")
+        _ list: ArraySlice<(kind: Request.WatchKind, path: [UInt8])>, after zxid: Int64,
+        on connection: ZooKeeperConnection, _ state: StateMachine
+    ) -> ArraySlice<(kind: Request.WatchKind, path: [UInt8])> {
+        var rest = list
+        let caller = caller(connection, state)
+        while workLeft > 0, connection.isOpen, let (kind, path) = rest.popFirst() {
+            workLeft -= 1
+            let key = Key(znodePath: path)
+            guard state.allows(caller, .read, on: key) else { continue }
+            let stat = state.znode(key)?.stat
+            let (mode, missed): (WatchModes, EventType?) =
+                switch kind {
+                case .data: (.data, stat.map { $0.valueRevision > zxid ? .dataChanged : nil } ?? .deleted)
+                case .exists: (.data, stat == nil ? nil : .created)
+                case .children: (.children, stat.map { $0.childRevision > zxid ? .childrenChanged : nil } ?? .deleted)
+                case .persistent: (.persistent, nil)
+                case .recursive: (.recursive, nil)
                 }
+            if let missed {
+                send(missed, key, at: state.revision, to: connection)
+            } else if (try? watches.add(mode, on: key, for: connection.channel.key)) == nil {
+                // Clients ignore an error in this reply, and would wait for ever.
+                refuse(connection, "this member has too many watches")
             }
         }
-        restore(lists.data, .data) { $0.map { $0.valueRevision > zxid ? .dataChanged : nil } ?? .deleted }
-        restore(lists.exists, .data) { $0 == nil ? nil : .created }
-        restore(lists.children, .children) { $0.map { $0.childRevision > zxid ? .childrenChanged : nil } ?? .deleted }
-        restore(lists.persistent, .persistent) { _ in nil }
-        restore(lists.recursive, .recursive) { _ in nil }
+        return rest
     }
 
     private func notify(
         _ watchers: Set<UInt64>, _ type: EventType, _ key: Key, at revision: Revision, ifReadableUnder acl: ACL,
-        _ member: borrowing ZooKeeperMember
+        _ state: StateMachine
     ) {
         for watcher in watchers {
-            guard let connection = connections[watcher], connection.stage == .open else { continue }
-            let caller = caller(connection, member)
-            if !member.state.allows(caller, .read, on: key) {
+            guard let connection = connections[watcher], connection.isOpen else { continue }
+            let caller = caller(connection, state)
+            if !state.allows(caller, .read, on: key) {
                 refuse(connection, "the client has lost the right to read what it watches")
-            } else if member.state.grants(acl, .read, on: key, to: caller) {
+            } else if state.grants(acl, .read, on: key, to: caller) {
                 send(type, key, at: revision, to: connection)
             }
         }
     }
 
     private func send(_ type: EventType, _ key: Key, at revision: Revision, to connection: ZooKeeperConnection) {
-        if bufferedBytes > ZooKeeperLimits.bufferedBytesMax, connection.unsentBytes > ZooKeeperLimits.slowOutputBytes {
-            return shed(connection)
+        if gateway.exceedsResponseBytes, connection.unsentBytes > ZooKeeperLimits.slowOutputBytes {
+            return gateway.dropSlowReader(connection.channel)
         }
         var writer = ByteWriter(capacity: key.bytes.count + 33)
         writer.writePacket { writer in
@@ -102,9 +99,8 @@ extension ZooKeeperFrontEnd {
             writer.writePath(key)
         }
         connection.send(notification: writer.bytes, of: revision)
-        bufferedBytes += writer.count
         counters.notifications += 1
         counters.packetsSent += 1
-        markDirty(connection)
+        gateway.markDirty(connection.channel)
     }
 }

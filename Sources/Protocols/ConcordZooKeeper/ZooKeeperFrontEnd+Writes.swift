@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 
@@ -10,11 +11,12 @@ extension ZooKeeperFrontEnd {
     func submitWrites(of connection: ZooKeeperConnection) {
         guard let attachment = connection.attachment else { return }
         var write = SessionWrite(attachment: attachment, identities: connection.identities, requests: [])
-        var records: [ZooKeeperAuditRecord] = []
+        var records: [AuditedStep] = []
         var (stepsCount, bytesCount, work) = (0, 0, 0)
+        let share = min(ModelLimits.stepsPerCommandMax, ZooKeeperLimits.stepsPerRound / (gateway.queuedCount + 1))
         for index in connection.queue.indices {
             guard case .write(let sent, _) = connection.queue[index].request, connection.queue[index].result == nil,
-                stepsCount + sent.count <= ModelLimits.stepsPerCommandMax, work < ModelLimits.extraWorkPerEntry,
+                write.requests.isEmpty || stepsCount + sent.count <= share, work < ModelLimits.extraWorkPerEntry,
                 admitRequest(at: index, of: connection)
             else { break }
             let delay = settings.containerDelayMilliseconds
@@ -22,32 +24,48 @@ extension ZooKeeperFrontEnd {
             var size = steps.reduce(0) { $0 + $1.bytesCount }
             if size > ZooKeeperLimits.stepsBytesMax { (steps, size) = ([.fail(.badArguments)], 0) }
             guard write.requests.isEmpty || bytesCount + size <= ZooKeeperLimits.queuedBytesMax else { break }
-            if audit != nil {
-                records += sent.map { auditRecord($0.code, $0.path, connection, request: write.requests.count) }
+            if gateway.isAuditing {
+                records += sent.map {
+                    AuditedStep(
+                        entry: auditEntry("\($0.code)", $0.path, connection), request: write.requests.count,
+                        isCheck: $0.code == .check)
+                }
             }
             write.requests.append(steps)
             work += steps.reduce(0) { $0 + $1.work }
             (stepsCount, bytesCount) = (stepsCount + sent.count, bytesCount + size)
         }
         workLeft -= stepsCount
-        submit(.write(write), of: connection, count: write.requests.count, records)
+        let cost = RequestCost(count: max(1, stepsCount), bytes: bytesCount)
+        submit(.write(write), of: connection, count: write.requests.count, cost: cost, records)
     }
 
-    func submit(
-        _ operation: ZooKeeperOperation, of connection: ZooKeeperConnection, count: Int = 1,
-        _ records: [ZooKeeperAuditRecord] = []
-    ) {
-        var (records, principal) = (records, connection.certificate)
+    /// Starts, resumes or closes the connection's session.
+    func submit(_ operation: ZooKeeperOperation, of connection: ZooKeeperConnection) {
+        var name: String?
+        var cost: RequestCost? = RequestCost(bytes: 0)
         switch operation {
-        case .write: principal = connection.principal
-        case .openSession where audit != nil: records = [auditRecord(named: "openSession", [], connection)]
-        case .closeSession where audit != nil: records = [auditRecord(.closeSession, [], connection)]
-        case .openSession, .resumeSession, .closeSession, .importNodes: break
+        case .openSession: name = "openSession"
+        case .closeSession: name = "closeSession"
+        // A session that cannot be resumed in time ends, so this goes first like a renewal.
+        case .resumeSession, .write, .importNodes: cost = nil
         }
-        connection.isWriting = true
-        submit(
-            .write(.zooKeeper(operation), .none), .command(connection, count: count, requestedAt: now, records),
-            as: principal, timeoutMilliseconds: connection.timeoutMilliseconds)
+        let records = gateway.isAuditing ? name.map { [AuditedStep(entry: auditEntry($0, [], connection))] } : nil
+        submit(operation, of: connection, count: 1, cost: cost, records ?? [])
+    }
+
+    private func submit(
+        _ operation: ZooKeeperOperation, of connection: ZooKeeperConnection, count: Int, cost: RequestCost?,
+        _ records: [AuditedStep]
+    ) {
+        // A session belongs to the certificate that started it.
+        let principal = if case .write = operation { connection.principal } else { connection.channel.certificate }
+        if cost != nil, gateway.isShedding { gateway.metrics.countRefusal(.queue) }
+        let ticket = gateway.submit(
+            .write(.zooKeeper(operation), .none), as: principal, timeoutMilliseconds: connection.timeoutMilliseconds,
+            cost: cost, for: self)
+        connection.isWaiting = true
+        submissions.insert(.command(connection, count: count, requestedAt: now, records), at: ticket.slot)
     }
 
     /// Gives the first `count` requests their results. If these are unknown, the connection ends, and the next
@@ -87,7 +105,8 @@ extension ZooKeeperFrontEnd {
     ) {
         if outcome.first?.status == .leaseGranted {
             connection.attachment = SessionAttachment(session: LeaseID(outcome.revision.rawValue), number: 1)
-            (connection.renewedAt, connection.deservesRenewal) = (requestedAt, false)
+            connection.renewedAt = requestedAt
+            connection.deservesRenewal = false
         } else if let number = outcome.first?.number {
             connection.attachment = SessionAttachment(session: LeaseID(request.session), number: UInt64(number))
         } else if case .refused(let refusal) = outcome.verdict, refusal.code != .leaseExpired {
@@ -110,41 +129,9 @@ extension ZooKeeperFrontEnd {
         }
         if isMulti { writer.writeMultiEnd() }
     }
-
-    // MARK: The audit log
-
-    func auditRecord(_ code: OpCode, _ path: [UInt8], _ connection: ZooKeeperConnection, request: Int = 0)
-        -> ZooKeeperAuditRecord
-    {
-        auditRecord(named: "\(code)", path, connection, request: request)
-    }
-
-    private func auditRecord(named name: String, _ path: [UInt8], _ connection: ZooKeeperConnection, request: Int = 0)
-        -> ZooKeeperAuditRecord
-    {
-        ZooKeeperAuditRecord(
-            principal: connection.principal, address: connection.address, operation: name,
-            path: String(decoding: path.prefix(ZooKeeperLimits.auditedPathBytesMax), as: UTF8.self), request: request)
-    }
-
-    func record(_ records: [ZooKeeperAuditRecord], _ result: ReplicaReply.Result) {
-        for var record in records {
-            switch result {
-            case .failed(.denied): record.fail(.noAuth)
-            case .failed(.outcomeUnknown): record.result = "unknown"
-            case .outcome(let outcome) where outcome.znodeResults.indices.contains(record.request):
-                if case .failed(_, let error) = outcome.znodeResults[record.request] { record.fail(error) }
-            case .outcome(let outcome) where outcome.first != nil:
-                // A snapshot has overtaken the command, and it holds no results.
-                if outcome.first?.status == .sessionWritten { record.result = "unknown" }
-            default: record.result = "refused"
-            }
-            audit?(record)
-        }
-    }
 }
 
 extension Outcome {
     /// The command's own result, unless it was refused.
-    fileprivate var first: OperationResult? { if case .applied(let results) = verdict { results.first } else { nil } }
+    var first: OperationResult? { if case .applied(let results) = verdict { results.first } else { nil } }
 }

@@ -1,248 +1,303 @@
 import ConcordBytes
-package import ConcordModel
+package import ConcordGateway
+import ConcordModel
 package import ConcordReplica
-import ConcordState
+package import ConcordState
 
-/// Serves ZooKeeper's protocol for one member. It has no sockets, clock or randomness. See docs/decisions/0043.
+/// Serves ZooKeeper's protocol for one member. See docs/decisions/0043.
 ///
-/// In each turn, the server passes in the input, calls `advance`, and gives `takeRequests` to the replica. It then
-/// delivers the replica's replies, calls `advance` again, and sends the output of `takeDirty`.
-package final class ZooKeeperFrontEnd {
-    /// A request that the replica has not answered yet.
+/// Reads are answered from the member's state after a read barrier. Writes and renewals go through the gateway.
+package final class ZooKeeperFrontEnd: FrontEnd {
+    /// A request that the gateway has not answered yet.
     enum Submission {
-        case barrier(UInt64)
         case renewal([ZooKeeperConnection], requestedAt: UInt64)
         /// The first `count` requests of the connection's queue, or its start or end.
-        case command(ZooKeeperConnection, count: Int, requestedAt: UInt64, [ZooKeeperAuditRecord])
+        case command(ZooKeeperConnection, count: Int, requestedAt: UInt64, [AuditedStep])
     }
 
     package let settings: ZooKeeperSettings
     package internal(set) var counters = ZooKeeperCounters()
-    /// Set for a graceful shutdown. Each connection is closed once its requests are answered.
-    package var isStopping = false
-    /// Returns `nil` if a token may send another request, or else the milliseconds until it may.
-    package var rateLimit: (Principal) -> UInt64? = { _ in nil }
-    package var audit: ((ZooKeeperAuditRecord) -> Void)?
-    /// Tells the operator why a client was turned away, which the protocol cannot tell the client.
-    package var report: (_ address: String, _ reason: String) -> Void = { _, _ in }
-
+    let gateway: Gateway
+    let metrics = RequestMetrics(routesCount: ZooKeeperFrontEnd.operations.count + 1)
     private(set) var connections: [UInt64: ZooKeeperConnection] = [:]
-    private(set) var now: UInt64 = 0
+    var submissions = SlotTable<Submission>()
     var watches = WatchTable()
-    /// The changes up to this revision have been read from the history.
-    var notifiedRevision = Revision.zero
-    /// The changes whose watches have yet to fire. No request is served while there are any.
-    var unannounced: ArraySlice<ZNodeChange> = []
-    /// The restrictive ACLs of the nodes that `unannounced` deletes.
-    var deletedACLs: [Key: ACL] = [:]
+    /// No request is served while there are any.
+    let changes: ChangeQueue
     /// The connections whose sessions are to be renewed at the end of `advance`.
     var renewals: [ZooKeeperConnection] = []
-    /// The buffers of all connections at the last sweep, plus the output since.
-    var bufferedBytes = 0
     /// What is left of `ZooKeeperLimits.workPerTurn`.
     var workLeft = 0
 
-    private let requestID: (UInt64) -> RequestID
-    private var lastRequest: UInt64 = 0
-    private var requests: [ReplicaRequest] = []
-    private var submissions: [RequestID: Submission] = [:]
-    private var barriers = (requested: UInt64(0), completed: UInt64(0), isWanted: false, hasFailed: false)
-    private var awaitingBarrier: [ZooKeeperConnection] = []
+    private var nanoseconds: UInt64 = 0
+    /// Set for a graceful shutdown. Each connection is closed once its requests are answered.
+    private var isStopping = false
     private var runnable: ArraySlice<ZooKeeperConnection> = []
-    private var dirty: [ZooKeeperConnection] = []
+    /// The connections that wait for a read barrier or for `changes`, and the barrier that was confirmed when they were
+    /// last woken; `nil` wakes them anyway.
+    private var parked: (connections: [ZooKeeperConnection], barrier: UInt64?) = ([], nil)
+    /// When no connection was last left runnable for lack of time.
+    private var caughtUpAt: UInt64 = 0
     private var nextSweep: UInt64 = 0
 
-    /// - Parameter requestID: maps each number to an id that no other request to the replica has.
-    package init(settings: ZooKeeperSettings, requestID: @escaping (UInt64) -> RequestID) {
-        (self.settings, self.requestID) = (settings, requestID)
+    package init(settings: ZooKeeperSettings, _ gateway: Gateway) {
+        self.settings = settings
+        self.gateway = gateway
+        changes = ChangeQueue(gateway)
+        gateway.add(self)
     }
 
     package var connectionsCount: Int { connections.count }
-
-    /// While there are any, the replica must track its changes, so that no event is compacted unread.
     package var watchesCount: Int { watches.count }
+    package var isWatching: Bool { watches.count > 0 }
+    package var isBusy: Bool { !connections.isEmpty || hasWork }
+    package var nextDeadline: UInt64 { hasWork ? 0 : connections.isEmpty ? .max : nextSweep }
+    private var hasWork: Bool { !runnable.isEmpty || !renewals.isEmpty || changes.canAnnounce || watches.hasAbandoned }
 
-    /// Whether `advance` has nothing to do.
-    package var isIdle: Bool { connections.isEmpty && !hasWork }
+    /// The time of the latest `advance`. The turn's own may be older than a request, if the process was paused.
+    var now: UInt64 { nanoseconds / 1_000_000 }
 
-    package var nextDeadline: UInt64 { hasWork || !requests.isEmpty ? 0 : connections.isEmpty ? .max : nextSweep }
-
-    private var hasWork: Bool { !runnable.isEmpty || !renewals.isEmpty || !unannounced.isEmpty || watches.hasAbandoned }
-
-    // MARK: The server's side
-
-    package func add(_ connection: ZooKeeperConnection) { connections[connection.key] = connection }
-
-    /// Call this when a connection has new input, or has sent some of its output.
-    package func wake(_ connection: ZooKeeperConnection) {
-        guard !connection.isRunnable, connection.stage == .open else { return }
-        connection.isRunnable = true
-        runnable.append(connection)
+    /// Why the member serves no sessions, if it does not.
+    var outageReason: String? {
+        if gateway.member.isDiverged { return "this member's state is being replaced" }
+        return gateway.member.isInOutage ? "this member has no leader" : nil
     }
 
-    /// Call this when the socket has been closed. The session lives on.
-    package func remove(_ connection: ZooKeeperConnection) {
-        guard connections.removeValue(forKey: connection.key) != nil else { return }
+    // MARK: Channels
+
+    package func open(_ channel: Channel) {
+        let connection = ZooKeeperConnection(
+            channel, randomBytes: gateway.environment.randomBytes(16), now: gateway.now)
+        connections[channel.key] = connection
+        // The client tries another member.
+        guard let reason = channel.origin.excess else { return }
+        gateway.metrics.countRefusal(reason)
+        gateway.close(channel, because: "there are too many connections")
+    }
+
+    package func wake(_ channel: Channel) -> Bool {
+        if let connection = connections[channel.key] { schedule(connection) }
+        return false
+    }
+
+    package func didSend(on channel: Channel) {
+        guard let connection = connections[channel.key] else { return }
+        if connection.hasWaitingRequests, channel.sentBytes != connection.sentBytes { schedule(connection) }
+        connection.sentBytes = channel.sentBytes
+        // Input that waits for its turn to be parsed is bounded by one read.
+        let isUnparsed = connection.isRunnable && !channel.input.isEmpty
+        channel.wantsInput = !isUnparsed && connection.hasRoomForRequests(isMemoryShort: gateway.exceedsRequestBytes())
+    }
+
+    /// The session lives on.
+    package func close(_ channel: Channel) {
+        guard let connection = connections.removeValue(forKey: channel.key) else { return }
+        if let reason = channel.closeReason { report(connection, reason) }
         renew(connection)
-        close(connection, .closed)
+        connection.discardRequests()
+        watches.abandon(by: channel.key)
     }
 
-    package func takeRequests() -> [ReplicaRequest] {
-        defer { requests = [] }
-        return requests
+    package func stop(_ phase: StopPhase) {
+        if phase == .closing { isStopping = true }
+        guard phase == .ended else { return }
+        for case .command(_, _, _, let steps) in submissions.elements { audit(steps, .failed(.outcomeUnknown)) }
     }
 
-    /// Returns the connections whose output, stage or wish for input may have changed.
-    package func takeDirty() -> [ZooKeeperConnection] {
-        defer { dirty = [] }
-        for connection in dirty { connection.isDirty = false }
-        return dirty
-    }
+    // MARK: The gateway
 
-    package func deliver(_ reply: ReplicaReply) {
-        switch submissions.removeValue(forKey: reply.id) {
-        case .barrier(let number):
-            guard case .answer = reply.result else { return barriers.hasFailed = true }
-            barriers.completed = max(barriers.completed, number)
-            let waiting = awaitingBarrier
-            awaitingBarrier = []
-            for connection in waiting {
-                connection.awaitsBarrier = false
-                wake(connection)
-            }
+    package func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
+        switch submissions.remove(at: ticket.slot) {
         case .renewal(let renewed, let requestedAt): finishRenewal(of: renewed, requestedAt: requestedAt, reply.result)
-        case .command(let connection, let count, let requestedAt, let records):
-            connection.isWriting = false
-            record(records, reply.result)
+        case .command(let connection, let count, let requestedAt, let steps):
+            connection.isWaiting = false
+            for index in connection.queue.indices.prefix(count) {
+                connection.queue[index].call.queuedMilliseconds += queuedMilliseconds
+            }
+            audit(steps, reply.result)
             finishCommand(of: connection, count: count, requestedAt: requestedAt, reply.result)
-            wake(connection)
+            schedule(connection)
         case nil: break
         }
     }
 
-    /// Notifies watchers, and then parses, submits and answers requests within one turn's budget.
-    package func advance(_ member: borrowing ZooKeeperMember, now: UInt64) {
-        self.now = now
+    /// The protocol has no error for overload, so the writes are submitted again.
+    package func refuse(_ ticket: Ticket) {
+        guard case .command(let connection, _, _, _) = submissions.remove(at: ticket.slot) else { return }
+        gateway.metrics.countRefusal(.queue)
+        connection.isWaiting = false
+        schedule(connection)
+    }
+
+    package func prepare(_ state: StateMachine) { advance(state) }
+
+    /// Notifies watchers, and then parses, submits and answers requests within the budget of one step.
+    package func advance(_ state: StateMachine) {
+        guard isBusy else { return }
+        nanoseconds = gateway.environment.nanoseconds()
         workLeft = ZooKeeperLimits.workPerTurn
         // Notifications go first, so that no reply shows a change before its watch has fired.
-        notifyWatchers(member)
-        if now >= nextSweep { sweep(member) }
+        notifyWatchers(state)
+        if now >= nextSweep { sweep(state) }
         watches.removeAbandoned()
-        while workLeft > 0, unannounced.isEmpty, let connection = runnable.popFirst() {
-            connection.isRunnable = false
-            run(connection, member)
+        if changes.isEmpty, parked.barrier != gateway.confirmedBarrier {
+            for connection in parked.connections {
+                connection.isParked = false
+                schedule(connection)
+            }
+            parked = ([], gateway.confirmedBarrier)
         }
-        if runnable.isEmpty { runnable = [] }
+        while workLeft > 0, let connection = runnable.popFirst() {
+            connection.isRunnable = false
+            run(connection, state)
+        }
+        if runnable.isEmpty {
+            runnable = []
+            caughtUpAt = now
+        }
         requestRenewals()
-        guard barriers.isWanted else { return }
-        (barriers.requested, barriers.isWanted) = (barriers.requested + 1, false)
-        submit(.read(.access(.barrier), .linearizable, minimum: .zero), .barrier(barriers.requested))
+    }
+
+    func schedule(_ connection: ZooKeeperConnection) {
+        guard !connection.isRunnable, connection.isOpen else { return }
+        connection.isRunnable = true
+        runnable.append(connection)
+    }
+
+    private func park(_ connection: ZooKeeperConnection) {
+        if !changes.isEmpty { parked.barrier = nil }
+        guard !connection.isParked else { return }
+        connection.isParked = true
+        parked.connections.append(connection)
     }
 
     // MARK: Requests
 
-    private func run(_ connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) {
-        guard connection.stage == .open else { return }
-        markDirty(connection)
-        parse(connection, member)
-        while connection.stage == .open, let pending = connection.queue.first {
-            guard workLeft > 0 else { return wake(connection) }
-            guard serve(pending, on: connection, member) else { break }
-            workLeft -= 1
-            counters.countReply(after: now - pending.receivedAt)
-            guard connection.stage == .open else { return }
-            connection.queue.removeFirst()
-            connection.queuedBytes -= pending.bytesCount
-            if connection.queue.isEmpty { connection.queue = [] }
-            if connection.queue.first?.revision == nil { connection.releaseNotifications() }
-            parse(connection, member)
+    private func run(_ connection: ZooKeeperConnection, _ state: StateMachine) {
+        guard connection.isOpen else { return }
+        defer { gateway.markDirty(connection.channel) }
+        // Parsing goes on during a burst of notifications, because it is what renews a session.
+        parse(connection, state)
+        if connection.channel.input.count > OverloadLimits.smallBytes, gateway.exceedsRequestBytes(share: .unfinished) {
+            return gateway.dropSlowReader(connection.channel)
         }
-        if connection.queue.isEmpty, connection.hasInputEnded || isStopping { close(connection, .closing) }
+        guard changes.isEmpty else { return park(connection) }
+        while connection.isOpen, let pending = connection.queue.first {
+            guard workLeft > 0 else { return schedule(connection) }
+            guard case .answered(let error) = serve(pending, on: connection, state) else { break }
+            workLeft -= 1
+            finish(pending, error, on: connection)
+            guard connection.isOpen else { return }
+            connection.removeFirstRequest()
+            parse(connection, state)
+        }
+        guard connection.queue.isEmpty, !connection.isRunnable else { return }
+        if connection.channel.hasInputEnded || isStopping { close(connection) }
     }
 
     /// Moves the complete packets from the input to the queue.
-    private func parse(_ connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember) {
-        while connection.input.count >= 4, connection.hasRoomForRequests, !isStopping,
-            connection.attachment != nil || !connection.hasGreeted
+    private func parse(_ connection: ZooKeeperConnection, _ state: StateMachine) {
+        while connection.channel.input.count >= 4, !isStopping, connection.attachment != nil || !connection.hasGreeted,
+            connection.hasRoomForRequests(isMemoryShort: gateway.exceedsRequestBytes())
         {
-            let length = (0..<4).reduce(0) { $0 << 8 | Int(connection.input[$1]) }
+            let length = (0..<4).reduce(0) { $0 << 8 | Int(connection.channel.input[$1]) }
             if !connection.hasGreeted, let word = FourLetterWord(prefix: length) {
                 return enqueue(.command(word), xid: 0, bytesCount: 0, on: connection)
             }
             let limit =
                 connection.hasGreeted
-                ? Int(member.state.setting(.valueBytesMax)) + ZooKeeperLimits.packetOverheadBytes
+                ? Int(state.setting(.valueBytesMax)) + ZooKeeperLimits.packetOverheadBytes
                 : ZooKeeperLimits.greetingBytesMax
             guard length <= limit else {
                 return refuse(connection, "a packet is too large, or not ZooKeeper's protocol")
             }
-            guard connection.input.count >= 4 + length else { return }
-            connection.input.consume(4)
-            let packet = connection.input.take(length)
+            guard connection.channel.input.count >= 4 + length else { return }
+            connection.channel.input.consume(4)
+            let packet = connection.channel.input.take(length)
             var reader = JuteReader(packet)
-            workLeft -= length / 1024
+            workLeft -= 1 + length / 256
             if !connection.hasGreeted, let request = try? ConnectRequest(packet) {
                 enqueue(.connect(request), xid: 0, bytesCount: length, on: connection)
             } else if connection.hasGreeted, let xid = try? reader.readInt(), let type = try? reader.readInt() {
-                enqueue(Request(type: type, body: &reader), xid: xid, bytesCount: length, on: connection)
+                enqueue(Request(type: type, body: &reader), xid: xid, type: type, bytesCount: length, on: connection)
             } else {
                 return refuse(connection, "a packet is too short")
             }
         }
     }
 
-    private func enqueue(_ request: Request, xid: Int32, bytesCount: Int, on connection: ZooKeeperConnection) {
-        let barrier = request.readsState ? barriers.requested + 1 : 0
-        if barrier > 0 { barriers.isWanted = true }
-        connection.queue.append(
-            .init(xid: xid, request: request, bytesCount: bytesCount, receivedAt: now, barrier: barrier))
-        connection.queuedBytes += bytesCount
-        (connection.hasGreeted, connection.heardAt, connection.deservesRenewal) = (true, now, true)
+    private func enqueue(
+        _ request: Request, xid: Int32, type: Int32 = 0, bytesCount: Int, on connection: ZooKeeperConnection
+    ) {
+        let operations = ZooKeeperFrontEnd.operations
+        let route = operations.firstIndex { $0.rawValue == type } ?? operations.count
+        connection.enqueue(
+            .init(
+                xid: xid, request: request, bytesCount: bytesCount,
+                call: Call(route: route, startNanoseconds: nanoseconds),
+                barrier: request.readsState ? gateway.requestBarrier() : 0))
+        connection.hasGreeted = true
+        connection.heardAt = now
+        connection.deservesRenewal = true
         counters.packetsReceived += 1
         if isRenewalDue(connection) { renew(connection) }
     }
 
-    /// Takes the first request of a connection as far as it can go now.
-    /// - Returns: whether it has been answered.
-    private func serve(
-        _ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ member: borrowing ZooKeeperMember
-    ) -> Bool {
-        if case .command(let word) = pending.request { return answer(word, on: connection, member) }
-        if let reason = member.refusal { refuse(connection, reason) }
-        guard connection.stage == .open, !connection.isWriting, now >= connection.notBefore,
-            hasPassed(barrier: pending.barrier, connection)
-        else { return false }
-        if case .connect(let request) = pending.request { return serve(request, on: connection, member) }
-        if case .closeSession = pending.request { return closeSession(pending, on: connection, member) }
-        guard isAttached(connection, member), admitRequest(at: connection.queue.startIndex, of: connection) else {
-            return false
-        }
-        if case .write = pending.request, pending.result == nil {
-            submitWrites(of: connection)
-            return false
-        }
-        guard mayReply(on: connection) else { return false }
-        connection.releaseNotifications(through: pending.revision)
-        let before = connection.output.count
-        answer(pending, on: connection, member)
-        let added = max(connection.output.count - before, 0)
-        (bufferedBytes, workLeft) = (bufferedBytes + added, workLeft - added / 1024)
-        return true
+    private enum Progress {
+        case waiting
+        case answered(ZooKeeperError?)
+
+        init(isAnswered: Bool) { self = isAnswered ? .answered(nil) : .waiting }
     }
 
-    private func hasPassed(barrier: UInt64, _ connection: ZooKeeperConnection) -> Bool {
-        guard barrier > barriers.completed else { return true }
-        guard !connection.awaitsBarrier else { return false }
-        connection.awaitsBarrier = true
-        awaitingBarrier.append(connection)
-        return false
+    /// Takes the first request of a connection as far as it can go now.
+    private func serve(
+        _ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ state: StateMachine
+    )
+        -> Progress
+    {
+        if case .command(let word) = pending.request {
+            return Progress(isAnswered: answer(word, on: connection, state))
+        }
+        if let reason = outageReason { refuse(connection, reason) }
+        guard connection.isOpen, !connection.isWaiting, now >= connection.notBefore else { return .waiting }
+        guard pending.barrier <= gateway.confirmedBarrier else {
+            park(connection)
+            return .waiting
+        }
+        switch pending.request {
+        case .connect(let request): return Progress(isAnswered: serve(request, on: connection, state))
+        case .closeSession: return Progress(isAnswered: closeSession(pending, on: connection, state))
+        default: break
+        }
+        let first = connection.queue.startIndex
+        guard isAttached(connection, state), admitRequest(at: first, of: connection) else { return .waiting }
+        if case .write = pending.request, pending.result == nil {
+            submitWrites(of: connection)
+            return .waiting
+        }
+        guard mayReply(on: connection), !offloadRead(pending, on: connection, state) else { return .waiting }
+        if case .setWatches(let zxid, let list) = pending.request {
+            // The notifications that are due precede the reply.
+            let rest = restoreWatches(list, after: zxid, on: connection, state)
+            guard connection.isOpen else { return .waiting }
+            connection.queue[first].request = .setWatches(after: zxid, rest)
+            if !rest.isEmpty { schedule(connection) }
+            guard rest.isEmpty else { return .waiting }
+        }
+        connection.releaseNotifications(through: pending.revision)
+        let before = connection.channel.output.count
+        defer { workLeft -= max(connection.channel.output.count - before, 0) / 1024 }
+        return .answered(answer(pending, on: connection, state))
     }
 
     /// Applies the rate limit of the client's token. Pings are exempt, so that a busy client keeps its session.
     func admitRequest(at index: Int, of connection: ZooKeeperConnection) -> Bool {
-        guard connection.principal != .anonymous, !connection.queue[index].isAdmitted else { return true }
+        guard !connection.queue[index].isAdmitted,
+            let token = gateway.trackedToken(of: connection.principal, on: connection.channel)
+        else { return true }
         if case .ping = connection.queue[index].request { return true }
-        if let delay = rateLimit(connection.principal) {
+        if let delay = gateway.delay(for: token, isRenewal: false) {
             if index == connection.queue.startIndex { connection.notBefore = now + delay }
             return false
         }
@@ -250,78 +305,59 @@ package final class ZooKeeperFrontEnd {
         return true
     }
 
-    func submit(
-        _ body: ReplicaRequest.Body, _ submission: Submission, as principal: Principal = .anonymous,
-        timeoutMilliseconds: UInt64 = ZooKeeperLimits.leaderMilliseconds
-    ) {
-        lastRequest += 1
-        let id = requestID(lastRequest)
-        submissions[id] = submission
-        requests.append(
-            ReplicaRequest(id: id, timeoutMilliseconds: timeoutMilliseconds, body: body, principal: principal))
-    }
-
     // MARK: Connections
 
-    func markDirty(_ connection: ZooKeeperConnection) {
-        guard !connection.isDirty else { return }
-        connection.isDirty = true
-        dirty.append(connection)
-    }
-
-    /// Ends a connection. The client learns only that it must connect again, which leaves its open requests undecided.
-    func close(_ connection: ZooKeeperConnection, _ stage: ZooKeeperConnection.Stage) {
-        guard connection.stage != .closed else { return }
-        if connection.stage == .open { connection.heardAt = now }
-        (connection.stage, connection.input, connection.queue, connection.queuedBytes) = (stage, ByteQueue(), [], 0)
-        connection.releaseNotifications()
-        if stage == .closed { connection.output = ByteQueue() }
-        watches.abandon(by: connection.key)
-        markDirty(connection)
+    /// Ends a connection once its output is sent. The client learns only that it must connect again, which leaves its
+    /// open requests undecided.
+    func close(_ connection: ZooKeeperConnection) {
+        guard connection.isOpen else { return }
+        connection.heardAt = now
+        connection.channel.stage = .closing
+        connection.discardRequests()
+        watches.abandon(by: connection.channel.key)
+        gateway.markDirty(connection.channel)
     }
 
     func refuse(_ connection: ZooKeeperConnection, _ reason: String) {
-        if connection.stage == .open { report(connection.address, reason) }
-        close(connection, .closing)
+        if connection.isOpen { report(connection, reason) }
+        close(connection)
     }
 
-    private func sweep(_ member: borrowing ZooKeeperMember) {
+    /// Tells the operator why a client was turned away, which the protocol cannot tell the client.
+    private func report(_ connection: ZooKeeperConnection, _ reason: String) {
+        gateway.notices.append(
+            .clientDropped(event: "zookeeper_client_dropped", address: connection.address, reason: reason))
+    }
+
+    private func sweep(_ state: StateMachine) {
         nextSweep = now + ZooKeeperLimits.sweepMilliseconds
-        bufferedBytes = 0
+        parked.connections.removeAll { !$0.isOpen }
         // A later barrier also serves the requests that waited for a failed one.
-        if barriers.hasFailed { (barriers.isWanted, barriers.hasFailed) = (true, false) }
-        awaitingBarrier.removeAll { $0.stage != .open }
+        if !parked.connections.isEmpty, !gateway.isBarrierUnderWay { gateway.requestBarrier() }
+        // Reads need no admission, so their overload shows only as connections that wait for their turn.
+        if now >= caughtUpAt + OverloadLimits.standingQueueMilliseconds, runnable.count > 1 {
+            gateway.metrics.countRefusal(.queue)
+        }
+        let outageReason = outageReason
         for connection in connections.values {
-            bufferedBytes += connection.bufferedBytes
-            if now - connection.heardAt > max(connection.timeoutMilliseconds, connection.stage == .open ? 0 : 1000) {
-                close(connection, .closed)
+            if now - connection.heardAt > max(connection.timeoutMilliseconds, connection.isOpen ? 0 : 1000) {
+                gateway.close(connection.channel)
             }
-            guard connection.stage == .open else { continue }
+            guard connection.isOpen else { continue }
             if isRenewalDue(connection) { renew(connection) }
             if connection.notBefore > 0, connection.notBefore <= now || isStopping {
                 connection.notBefore = 0
-                wake(connection)
+                schedule(connection)
             }
-            if let reason = member.refusal, connection.attachment != nil { refuse(connection, reason) }
-            if connection.attachment == nil, connection.awaitsBarrier,
+            if let outageReason, connection.attachment != nil { refuse(connection, outageReason) }
+            if connection.attachment == nil, connection.isParked, changes.isEmpty,
                 now - connection.heardAt >= ZooKeeperLimits.connectMilliseconds
             {
                 refuse(connection, "this member cannot reach a leader")
             }
-            guard connection.stage == .open, connection.queue.isEmpty else { continue }
-            if isStopping { close(connection, .closing) }
-            if connection.attachment != nil { _ = isAttached(connection, member) }
+            guard connection.isOpen, connection.queue.isEmpty else { continue }
+            if isStopping { close(connection) }
+            if connection.attachment != nil { _ = isAttached(connection, state) }
         }
-        guard bufferedBytes > ZooKeeperLimits.bufferedBytesMax else { return }
-        for connection in connections.values.sorted(by: { $0.bufferedBytes > $1.bufferedBytes }) {
-            guard bufferedBytes > ZooKeeperLimits.bufferedBytesMax else { break }
-            shed(connection)
-        }
-    }
-
-    func shed(_ connection: ZooKeeperConnection) {
-        bufferedBytes -= connection.bufferedBytes
-        report(connection.address, "the buffers of all connections are full, and this client reads or sends too slowly")
-        close(connection, .closed)
     }
 }

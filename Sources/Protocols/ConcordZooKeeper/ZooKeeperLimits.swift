@@ -14,25 +14,26 @@ package enum ZooKeeperLimits {
     static let queuedBytesMax = 1 << 20
     /// The encoded size of one request's steps, which keeps a command within `ModelLimits.commandBytesMax`.
     static let stepsBytesMax = 6 << 20
-    /// The next request waits until the unsent replies are smaller than this.
-    static let outputBytesMax = 1 << 20
+    /// What a parsed request takes besides its packet.
+    static let pendingBytes = 256
+    /// The writes that all waiting commands may carry together, so that every client has its turn well within a second.
+    static let stepsPerRound = 16_384
     /// The size of the names in a list of children. Java clients accept 1 MiB by default.
     static let listingBytesMax = 32 << 20
     /// The further reads of a `multiRead` fail once its reply has this size, or it has done this much work.
     static let multiReadBytesMax = 16 << 20
     static let multiReadWorkMax = 25_000
-    /// The buffers of all connections. Beyond it, the connections with the largest ones are closed.
-    package static let bufferedBytesMax = 256 << 20
     /// While the buffers are full, a watcher with this much unsent output is closed instead of notified.
     static let slowOutputBytes = 32 << 10
     /// The memory of all watches on a member, each counting its path and `watchBytes`: about a million watches.
     static let watchedBytesMax = 256 << 20
     static let watchBytes = 192
     /// The changes that may wait for their watches to fire. A snapshot can bring more.
-    static let unannouncedChangesMax = 200_000
-    /// A turn fires watches for about 10 ms. The watchers of one change are never split across turns.
-    static let notificationsPerTurn = 20_000
-    /// The work of one turn, in units of a plain read. It takes about 2 ms.
+    static let unannouncedChangesMax = 2_000_000
+    /// The changes and notifications of one step of a turn. The watchers of one change are never split across steps.
+    static let notificationsPerTurn = 2000
+    /// The work of one step of a turn, in units of a plain read. It takes about 2 ms. A read that needs more goes to
+    /// the worker thread, as does a larger batch of changes.
     static let workPerTurn = 2000
     /// The length of `user:password` in the `digest` scheme. The user accompanies each write in the log.
     static let credentialsBytesMax = 1024
@@ -40,6 +41,6 @@ package enum ZooKeeperLimits {
     static let auditedPathBytesMax = 4096
     /// How often timeouts and sessions are checked, and refused writes are tried again.
     static let sweepMilliseconds: UInt64 = 100
-    /// The timeout of a read barrier or a renewal, after which it is requested again.
+    /// The timeout of a renewal, after which it is requested again.
     static let leaderMilliseconds: UInt64 = 2000
 }

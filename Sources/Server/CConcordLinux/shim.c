@@ -96,6 +96,7 @@ uint64_t concord_monotonic_ns(void) { return nanoseconds(CLOCK_MONOTONIC); }
 uint64_t concord_boottime_ns(void) { return nanoseconds(CLOCK_BOOTTIME); }
 uint64_t concord_wall_ns(void) { return nanoseconds(CLOCK_REALTIME); }
 uint64_t concord_process_cpu_ns(void) { return nanoseconds(CLOCK_PROCESS_CPUTIME_ID); }
+uint64_t concord_thread_cpu_ns(void) { return nanoseconds(CLOCK_THREAD_CPUTIME_ID); }
 
 int concord_random(void *bytes, size_t count) {
     uint8_t *next = bytes;

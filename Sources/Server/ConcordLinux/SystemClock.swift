@@ -11,6 +11,8 @@ package enum SystemClock {
     package static func wallMilliseconds() -> UInt64 { concord_wall_ns() / 1_000_000 }
     /// The CPU time consumed by all threads of this process.
     package static func processTimeNanoseconds() -> UInt64 { concord_process_cpu_ns() }
+    /// The CPU time consumed by the calling thread.
+    package static func threadTimeNanoseconds() -> UInt64 { concord_thread_cpu_ns() }
 }
 
 /// Random numbers from the kernel (`getrandom`).

@@ -1,5 +1,6 @@
 internal import ConcordAPI
 internal import ConcordEndpoints
+internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordRaft
@@ -30,23 +31,11 @@ package enum Server {
         _ configuration: ServerConfiguration, log: Logger, signals: StopSignals
     ) -> ServerExit {
         do throws(StartFailure) {
-            raiseDescriptorLimit(log)
+            let descriptorLimit = ProcessEnvironment.raiseDescriptorLimit()
             checkSecrets(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             var components = try makeComponents(configuration, lock: lock, log: log)
-            components.dns = try dnsServer(configuration, components)
-            components.zooKeeper = try zooKeeperServer(configuration, components)
-            components.clients.limits.connectionsPerAddress = configuration.connectionsPerAddress
-            components.clients.slowRequests = SlowRequestLog(
-                log: log, thresholdMilliseconds: configuration.slowRequestMilliseconds)
-            components.clients.threads = try system { () throws(SystemError) in
-                try IOThreads(count: configuration.ioThreads)
-            }
-            try openAccess(configuration.access, for: &components)
-            defer {
-                components.adminListener?.close()
-                components.clients.closeAuditLog()
-            }
+            checkDescriptorLimit(descriptorLimit, for: components.ingress.ports, log: log)
             return try run(&components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
@@ -66,11 +55,8 @@ package enum Server {
         }
     }
 
-    private static func raiseDescriptorLimit(_ log: Logger) {
-        let limit = ProcessEnvironment.raiseDescriptorLimit()
-        let wanted =
-            ServerLimits.clientConnectionsMax + ServerLimits.reserveConnectionsMax + ServerLimits.peerConnectionsMax
-            + ServerLimits.dnsConnectionsMax + 64
+    private static func checkDescriptorLimit(_ limit: Int, for ports: [any Port], log: Logger) {
+        let wanted = ports.reduce(ServerLimits.peerConnectionsMax + 64) { $0 + $1.descriptorsMax }
         if limit < wanted {
             log.warning(
                 "few_open_files_allowed",
@@ -107,7 +93,7 @@ package enum Server {
     ) throws(StartFailure) -> ServerLoop.Components {
         let now = SystemClock.monotonicMilliseconds()
         let poller = try system { () throws(SystemError) in try Poller() }
-        let clientListener = try listener(configuration.listen, kind: .clientListener, flag: "--listen", poller)
+        let clientListener = try listener(configuration.listen, kind: .port(0), flag: "--listen", poller)
         let peerListener = try listener(configuration.peerListen, kind: .peerListener, flag: "--peer-listen", poller)
         let (directory, snapshot) = try load(configuration, log: log)
         let record = directory.member.record
@@ -135,12 +121,9 @@ package enum Server {
             clientURL: addresses.clientURL, featureLevel: configuration.advertisedFeatureLevel,
             build: ServerConfiguration.build, clusterID: record.clusterID)
         logListening(record, addresses, directory: configuration.dataDirectory, log: log)
-        var settings = EndpointSettings(
-            allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
-            build: ServerConfiguration.build)
-        settings.schemes = configuration.tls.schemes
-        settings.requiresTokens = configuration.requiresTokens
-        let status = replica.status
+        let ingress = try Ingress(
+            configuration, gateway(configuration, replica, now: now), endpoints: endpoints(configuration, addresses),
+            on: clientListener, tls: tls.clients, log: log)
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
         return try system { () throws(SystemError) in
@@ -156,13 +139,25 @@ package enum Server {
                         identity: identity, secret: configuration.secret, previousSecret: configuration.previousSecret,
                         expectedCluster: configuration.clusterID),
                     log: log, seed: SystemRandom.uint64()),
-                clients: ClientConnections(
-                    poller: poller, endpoints: Endpoints(settings: settings),
-                    backups: try BackupThread(waking: poller.wakeup),
-                    localMember: LocalMember(status: status, readiness: status.readiness), now: now),
-                clientListener: clientListener, peerListener: peerListener,
+                ingress: ingress, peerListener: peerListener,
                 join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log), replica: replica)
         }
+    }
+
+    private static func gateway(_ configuration: ServerConfiguration, _ replica: Replica, now: UInt64) -> Gateway {
+        Gateway(
+            member: MemberView(status: replica.status, requiresTokens: configuration.requiresTokens),
+            environment: .init(nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes), now: now
+        )
+    }
+
+    private static func endpoints(_ configuration: ServerConfiguration, _ addresses: Addresses) -> Endpoints {
+        var settings = EndpointSettings(
+            allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
+            build: ServerConfiguration.build)
+        settings.schemes = configuration.tls.schemes
+        settings.requiresTokens = configuration.requiresTokens
+        return Endpoints(settings: settings)
     }
 
     private static func logListening(_ record: MemberRecord, _ addresses: Addresses, directory: String, log: Logger) {

@@ -3,19 +3,11 @@ internal import ConcordRaft
 package enum ServerLimits {
     /// How often a member with a full disk checks whether space has been freed.
     static let fullDiskRetryMilliseconds: Int32 = 500
-    /// The maximum number of client connections. Further ones serve only health checks, metrics and keep-alives.
-    package static let clientConnectionsMax = 10_000
     /// How many connections beyond the limit are kept in case they carry a health check. A new one evicts the oldest,
     /// so this covers two turns of accepts, enough for a request to be read first.
     package static let reserveConnectionsMax = 128
     /// The time allowed for the one request of a reserve connection.
     package static let reserveMilliseconds: UInt64 = 2000
-    /// How many client connections may wait for changes. The rest are reserved for other requests.
-    static let waitingConnectionsMax = 8000
-    /// The retry delay when a read barrier has not yet confirmed watch progress.
-    static let progressRetryMilliseconds: UInt64 = 50
-    /// The maximum number of events, or nodes of the initial listing, sent to one watcher per turn.
-    static let watchedEventsPerTurn = 500
     /// The maximum number of inbound peer connections that have not completed the handshake. Beyond
     /// `greetedPeersReserved` it covers two turns of accepts, so a hello that has arrived is read before eviction.
     package static let unauthenticatedPeersMax = 192
@@ -55,31 +47,10 @@ package enum ServerLimits {
     /// How long before a certificate expires the warnings begin. ACME clients usually renew 30 days ahead.
     static let certificateWarningSeconds: Int64 = 21 * 86_400
 
-    /// The time allowed from the first byte of a request to the end of its head.
-    package static let headMilliseconds: UInt64 = 5000
-    /// How long a client connection may stay idle.
-    package static let idleMilliseconds: UInt64 = 60_000
-    /// The base time allowed for a request body. Every `bodyBytesPerSecondMin` bytes received add one second.
-    package static let bodyMilliseconds: UInt64 = 5000
-    package static let bodyBytesPerSecondMin: UInt64 = 16 << 10
     /// How long a client may go without reading any of a pending response.
     package static let sendMilliseconds: UInt64 = 10_000
-    /// The limit on pipelined input that is buffered while a request is in flight.
-    package static let inputBytesMax = 1 << 17
-    /// The limit on buffered output per connection. The next request waits until the buffer drains below it.
-    package static let outputBytesMax = 1 << 20
-
-    /// The next chunk of a backup or watch is produced when the buffered output falls below this size.
-    package static let streamOutputBytes = 256 << 10
-    /// The total size of the events that watchers may keep beyond compaction. It equals the default history size.
-    package static let capturedEventBytesMax = 256 << 20
-
-    /// The maximum number of concurrent backups. Each pins a copy of the state, so data modified meanwhile is held
-    /// twice.
-    package static let backupsMax = 2
-    /// Clients that read a backup more slowly are disconnected, which bounds how long a copy of the state is pinned. At
-    /// this rate 4 GiB takes less than five hours.
-    package static let backupBytesPerSecondMin: UInt64 = 256 << 10
+    /// How long the input of a closed connection is still read, so that the client gets its last response.
+    static let lingerMilliseconds: UInt64 = 1000
 
     /// The DNS queries that may wait for a read. Further ones get SERVFAIL.
     package static let dnsQueriesMax = 512
@@ -94,8 +65,6 @@ package enum ServerLimits {
     /// The number of uncommitted entries whose commit latency is being measured.
     static let timedCommitsMax = 256
 
-    /// The time budget of one event loop turn. Remaining work is deferred to the next turn.
-    package static let turnNanoseconds: UInt64 = 2_000_000
     /// The time limit for a graceful shutdown.
     package static let stopMilliseconds: UInt64 = 4500
     /// A second signal within this interval is ignored as a duplicate. A later one forces an immediate exit.

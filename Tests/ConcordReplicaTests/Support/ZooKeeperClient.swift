@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordZooKeeper
 
 /// The client's end of a connection to a `ZooKeeperFrontEnd`.
@@ -67,22 +68,27 @@ final class ZooKeeperClient {
         var summary: String { xid == -1 ? "event \(body[3]) \(text)" : "reply \(xid)" }
     }
 
-    let connection: ZooKeeperConnection
+    let channel: Channel
+    private let gateway: Gateway
     private let frontEnd: ZooKeeperFrontEnd
     private(set) var session: Int64 = 0
     var password: [UInt8] = []
     private(set) var timeout: Int32 = -1
     private var lastXid: Int32 = 0
 
-    init(_ connection: ZooKeeperConnection, _ frontEnd: ZooKeeperFrontEnd) {
-        (self.connection, self.frontEnd) = (connection, frontEnd)
+    init(_ channel: Channel, _ frontEnd: ZooKeeperFrontEnd, _ gateway: Gateway) {
+        self.channel = channel
+        self.frontEnd = frontEnd
+        self.gateway = gateway
     }
 
-    var isOpen: Bool { connection.stage == .open }
+    var isOpen: Bool { channel.stage == .open }
+
+    func disconnect() { gateway.close(channel) }
 
     func send(bytes: [UInt8]) {
-        connection.input.append(bytes)
-        frontEnd.wake(connection)
+        channel.input.append(bytes)
+        _ = frontEnd.wake(channel)
     }
 
     func send(_ requests: Request...) {
@@ -116,8 +122,13 @@ final class ZooKeeperClient {
     }
 
     func takeOutput() -> [UInt8] {
-        frontEnd.wake(connection)
-        return connection.output.take(connection.output.count)
+        var bytes: [UInt8] = []
+        while !channel.output.isEmpty {
+            channel.sentBytes += UInt64(channel.output.count)
+            bytes += channel.output.take(channel.output.count)
+            gateway.didSend(on: channel)
+        }
+        return bytes
     }
 
     func takePackets() -> [Packet] {

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import ConcordState
@@ -7,18 +8,32 @@ import ConcordZooKeeper
 /// Three replicas in virtual time, each with a ZooKeeper front end.
 final class ZooKeeperHarness {
     var cluster = LeaseHarness()
+    private(set) var gateways: [Gateway] = []
     private(set) var frontEnds: [ZooKeeperFrontEnd] = []
-    /// Why clients were dropped.
-    private(set) var reports: [String] = []
+    /// While this is set, the workers' jobs wait.
+    var holdsJobs = false
+    private let queues = (0..<3).map { _ in ChannelQueues() }
     private var connectionsCount: UInt64 = 0
 
     init() {
         var settings = ZooKeeperSettings()
-        (settings.sessionMilliseconds, settings.containerDelayMilliseconds) = (1000...40_000, 200)
-        for member in 1...3 {
-            frontEnds.append(ZooKeeperFrontEnd(settings: settings) { RequestID(UInt64(member) << 48 | $0) })
-            frontEnds.last?.report = { [unowned self] in reports.append($1) }
+        settings.sessionMilliseconds = 1000...40_000
+        settings.containerDelayMilliseconds = 200
+        let environment = Gateway.Environment(
+            nanoseconds: { [unowned self] in now * 1_000_000 },
+            randomBytes: { [unowned self] in [UInt8](repeating: UInt8(truncatingIfNeeded: connectionsCount), count: $0)
+            }
+        )
+        for replica in cluster.members.replicas {
+            let gateway = Gateway(member: MemberView(status: replica.status), environment: environment, now: now)
+            gateways.append(gateway)
+            frontEnds.append(ZooKeeperFrontEnd(settings: settings, gateway))
         }
+    }
+
+    /// Why clients were dropped.
+    var reports: [String] {
+        gateways.flatMap(\.notices).compactMap { if case .clientDropped(_, _, let reason) = $0 { reason } else { nil } }
     }
 
     var leader: Int { cluster.leader }
@@ -27,26 +42,43 @@ final class ZooKeeperHarness {
 
     func pass(_ milliseconds: UInt64) {
         for _ in 0..<milliseconds {
-            for (member, frontEnd) in frontEnds.enumerated() {
-                cluster.members.replicas[member].trackChanges(frontEnd.watchesCount > 0)
-                advance(member)
-                for request in frontEnd.takeRequests() { cluster.members.replicas[member].step(.request(request)) }
-            }
+            for member in gateways.indices { beginTurn(of: member) }
             cluster.turn()
-            for reply in cluster.members.replies where reply.id.rawValue >> 48 > 0 {
-                frontEnds[Int(reply.id.rawValue >> 48) - 1].deliver(reply)
+            for (member, gateway) in gateways.enumerated() { gateway.observe(cluster.members.replicas[member], nil) }
+            // The top byte of an id names the member.
+            for var reply in cluster.members.replies where reply.id.rawValue >> 56 > 0 {
+                let member = Int(reply.id.rawValue >> 56) - 1
+                reply.id = RequestID(reply.id.rawValue & (1 << 56 - 1))
+                gateways[member].deliver(reply)
             }
-            cluster.members.replies.removeAll { $0.id.rawValue >> 48 > 0 }
-            for member in frontEnds.indices { advance(member) }
+            cluster.members.replies.removeAll { $0.id.rawValue >> 56 > 0 }
+            for member in gateways.indices { endTurn(of: member) }
         }
     }
 
-    private func advance(_ member: Int) {
-        let replica = cluster.members.replicas[member]
-        let mode: ZooKeeperMember.Mode? = replica.isLeader ? .leader : replica.hasLeader ? .follower : nil
-        frontEnds[member].advance(ZooKeeperMember(state: replica.state, clusterClock: 0, mode: mode), now: now)
-        for connection in frontEnds[member].takeDirty() where connection.stage != .open {
-            if connection.output.isEmpty { frontEnds[member].remove(connection) }
+    private func beginTurn(of member: Int) {
+        let gateway = gateways[member]
+        cluster.members.replicas[member].trackChanges(gateway.isWatching)
+        gateway.beginTurn(now: now, wallMilliseconds: 0)
+        while !holdsJobs, !gateway.jobs.isEmpty {
+            let job = gateway.jobs.removeFirst()
+            job.run()
+            job.finish()
+        }
+        gateway.serveQueue()
+        gateway.prepare(cluster.members.replicas[member].state)
+        for var request in gateway.requests {
+            request.id = RequestID(UInt64(member + 1) << 56 | request.id.rawValue)
+            cluster.members.replicas[member].step(.request(request))
+        }
+        gateway.requests = []
+    }
+
+    private func endTurn(of member: Int) {
+        gateways[member].advance(cluster.members.replicas[member].state)
+        for channel in queues[member].takeDirty() where channel.stage != .closed {
+            gateways[member].didSend(on: channel)
+            if channel.stage == .closing, channel.output.isEmpty { gateways[member].close(channel) }
         }
     }
 
@@ -65,11 +97,9 @@ final class ZooKeeperHarness {
     /// Opens a connection that has sent nothing yet.
     func open(at member: Int) -> ZooKeeperClient {
         connectionsCount += 1
-        let password = [UInt8](repeating: UInt8(truncatingIfNeeded: connectionsCount), count: 16)
-        let connection = ZooKeeperConnection(
-            key: connectionsCount, address: "10.1.2.3", randomBytes: password, now: now)
-        frontEnds[member].add(connection)
-        return ZooKeeperClient(connection, frontEnds[member])
+        let channel = gateways[member].open(
+            frontEnds[member], key: connectionsCount, from: .init(address: "10.1.2.3"), queues: queues[member])
+        return ZooKeeperClient(channel, frontEnds[member], gateways[member])
     }
 
     /// Starts a session, or resumes that of `previous`. The client's `session` is 0 if that has failed.

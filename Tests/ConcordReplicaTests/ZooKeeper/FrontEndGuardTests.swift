@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -78,34 +79,38 @@ import Testing
     }
 
     @Test func `a rate limit delays requests and loses none`() {
+        enableAccess(anonymous: [Right(.leases, .write)])
+        var settings = TokenSettings()
+        settings.requestsPerSecond = 1
+        harness.apply(.access(.updateToken(id: Array("root".utf8), settings)), as: .local)
         let client = harness.connect(at: 0)
         _ = harness.call(client, .auth("app:" + Self.token))
-        var allowance = 1
-        harness.frontEnds[0].rateLimit = { _ in
-            guard allowance > 0 else { return 50 }
-            allowance -= 1
-            return nil
-        }
         client.send(.create("/a"), .create("/b"), .read(.exists, "/b"))
-        harness.pass(300)
+        harness.pass(900)
         #expect(client.takePackets().count == 1 && !harness.exists("/b"))
-        allowance = 2
-        harness.pass(300)
+        harness.pass(1400)
         #expect(client.takePackets().map(\.error) == [0, 0])
     }
 
     @Test func `writes and denials are audited, and other reads are not`() {
-        var lines: [String] = []
-        harness.frontEnds[0].audit = { lines.append("\($0.operation) \($0.path) \($0.result) \($0.isDenial)") }
+        harness.gateways[0].isAuditing = true
         let owner = harness.connect(at: 1)
         owner.send(.auth("u:p"), .create("/secret", scheme: "auth"))
         let client = harness.connect(at: 0)
-        client.send(.create("/a"), .set("/secret", ""), .read(.getData, "/a"), .read(.getData, "/secret"))
+        client.send(
+            .create("/a"), .set("/secret", ""), .set("/a", ""), .read(.getData, "/a"), .read(.getData, "/secret"))
         harness.pass(10)
+        var lines: [String] = []
+        for case .audit(let entry) in harness.gateways[0].notices {
+            let age = entry.revision.map { harness.cluster.state.revision.rawValue - $0.rawValue }
+            lines.append(
+                "\(entry.method) \(entry.path) \(entry.result) \(entry.isDenial) \(age.map(String.init) ?? "-")")
+        }
         #expect(
             lines == [
-                "openSession  ok false", "create /a ok false", "setData /secret noAuth true",
-                "getData /secret noAuth true",
+                "zookeeper openSession  ok false 2", "zookeeper create /a ok false 1",
+                "zookeeper setData /secret noAuth true -", "zookeeper setData /a ok false 0",
+                "zookeeper getData /secret noAuth true -",
             ])
     }
 
@@ -118,7 +123,7 @@ import Testing
 
     @Test func `a plaintext client gets no session where TLS is required`() {
         let client = harness.open(at: 0)
-        client.connection.lacksTLS = true
+        client.channel.lacksTLS = true
         client.greet()
         harness.pass(10)
         #expect(!client.isOpen && client.takeOutput().isEmpty && harness.reports == ["this port requires TLS"])
@@ -143,7 +148,7 @@ import Testing
         for _ in 0..<1500 { client.send(.read(.getData, "/a")) }
         for _ in 0..<2 {
             harness.pass(10)
-            #expect(!client.connection.wantsInput && client.takePackets().count == 2)
+            #expect(!client.channel.wantsInput && client.takePackets().count == 2)
         }
     }
 

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import ConcordState
@@ -85,7 +86,7 @@ import Testing
         harness.pass(1)
         #expect((1..<60_000).contains(harness.frontEnds[harness.leader].counters.notifications))
         watchers[0].send(.ping)
-        harness.pass(5)
+        harness.pass(20)
         let xids = watchers[0].takePackets().map(\.xid)
         #expect(xids == [1] + [Int32](repeating: -1, count: 1000) + [2])
     }
@@ -94,18 +95,18 @@ import Testing
         let (client, frontEnd) = (harness.connect(at: 0), harness.frontEnds[0])
         for number in 0..<100 { client.send(.read(.exists, "/\(number)", watches: true)) }
         harness.pass(10)
-        frontEnd.wake(client.connection)
-        frontEnd.remove(client.connection)
-        #expect(!frontEnd.isIdle)
+        client.send(.ping)
+        client.disconnect()
+        #expect(frontEnd.isBusy)
         harness.pass(5)
-        #expect(frontEnd.isIdle && frontEnd.nextDeadline == .max && frontEnd.watchesCount == 0)
+        #expect(!frontEnd.isBusy && frontEnd.nextDeadline == .max && frontEnd.watchesCount == 0)
     }
 
     @Test func `a connection's watches end with it`() {
         let client = harness.connect(at: 0)
         _ = harness.call(client, .path(.addWatch, "/", 1))
         #expect(harness.frontEnds[0].watchesCount == 1)
-        harness.frontEnds[0].remove(client.connection)
+        client.disconnect()
         #expect(harness.frontEnds[0].watchesCount == 0 && harness.frontEnds[0].connectionsCount == 0)
     }
 }

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -154,7 +155,7 @@ import Testing
         let (busy, idle) = (harness.connect(at: harness.follower), harness.connect(at: harness.follower))
         busy.send(.create("/a"), .read(.exists, "/a"))
         harness.pass(1)
-        harness.frontEnds[harness.follower].isStopping = true
+        harness.frontEnds[harness.follower].stop(.closing)
         harness.pass(110)
         #expect(busy.takePackets().map(\.error) == [0, 0] && !busy.isOpen && !idle.isOpen)
     }

@@ -1,12 +1,13 @@
 import ConcordBytes
 import ConcordEndpoints
+import ConcordGateway
 import ConcordLinux
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordServer
 
-/// Runs `ClientConnections` on loopback sockets. The test plays the replica, and time stands still at zero.
+/// Runs the HTTP front end behind loopback ports. The test plays the replica, and time stands still unless it moves it.
 final class ConnectionDriver {
     /// The client's end of a connection, which is closed when this object is released.
     final class Client {
@@ -23,10 +24,16 @@ final class ConnectionDriver {
         }
     }
 
-    let connections: ClientConnections
+    private static let log = Result { try Logger(minimum: .error) }
+
+    let gateway: Gateway
+    let frontEnd: HTTPFrontEnd<Endpoints>
+    /// The client port, and then the one that stands for the admin socket.
+    private let ports: [(port: StreamPort, listener: Listener)]
     private let poller: Poller
-    private let listener: ListeningSocket
     private let scratch = ScratchBuffer()
+
+    var port: StreamPort { ports[0].port }
 
     init(connectionsMax: Int, requiresTokens: Bool = false) throws {
         let status = StatusView(
@@ -37,19 +44,28 @@ final class ConnectionDriver {
         let address = try SocketAddress.resolve(HostAndPort(host: "127.0.0.1", port: 0))[0]
         var settings = EndpointSettings(version: "test", build: "test")
         settings.requiresTokens = requiresTokens
-        poller = try Poller()
-        connections = ClientConnections(
-            poller: poller, endpoints: Endpoints(settings: settings),
-            backups: try BackupThread(waking: poller.wakeup),
-            localMember: LocalMember(status: status, readiness: .ready), connectionsMax: connectionsMax, now: 0)
-        listener = try ListeningSocket(address, name: "loopback")
+        let environment = Gateway.Environment(nanoseconds: { 0 }, randomBytes: SystemRandom.bytes)
+        let gateway = Gateway(
+            member: MemberView(status: status, requiresTokens: requiresTokens), environment: environment, now: 0)
+        let (frontEnd, poller) = (HTTPFrontEnd(Endpoints(settings: settings), gateway), try Poller())
+        ports = try (0..<2).map { index in
+            let listener = try Listener(address, name: "loopback", kind: .port(index), poller: poller)
+            let limits = StreamPort.Limits(connectionsMax: index == 0 ? connectionsMax : .max)
+            let port = StreamPort(
+                "http", frontEnd, on: listener, limits: limits, gateway, log: try ConnectionDriver.log.get())
+            port.isAdmin = index == 1
+            return (port, listener)
+        }
+        self.gateway = gateway
+        self.frontEnd = frontEnd
+        self.poller = poller
     }
 
     func connect(isAdmin: Bool = false) throws -> Client {
-        let client = try Client(port: try listener.localPort())
-        _ = try listener.descriptor.waitReadable(milliseconds: 10_000)
-        guard let socket = try listener.accept() else { throw SystemError.timeout("accept") }
-        connections.accept(socket, isAdmin: isAdmin, now: 0)
+        let (port, listener) = ports[isAdmin ? 1 : 0]
+        let client = try Client(port: listener.port)
+        StreamSocket.waitUntilReadable(listener.number, milliseconds: 10_000)
+        port.acceptAll()
         return client
     }
 
@@ -59,10 +75,33 @@ final class ConnectionDriver {
         for _ in 0..<10_000 {
             if isDone() { return }
             try poller.loop.wait(until: SystemClock.monotonicMilliseconds() + 2, into: &ready)
-            for event in ready { connections.handle(event, scratch: scratch, now: 0) }
-            connections.flush(now: 0)
+            for event in ready {
+                if case .port(let index) = Token(rawValue: event.token).kind {
+                    ports[index].port.handle(event, scratch: scratch)
+                }
+            }
+            flush()
         }
         throw SystemError.timeout("wait for the connections")
+    }
+
+    func flush() { for (port, _) in ports { port.flush(scratch: scratch) } }
+
+    /// Starts a turn at this time, in which timeouts take effect.
+    func tick(_ now: UInt64) {
+        gateway.beginTurn(now: now, wallMilliseconds: 0)
+        port.tick()
+    }
+
+    /// - Returns: whether there were any.
+    @discardableResult func runJobs() -> Bool {
+        let jobs = gateway.jobs
+        gateway.jobs = []
+        for job in jobs {
+            job.run()
+            job.finish()
+        }
+        return !jobs.isEmpty
     }
 
     /// Returns the next response, which must be small enough to arrive in one piece.

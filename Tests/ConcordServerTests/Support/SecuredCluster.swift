@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordEndpoints
+import ConcordGateway
 import ConcordLinux
 import ConcordModel
 import ConcordRaft
@@ -38,7 +39,7 @@ final class SecuredCluster {
     private var now: UInt64 = 0
 
     var follower: Int { (leader + 1) % 3 }
-    var followerConnections: ClientConnections { drivers[follower].connections }
+    var followerDriver: ConnectionDriver { drivers[follower] }
 
     init(initializes: Bool = true) throws {
         drivers = try (0..<3).map { _ in try ConnectionDriver(connectionsMax: 100, requiresTokens: true) }
@@ -79,7 +80,7 @@ final class SecuredCluster {
         var text = "\(words[0]) \(words[1]) HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(words[2].utf8.count)\r\n"
         if let token { text += "Authorization: Bearer \(token)\r\n" }
         try exchange.client.stream.sendAll(Array("\(text)\r\n\(words[2])".utf8), deadline: .max)
-        try driver.run { !driver.connections.submittedRequests.isEmpty || receive(exchange, milliseconds: 0) }
+        try driver.run { !driver.gateway.requests.isEmpty || receive(exchange, milliseconds: 0) }
         settle()
         return exchange
     }
@@ -152,23 +153,22 @@ final class SecuredCluster {
 
     /// - Returns: whether the member did anything.
     private func turn(_ member: Int) -> Bool {
-        let connections = drivers[member].connections
+        let gateway = drivers[member].gateway
         if member != lagging {
             for sent in messages where sent.to == member {
                 replicas[member].step(.peerMessage(from: MemberID(UInt128(sent.from + 1)), sent.message))
             }
             messages.removeAll { $0.to == member }
         }
-        for request in connections.submittedRequests { replicas[member].step(.request(request)) }
-        connections.submittedRequests = []
+        let hadJobs = drivers[member].runJobs()
+        gateway.feed(&replicas[member])
         let effects = replicas[member].takeEffects()
         if let write = effects.logWrites.last { replicas[member].step(.logDurable(write.sequence)) }
         messages += effects.messages.map { (member, Int($0.to.rawValue) - 1, $0.message) }
-        connections.localMember.access = replicas[member].accessGate
-        if let changes = effects.changes { connections.note(changes) }
-        for reply in effects.replies { connections.deliver(reply, now: 0) }
-        connections.serveWatches(from: replicas[member], now: 0, untilNanoseconds: .max)
-        connections.flush(now: 0)
-        return !effects.logWrites.isEmpty || !effects.messages.isEmpty || !effects.replies.isEmpty
+        gateway.observe(replicas[member], effects.changes)
+        effects.replies.forEach(gateway.deliver)
+        gateway.advance(replicas[member].state)
+        drivers[member].flush()
+        return hadJobs || !effects.logWrites.isEmpty || !effects.messages.isEmpty || !effects.replies.isEmpty
     }
 }

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordLinux
 import ConcordModel
 import ConcordRaft
@@ -9,13 +10,16 @@ import ConcordStorage
 /// Serves watches from a one-member replica. Output stays in the member's buffers until the test reads or connects.
 final class WatchDriver {
     /// A value that fills a stream's output buffer. `read` leaves it out.
-    static let padding = String(repeating: "~", count: ServerLimits.streamOutputBytes)
+    static let padding = String(repeating: "~", count: OverloadLimits.streamOutputBytes)
 
     let driver: ConnectionDriver
     private let scratch = ScratchBuffer()
     private(set) var replica: Replica
 
-    var connections: ClientConnections { driver.connections }
+    /// While this is set, the worker's jobs wait.
+    var holdsJobs = false
+
+    var gateway: Gateway { driver.gateway }
 
     init() throws {
         driver = try ConnectionDriver(connectionsMax: 10)
@@ -48,12 +52,20 @@ final class WatchDriver {
         let watches = paths.map { #"{"id":"\#($0)","path":"\#($0)","from":1}"# }.joined(separator: ",")
         let body = #"{"watches":[\#(watches)]}"#
         let request = "POST /v1/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"
+        return try send(request)
+    }
+
+    /// Sends a request that goes to the replica on a new connection.
+    func send(_ request: String) throws -> ConnectionDriver.Client {
         let client = try driver.connect()
         try client.stream.sendAll(Array(request.utf8), deadline: .max)
-        try driver.run { !connections.submittedRequests.isEmpty }
-        replica.step(.request(connections.submittedRequests.removeLast()))
+        try driver.run { !gateway.requests.isEmpty }
         settle()
         return client
+    }
+
+    func get(_ target: String) throws -> ConnectionDriver.Client {
+        try send("GET \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n")
     }
 
     /// Returns what the client receives before `marker`.
@@ -70,15 +82,15 @@ final class WatchDriver {
     }
 
     /// Runs enough turns to commit and apply a write.
-    private func settle() {
+    func settle() {
         for _ in 0..<4 {
+            if !holdsJobs { driver.runJobs() }
+            gateway.feed(&replica)
             let effects = replica.takeEffects()
             if let write = effects.logWrites.last { replica.step(.logDurable(write.sequence)) }
-            if let changes = effects.changes { connections.note(changes) }
-            for reply in effects.replies {
-                if case .watch = reply.result { connections.deliver(reply, now: 0) }
-            }
-            connections.serveWatches(from: replica, now: 0, untilNanoseconds: .max)
+            gateway.observe(replica, effects.changes)
+            effects.replies.forEach(gateway.deliver)
+            gateway.advance(replica.state)
         }
     }
 }

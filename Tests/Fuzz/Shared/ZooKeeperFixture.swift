@@ -1,5 +1,7 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
+import ConcordRaft
 import ConcordReplica
 import ConcordState
 import ConcordZooKeeper
@@ -14,29 +16,56 @@ struct ZooKeeperFixture {
         return state
     }()
 
-    let frontEnd = ZooKeeperFrontEnd(settings: ZooKeeperSettings(), requestID: RequestID.init)
-    private(set) var state = ZooKeeperFixture.initialState
-    var now: UInt64 = 1000
-
-    func connect(_ key: UInt64) -> ZooKeeperConnection {
-        let password = [UInt8](repeating: 7, count: 16)
-        let connection = ZooKeeperConnection(key: key, address: "10.0.0.1", randomBytes: password, now: now)
-        frontEnd.add(connection)
-        return connection
+    private final class Clock {
+        var milliseconds: UInt64 = 1000
     }
 
-    /// Passes bytes to a connection, and runs until the front end has no more requests for the replica.
-    mutating func receive(_ bytes: [UInt8], on connection: ZooKeeperConnection) {
-        guard connection.stage == .open else { return }
-        connection.input.append(bytes)
-        frontEnd.wake(connection)
+    private(set) var state = ZooKeeperFixture.initialState
+    private let clock = Clock()
+    private let gateway: Gateway
+    private let frontEnd: ZooKeeperFrontEnd
+    private let queues = ChannelQueues()
+
+    init() {
+        let status = StatusView(
+            id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1),
+            raftStatus: RaftStatus(role: .leader, term: Term(1), leader: MemberID(1)), leaderClientURL: nil,
+            commitIndex: .zero, appliedIndex: .zero, lastIndex: .zero, revision: .zero, epoch: Epoch(1),
+            clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, agreement: .agreed, comparedIndex: .zero)
+        let environment = Gateway.Environment(
+            nanoseconds: { [clock] in clock.milliseconds * 1_000_000 },
+            randomBytes: { [UInt8](repeating: 7, count: $0) })
+        gateway = Gateway(member: MemberView(status: status), environment: environment, now: clock.milliseconds)
+        frontEnd = ZooKeeperFrontEnd(settings: ZooKeeperSettings(), gateway)
+    }
+
+    var now: UInt64 {
+        get { clock.milliseconds }
+        set { clock.milliseconds = newValue }
+    }
+
+    func connect(_ key: UInt64) -> Channel {
+        gateway.beginTurn(now: now, wallMilliseconds: now)
+        return gateway.open(frontEnd, key: key, from: .init(address: "10.0.0.1"), queues: queues)
+    }
+
+    /// Passes bytes to a channel, and runs until the front end has nothing more to do.
+    mutating func receive(_ bytes: [UInt8], on channel: Channel) {
+        guard channel.stage == .open else { return }
+        channel.input.append(bytes)
+        _ = frontEnd.wake(channel)
         repeat {
-            frontEnd.advance(ZooKeeperMember(state: state, clusterClock: now, mode: .standalone), now: now)
-            for request in frontEnd.takeRequests() {
+            gateway.beginTurn(now: now, wallMilliseconds: now)
+            gateway.serveQueue()
+            gateway.prepare(state)
+            while !gateway.requests.isEmpty {
+                let request = gateway.requests.removeFirst()
                 let result = answer(request.body)
-                frontEnd.deliver(ReplicaReply(id: request.id, result: result, revision: state.revision, epoch: .zero))
+                gateway.deliver(ReplicaReply(id: request.id, result: result, revision: state.revision, epoch: .zero))
             }
-        } while frontEnd.nextDeadline == 0
+            gateway.advance(state)
+            _ = queues.takeDirty()
+        } while gateway.nextDeadline == 0
     }
 
     private mutating func answer(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
@@ -54,9 +83,9 @@ struct ZooKeeperFixture {
         }
     }
 
-    /// Removes a connection's output, which must consist of whole packets.
-    static func takePackets(of connection: ZooKeeperConnection) -> [[UInt8]] {
-        var reader = JuteReader(connection.output.take(connection.output.count))
+    /// Removes a channel's output, which must consist of whole packets.
+    static func takePackets(of channel: Channel) -> [[UInt8]] {
+        var reader = JuteReader(channel.output.take(channel.output.count))
         var packets: [[UInt8]] = []
         while reader.remaining > 0 {
             guard let packet = try? reader.readBytes() else { preconditionFailure("the output is not whole packets") }

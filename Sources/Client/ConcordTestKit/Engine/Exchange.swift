@@ -93,7 +93,7 @@ final class Exchange {
     }
 
     private static func encode(_ request: TransportRequest) -> [UInt8] {
-        var head = "\(request.method) \(request.target) HTTP/1.1\r\nHost: localhost\r\n"
+        var head = "\(request.method) \(request.target) HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
         for (name, value) in request.headers { head += "\(name): \(value)\r\n" }
         if let body = request.body { head += "Content-Length: \(body.count)\r\n" }
         return Array("\(head)\r\n".utf8) + (request.body ?? [])
@@ -109,12 +109,8 @@ final class Exchange {
 
     // MARK: The member's end
 
-    /// Sends the bytes that `write` produces to the client.
-    func respond(_ write: (inout ByteQueue) -> Void) {
+    func respond(_ bytes: [UInt8]) {
         guard !losesAnswer else { return breakOff(.interrupted("the answer was lost")) }
-        var output = ByteQueue()
-        write(&output)
-        let bytes = output.take(output.count)
         timeline.send(from: member.host, to: client) { self.receive(bytes) }
     }
 

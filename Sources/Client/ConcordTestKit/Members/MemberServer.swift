@@ -1,17 +1,19 @@
+import ConcordBytes
 import ConcordEndpoints
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordStorage
 
-/// One boot of a member. It takes the place of the server's event loop around the production replica and endpoints.
+/// One boot of a member. It takes the place of the server's event loop around the production replica and front end.
 final class MemberServer {
     let member: Member
-    let endpoints = Endpoints(settings: EndpointSettings(version: Member.build, build: Member.build))
     private(set) var replica: Replica
-    /// The requests that the replica has yet to answer.
-    var pending: [RequestID: (exchange: Exchange, reply: PendingReply)] = [:]
-    var watches: [ServedWatch] = []
+    let gateway: Gateway
+    let frontEnd: HTTPFrontEnd<Endpoints>
+    let queues = ChannelQueues()
+    var connections: [UInt64: (exchange: Exchange, channel: Channel)] = [:]
 
     private let id: MemberID
     private var data: DataDirectory<SimulatedDisk>
@@ -33,6 +35,14 @@ final class MemberServer {
         self.data = data
         self.snapshots = snapshots
         id = data.member.record.id
+        let timeline = member.timeline
+        let environment = Gateway.Environment(
+            nanoseconds: { timeline.now * 1000 },
+            randomBytes: { (0..<$0).map { _ in UInt8(truncatingIfNeeded: timeline.random.next()) } })
+        gateway = Gateway(
+            member: MemberView(status: replica.status), environment: environment, now: timeline.milliseconds)
+        frontEnd = HTTPFrontEnd(
+            Endpoints(settings: EndpointSettings(version: Member.build, build: Member.build)), gateway)
     }
 
     var timeline: Timeline { member.timeline }
@@ -46,11 +56,19 @@ final class MemberServer {
     }
 
     /// Passes one input to the replica and carries out its effects.
-    func turn(_ input: ReplicaInput) {
+    /// - Parameter receive: passes input from clients to the gateway.
+    func turn(_ input: ReplicaInput, receive: () -> Void = {}) {
         guard isRunning else { return }
-        let now = timeline.milliseconds
-        replica.trackChanges(!watches.isEmpty)
-        replica.step(.tick(now: now, wallMilliseconds: MemberServer.wallStartMilliseconds + now))
+        let (now, wallMilliseconds) = (
+            timeline.milliseconds, MemberServer.wallStartMilliseconds + timeline.milliseconds
+        )
+        replica.trackChanges(gateway.isWatching)
+        replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
+        gateway.beginTurn(now: now, wallMilliseconds: wallMilliseconds)
+        receive()
+        gateway.serveQueue()
+        gateway.prepare(replica.state)
+        gateway.feed(&replica)
         replica.step(input)
         replica.step(.pollCompleted)
         let effects = replica.takeEffects()
@@ -60,8 +78,9 @@ final class MemberServer {
                 send(.peerMessage(from: id, message), to: peer)
             }
         }
-        for reply in effects.replies { deliver(reply) }
-        watches.removeAll { !$0.serve(replica, effects.changes, now: now) }
+        gateway.observe(replica, effects.changes)
+        for reply in effects.replies { gateway.deliver(reply) }
+        serveClients()
         for case .raftStatus(let status) in effects.notices where status.role == .leader {
             timeline.note(member.host, "leads in term \(status.term.rawValue)")
         }
@@ -69,7 +88,7 @@ final class MemberServer {
     }
 
     private func scheduleTick() {
-        let deadline = max(replica.nextDeadline, timeline.milliseconds + 1)
+        let deadline = max(min(replica.nextDeadline, gateway.nextDeadline), timeline.milliseconds + 1)
         guard deadline < tickAt else { return }
         tickAt = deadline
         timeline.schedule(on: member.host, at: deadline * 1000) { [self] in

@@ -13,8 +13,10 @@ package final class AuditRecord: Sendable {
     private let rawPath: ArraySlice<UInt8>
     private let operation: Operation?
 
-    package init(_ request: HTTPRequest, _ decision: EndpointDecision, tokenID: [UInt8]?) {
-        (method, rawPath, self.tokenID) = (request.method, request.path, tokenID)
+    package init(_ request: HTTPRequest, _ decision: HTTPDecision<some Any>, tokenID: [UInt8]?) {
+        method = request.method
+        rawPath = request.path
+        self.tokenID = tokenID
         switch decision {
         case .submit(.write(let operation, _, _), _, _): (isChange, self.operation) = (true, operation)
         case .submit(.backup, _, _), .submit(.transferLeadership, _, _): (isChange, operation) = (true, nil)

@@ -2,14 +2,14 @@ import ConcordAPI
 import ConcordBytes
 package import ConcordHTTP
 package import ConcordModel
-import ConcordReplica
+package import ConcordReplica
 
 /// What the server knows about a request besides its bytes.
 package struct Caller: Sendable {
     package var principal: Principal
     /// Whether the member has completed a read barrier since the request arrived.
     package var isAfterBarrier = false
-    /// The secret of a token that the request may create; see `Endpoints.needsRandomBytes`.
+    /// The secret of a token that the request may create; see `RouteKind.secret`.
     package var randomBytes: [UInt8] = []
 
     package static var anonymous: Caller { Caller(.anonymous) }
@@ -41,23 +41,6 @@ package struct BearerReader: Sendable {
 }
 
 extension Endpoints {
-    package static func needsRandomBytes(_ request: HTTPRequest) -> Bool {
-        request.method != .get && request.path.starts(with: "/v1/auth/")
-    }
-
-    package static func isRenewal(_ request: HTTPRequest) -> Bool {
-        request.method == .post && [.keepAlive, .keepAlives].contains(Resource(request.path))
-    }
-
-    package static func refuse(
-        _ request: HTTPRequest, overRateOf token: AccessToken, retryAfterMilliseconds: UInt64
-    ) -> EndpointDecision {
-        let problem = Problem(
-            .overloaded, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second",
-            retryAfterMilliseconds: retryAfterMilliseconds)
-        return .respond(ImmediateReply(problem, to: request))
-    }
-
     /// Enforces the part of a route's right that the state machine does not.
     /// - Returns: `nil` if the handler may run, or a read barrier after which the request must be decided again.
     func admit(
@@ -107,9 +90,10 @@ extension Endpoints {
     }
 }
 
-extension PendingReply {
-    /// The request to decide again, with `Caller.isAfterBarrier`, if the replica answers without a failure.
+extension PendingReply: PendingResponse {
     package var postponedRequest: HTTPRequest? {
         if case .access(.postponed(let request)) = kind { request } else { nil }
     }
+
+    package func auditResult(of reply: ReplicaReply) -> AuditResult { AuditResult(reply, for: self) }
 }

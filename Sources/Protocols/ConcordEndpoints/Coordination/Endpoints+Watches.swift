@@ -1,29 +1,11 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordGateway
 import ConcordHTTP
-package import ConcordModel
+import ConcordModel
 import ConcordReplica
 
 // Handlers for watches, which respond with a stream of newline-delimited JSON.
-
-/// The subject and options of one watch.
-package struct WatchedSubject: Equatable, Sendable {
-    package enum Content: Equatable, Sendable {
-        /// Sends every change, in order.
-        case events(withValues: Bool)
-        /// Sends the current state after a change. Intermediate states may be skipped.
-        case state(Query)
-    }
-
-    package var subject: WatchSubject
-    package var content: Content
-    /// How long the stream may be idle before a progress notification is sent.
-    package var progressMilliseconds = EndpointLimits.progressMilliseconds
-    /// The watch id as an encoded JSON string. It tags each line when several watches share a stream.
-    package var id: [UInt8]?
-    /// The output format, if `content` is `.state`.
-    var reply: CoordinationReply?
-}
 
 extension Endpoints {
     /// `GET /v1/watch`: one watch, described by the query.
@@ -117,7 +99,6 @@ extension WatchSubject {
 }
 
 extension PendingReply {
-    /// The watches to stream after the response head, or `nil` if this is not a watch request.
     package var watched: [WatchedSubject]? {
         if case .watch(let watched) = kind { watched } else { nil }
     }

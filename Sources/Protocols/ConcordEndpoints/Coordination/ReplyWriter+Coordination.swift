@@ -149,7 +149,7 @@ extension ReplyWriter {
             begin(200, into: &writer)
             write(json: ServiceRegistry(instances).document(for: format), into: &writer)
         case (.instances(let views), .service(let name, let filter, let known)):
-            let list = InstanceList(views, filter)
+            let list = InstanceList(views.compactMap { StoredInstance($0) }, filter)
             let tag = list.entityTag
             let isKnown = known.contains(tag) || known.contains([UInt8(ascii: "*")])
             begin(isKnown ? 304 : 200, into: &writer)
@@ -158,12 +158,7 @@ extension ReplyWriter {
             writer.writeRaw("\"\r\n")
             if isKnown { return writer.writeNoBody() }
             write(json: list.document(service: name, revision: revision), into: &writer)
-        case (.lock, .lock):
-            guard let document = answer.document(for: reply, revision: revision) else {
-                return writeMismatch(into: &writer)
-            }
-            begin(200, into: &writer)
-            write(json: document, into: &writer)
+        case (.lock(let view), .lock): write(200, LockDocument(view), into: &writer)
         case (.lease, _), (.leases, _), (.lock, _), (.locks, _), (.pathGuard, _), (.instances, _), (.services, _),
             (.registry, _):
             writeMismatch(into: &writer)
@@ -171,25 +166,11 @@ extension ReplyWriter {
     }
 }
 
-extension CoordinationAnswer {
-    /// Encodes a lock or a service's instances. Reads and watches share this format.
-    func document(for reply: CoordinationReply, revision: Revision) -> [UInt8]? {
-        switch (self, reply) {
-        case (.lock(let view), .lock): return JSONDocument.encode(LockDocument(view))
-        case (.instances(let views), .service(let name, let filter, _)):
-            return InstanceList(views, filter).document(service: name, revision: revision)
-        default: return nil
-        }
-    }
-}
-
 /// The instances of one service that match a filter.
-private struct InstanceList {
+struct InstanceList {
     private let instances: [StoredInstance]
 
-    init(_ views: [ServiceInstanceView], _ filter: InstanceFilter) {
-        instances = views.compactMap { StoredInstance($0).flatMap { $0.matches(filter) ? $0 : nil } }
-    }
+    init(_ all: [StoredInstance], _ filter: InstanceFilter) { instances = all.filter { $0.matches(filter) } }
 
     /// A hash of the instances. The tag is weak because the response also contains the revision of the read.
     var entityTag: [UInt8] {
@@ -228,7 +209,7 @@ extension LockHolderDocument {
 }
 
 extension LockDocument {
-    fileprivate init(_ view: LockView) {
+    init(_ view: LockView) {
         self.init(
             path: view.lock.text, revision: view.changeRevision.rawValue,
             holder: view.holder.map { LockHolderDocument($0) }, queue: view.queue.map(\.text),

@@ -55,8 +55,15 @@ struct StoredInstance {
 
     func matches(_ filter: InstanceFilter) -> Bool {
         view.isDraining == filter.isDraining
-            && (filter.tag == nil || tags.contains { Self.unescaped($0) == filter.tag })
-            && (filter.zone == nil || zone.map(Self.unescaped) == filter.zone)
+            && filter.zone.map { wanted in zone.map { Self.equals($0, wanted) } ?? false } ?? true
+            && filter.tag.map { wanted in
+                sequence(state: tagsArray, next: Self.takeString).contains { Self.equals($0, wanted) }
+            } ?? true
+    }
+
+    /// Compares without allocating, because every filter of a watched service is tried on every instance.
+    private static func equals(_ text: Escaped, _ plain: [UInt8]) -> Bool {
+        text.contains(backslash) ? unescaped(text) == plain : text.elementsEqual(plain)
     }
 
     /// Writes the instance as an `InstanceDocument`.

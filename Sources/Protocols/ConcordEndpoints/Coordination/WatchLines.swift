@@ -1,30 +1,27 @@
 import ConcordAPI
-package import ConcordBytes
-package import ConcordModel
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
 
 /// Encodes the lines of a watch stream, each of which is one JSON document.
 ///
 /// When several watches share a stream, `id` identifies the watch. It must be an encoded JSON string, including the
 /// quotes.
-package enum WatchLines {
-    package enum End: String, Sendable {
-        case compacted, diverged, forbidden, stopping, deleted
-    }
-
-    package static func initial(_ node: Node, withValue: Bool, id: [UInt8]?, into writer: inout ByteWriter) {
+enum WatchLines {
+    static func initial(_ node: Node, withValue: Bool, id: [UInt8]?, into writer: inout ByteWriter) {
         begin("initial", id, into: &writer)
         writer.writeRaw(",\"node\":")
         writer.writeNodeDocument(node, withValue: withValue)
         writer.writeRaw("}\n")
     }
 
-    package static func synced(_ revision: Revision, id: [UInt8]?, into writer: inout ByteWriter) {
+    static func synced(_ revision: Revision, id: [UInt8]?, into writer: inout ByteWriter) {
         begin("synced", id, into: &writer)
         end(revision, into: &writer)
     }
 
     /// - Parameter next: for a topic, the offset at which to continue.
-    package static func progress(
+    static func progress(
         _ revision: Revision, next: UInt64? = nil, hasMore: Bool = false, into writer: inout ByteWriter
     ) {
         begin("progress", nil, into: &writer)
@@ -32,10 +29,10 @@ package enum WatchLines {
         end(revision, next: next, into: &writer)
     }
 
-    package static func noLeader(into writer: inout ByteWriter) { writer.writeRaw("{\"type\":\"no_leader\"}\n") }
+    static func noLeader(into writer: inout ByteWriter) { writer.writeRaw("{\"type\":\"no_leader\"}\n") }
 
-    package static func end(
-        _ reason: End, _ revision: Revision, next: UInt64? = nil, id: [UInt8]?, into writer: inout ByteWriter
+    static func end(
+        _ reason: WatchEnd, _ revision: Revision, next: UInt64? = nil, id: [UInt8]?, into writer: inout ByteWriter
     ) {
         begin("end", id, into: &writer)
         writer.writeRaw(",\"reason\":\"")
@@ -62,17 +59,6 @@ package enum WatchLines {
         writer.writeJSONNumber(revision.rawValue)
         writer.writeRaw("}\n")
     }
-
-    /// Writes the state of a lock or service, or nothing if the query did not return one.
-    package static func state(
-        _ answer: QueryResult, of watched: WatchedSubject, revision: Revision, into writer: inout ByteWriter
-    ) {
-        guard case .coordination(let answer) = answer, let reply = watched.reply,
-            let document = answer.document(for: reply, revision: revision)
-        else { return }
-        writer.writeRaw(document)
-        writer.writeRaw("\n")
-    }
 }
 
 // MARK: - Events
@@ -81,7 +67,7 @@ extension WatchLines {
     /// Encodes the events of complete revisions, one line per revision. A revision larger than
     /// `EndpointLimits.eventsBytesMax` is split across several lines.
     /// - Returns: the lines, grouped into parts of up to about that size to bound each connection's output buffer.
-    package static func events(_ events: [Event], withValues: Bool, id: [UInt8]?) -> [[UInt8]] {
+    static func events(_ events: [Event], withValues: Bool, id: [UInt8]?) -> [[UInt8]] {
         var parts: [[UInt8]] = []
         var writer = ByteWriter()
         func close(_ writer: inout ByteWriter) {

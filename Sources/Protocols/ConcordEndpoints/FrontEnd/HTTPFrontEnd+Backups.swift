@@ -1,93 +1,82 @@
-internal import ConcordBytes
-internal import ConcordEndpoints
-internal import ConcordHTTP
-internal import ConcordReplica
+import ConcordBackup
+import ConcordBytes
+import ConcordGateway
+import ConcordHTTP
+import ConcordReplica
+
+// The worker thread encodes a backup chunk by chunk, as the client reads it, so a slow client delays only its own.
 
 /// The connection's state for a backup that is being streamed.
-struct BackupTransfer {
-    /// The request id, which also identifies the backup to `BackupThread`.
-    let id: UInt64
+final class BackupTransfer {
     let keepAlive: Bool
     let begunAt: UInt64
-    /// Whether a chunk has been requested but not yet delivered.
-    var isChunkRequested = false
+    /// `nil` while the worker has it.
+    var stream: BackupStream?
     /// The number of backup bytes written to the output buffer.
     var bytes: UInt64 = 0
-    /// The number of bytes written to the socket since the transfer began.
-    var sentBytes: UInt64 = 0
+    private let sentBefore: UInt64
+
+    init(_ source: BackupSource, on channel: Channel, keepAlive: Bool, now: UInt64) {
+        self.keepAlive = keepAlive
+        begunAt = now
+        stream = BackupStream(source)
+        sentBefore = channel.sentBytes
+    }
 
     /// The time at which the client is dropped as too slow. A transfer pins a copy of the state in memory, so the
     /// client must sustain a minimum rate after an initial grace period.
-    var deadline: UInt64 {
-        begunAt + ServerLimits.sendMilliseconds + sentBytes * 1000 / ServerLimits.backupBytesPerSecondMin
+    func deadline(on channel: Channel) -> UInt64 {
+        begunAt + ConnectionLimits.backupGraceMilliseconds
+            + (channel.sentBytes - sentBefore) * 1000 / ConnectionLimits.backupBytesPerSecondMin
     }
 }
 
-/// A completed or aborted backup that is waiting to be logged.
-struct FinishedBackup {
-    var bytes: UInt64
-    var milliseconds: UInt64
-    var isComplete: Bool
-}
-
-extension ClientConnections {
+extension HTTPFrontEnd {
     /// Counts a newly submitted request towards the limit of concurrent backups.
-    func reserveBackup(on connection: ClientConnection) {
+    func reserveBackup(on connection: HTTPConnection) {
         connection.holdsBackup = true
         backupsCount += 1
-        localMember.isAtBackupLimit = backupsCount >= ServerLimits.backupsMax
     }
 
-    /// Releases the connection's backup reservation and ends its transfer, if one has started.
-    func releaseBackup(of connection: ClientConnection, isComplete: Bool, now: UInt64) {
+    func releaseBackup(of connection: HTTPConnection) {
         guard connection.holdsBackup else { return }
-        if let transfer = connection.backup {
-            finishedBackups.append(
-                FinishedBackup(bytes: transfer.bytes, milliseconds: now - transfer.begunAt, isComplete: isComplete))
-            if !isComplete { backups.end(transfer.id) }
-        }
-        connection.backup = nil
         connection.holdsBackup = false
         backupsCount -= 1
-        localMember.isAtBackupLimit = backupsCount >= ServerLimits.backupsMax
-    }
-
-    /// Aborts all transfers at shutdown, and returns the backups that have not been logged yet.
-    func abortBackups(now: UInt64) -> [FinishedBackup] {
-        for connection in connections.elements { releaseBackup(of: connection, isComplete: false, now: now) }
-        return finishedBackups
     }
 
     /// Starts streaming the backup. The response head must already be in the output buffer.
-    func beginBackup(
-        _ source: BackupSource, on connection: ClientConnection, id: RequestID, keepAlive: Bool, now: UInt64
-    ) {
-        connection.backup = BackupTransfer(id: id.rawValue, keepAlive: keepAlive, begunAt: now)
-        backups.begin(id.rawValue, source)
-        continueBackup(of: connection)
+    func beginBackup(_ source: BackupSource, on connection: HTTPConnection, keepAlive: Bool) {
+        let channel = connection.channel
+        connection.activity = .backup(BackupTransfer(source, on: channel, keepAlive: keepAlive, now: gateway.now))
+        channel.isDownloading = true
+        gateway.markDirty(channel)
     }
 
     /// Requests the next chunk once the output has drained enough, so a slow client holds at most two chunks.
-    func continueBackup(of connection: ClientConnection) {
-        guard let transfer = connection.backup, !transfer.isChunkRequested,
-            connection.output.count <= ServerLimits.streamOutputBytes
+    func continueBackup(_ transfer: BackupTransfer, on connection: HTTPConnection) {
+        guard connection.channel.output.count <= OverloadLimits.streamOutputBytes, let stream = transfer.stream.take()
         else { return }
-        connection.backup?.isChunkRequested = true
-        backups.next(transfer.id)
+        gateway.offload {
+            var rest = stream
+            let (bytes, isLast) = rest.next() ?? ([], true)
+            return (bytes, isLast ? nil : rest)
+        } then: { [self] (bytes: [UInt8], rest: BackupStream?) in
+            guard case .backup = connection.activity else { return gateway.discard(rest) }
+            transfer.stream = rest
+            transfer.bytes += UInt64(bytes.count)
+            connection.channel.output.write { $0.writeChunk(bytes) }
+            guard rest == nil else { return gateway.markDirty(connection.channel) }
+            connection.channel.output.write { $0.endChunkedBody() }
+            endBackup(transfer, on: connection, abortReason: nil)
+            release(connection, keepAlive: transfer.keepAlive && !isStopping)
+        }
     }
 
-    func deliver(_ chunk: BackupThread.Chunk, now: UInt64) {
-        guard let connection = connections[index: Int(SlotMap<ClientConnection>.index(of: chunk.id))],
-            let transfer = connection.backup, transfer.id == chunk.id
-        else { return }
-        connection.backup?.isChunkRequested = false
-        connection.backup?.bytes += UInt64(chunk.bytes.count)
-        connection.output.write { $0.writeChunk(chunk.bytes) }
-        if chunk.isLast {
-            connection.output.write { $0.endChunkedBody() }
-            releaseBackup(of: connection, isComplete: true, now: now)
-            finishAnswer(on: connection, keepAlive: transfer.keepAlive && !isStopping, now: now)
-        }
-        markDirty(connection)
+    func endBackup(_ transfer: BackupTransfer, on connection: HTTPConnection, abortReason: String?) {
+        if let stream = transfer.stream.take() { gateway.discard(stream) }
+        connection.channel.isDownloading = false
+        releaseBackup(of: connection)
+        gateway.notices.append(
+            .backupEnded(bytes: transfer.bytes, milliseconds: gateway.now - transfer.begunAt, abortReason: abortReason))
     }
 }

@@ -1,143 +1,144 @@
-internal import ConcordAPI
-internal import ConcordBytes
-internal import ConcordEndpoints
-internal import ConcordHTTP
-internal import ConcordLinux
-internal import ConcordModel
-internal import ConcordReplica
+import ConcordAPI
+import ConcordBytes
+import ConcordGateway
+import ConcordHTTP
+import ConcordModel
+import ConcordReplica
 
-/// What a member keeps about its callers.
-struct MemberAccess {
-    var audit: AuditLog?
-    var rates = TokenRates()
-    /// The version of the tokens and roles against which all watches were last checked.
-    var watchedVersion: UInt128 = 0
-}
+// The way of a request from the parser to the gateway.
 
-/// Who uses a connection.
-struct ConnectionAccess {
-    var isAdminSocket = false
-    var bearer = BearerReader()
-    /// The sender of the latest request, and therefore of the connection's watches.
+/// What the metrics and the logs keep about a request until it is answered.
+struct RequestRecord {
+    var call: Call
+    var method = HTTPMethod.other
+    var path: ArraySlice<UInt8>?
     var principal = Principal.anonymous
-    /// A caller that had no rate limit in this version of the tokens.
-    var unlimited: (principal: Principal, version: UInt128)?
-    /// The request in flight, if there is an audit log.
-    var auditRecord: AuditRecord?
-    /// The request that began the connection's watches, if there is an audit log.
-    var watchRecord: AuditRecord?
+    /// `nil` without an audit log.
+    var audited: AuditedRequest?
+
+    init(route: Int) { call = Call(route: route) }
 }
 
-extension ClientConnections {
-    /// Identifies the caller, applies its rate limit, and routes the request.
-    func decide(
-        _ request: HTTPRequest, on connection: ClientConnection, isAfterBarrier: Bool, now: UInt64
-    ) -> EndpointDecision {
-        var caller = Caller(principal(of: request, on: connection))
+typealias AuditedRequest = (record: AuditRecord, principal: Principal)
+
+extension HTTPFrontEnd {
+    /// Starts a complete request, or refuses it before any work is spent on it.
+    func begin(_ request: HTTPRequest, on connection: HTTPConnection) {
+        var record = RequestRecord(route: routes.route(of: request))
+        record.method = request.method
+        record.path = request.path
+        connection.requestBytes = request.bytesCount
+        let kind = routes.kind(ofRoute: record.call.route)
+        if let reason = refusal(on: connection, isUrgent: kind.isUrgent) {
+            return refuse(record, reason, on: connection, keepAlive: request.keepAlive)
+        }
+        record.call.startNanoseconds = gateway.environment.nanoseconds()
+        guard !connection.channel.lacksTLS || kind == .healthCheck else {
+            let problem = Problem(.invalidRequest, "this port requires TLS: use https:// instead of http://")
+            return fail(record, problem, on: connection)
+        }
+        record.principal = principal(of: request, on: connection)
+        decide(request, record, on: connection, isAfterBarrier: false)
+    }
+
+    private func refusal(on connection: HTTPConnection, isUrgent: Bool) -> OverloadReason? {
+        if connection.requestBytes > OverloadLimits.smallBytes {
+            connection.updateHeldBytes()
+            gateway.account(connection.channel)
+            if gateway.exceedsRequestBytes(share: isUrgent ? .urgent : .ordinary) { return .requestBytes }
+        }
+        if isUrgent { return nil }
+        if let reason = connection.channel.origin.excess { return reason }
+        // A client that pipelines does not slow down when responses do. Only its newest request is kept.
+        return gateway.isShedding && !connection.channel.input.isEmpty ? .queue : nil
+    }
+
+    private func principal(of request: HTTPRequest, on connection: HTTPConnection) -> Principal {
+        if connection.channel.origin.isAdmin { return .local }
+        return connection.bearer.principal(of: request) ?? connection.channel.certificate
+    }
+
+    /// Applies the caller's rate limit and routes the request.
+    func decide(_ request: HTTPRequest, _ record: RequestRecord, on connection: HTTPConnection, isAfterBarrier: Bool) {
+        let kind = routes.kind(ofRoute: record.call.route)
+        var caller = Caller(record.principal)
         caller.isAfterBarrier = isAfterBarrier
-        if Endpoints.needsRandomBytes(request) { caller.randomBytes = SystemRandom.bytes(count: TokenText.secretBytes) }
-        connection.access.principal = caller.principal
-        let token = caller.principal.bytes.isEmpty ? nil : trackedToken(of: caller.principal, on: connection)
-        let decision: EndpointDecision
-        if let token, token.requestsPerSecond > 0, !isAfterBarrier,
-            let delay = access.rates.delay(for: token, isRenewal: Endpoints.isRenewal(request), now: now)
-        {
-            decision = Endpoints.refuse(request, overRateOf: token, retryAfterMilliseconds: delay)
+        if kind == .secret { caller.randomBytes = gateway.environment.randomBytes(TokenText.secretBytes) }
+        let token = gateway.trackedToken(of: caller.principal, on: connection.channel)
+        let decision: HTTPDecision<Routes.Pending>
+        if let token, !isAfterBarrier, let delay = gateway.delay(for: token, isRenewal: kind == .renewal) {
+            let problem = Problem(
+                .overloaded, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second",
+                retryAfterMilliseconds: delay)
+            decision = .respond(ImmediateReply(problem, to: request))
+        } else if kind == .bulk, request.body.count > OverloadLimits.inlineBytesMax / 2 {
+            return decideOnWorker(request, record, caller, tokenID: token?.id, on: connection)
         } else {
-            decision = endpoints.decide(request, localMember: localMember, caller: caller)
+            decision = routes.decide(request, localMember: localMember, caller: caller)
         }
-        guard access.audit != nil else { return decision }
-        connection.access.auditRecord = AuditRecord(request, decision, tokenID: token?.id)
-        if case .respond(let reply) = decision { audit(AuditResult(reply), on: connection) }
-        return decision
+        carryOut(decision, for: request, record, tokenID: token?.id, on: connection)
     }
 
-    /// Returns the caller's token if the audit log or a rate limit needs it. Rights do not depend on this.
-    private func trackedToken(of principal: Principal, on connection: ClientConnection) -> AccessToken? {
-        let version = localMember.access.version
-        if access.audit == nil, let known = connection.access.unlimited, known == (principal, version) { return nil }
-        let token = localMember.access.token(of: principal)
-        if token?.requestsPerSecond == 0 { connection.access.unlimited = (principal, version) }
-        return token
-    }
-
-    /// Decides a request again that has waited for this member to catch up.
-    func resume(_ request: HTTPRequest, on connection: ClientConnection, now: UInt64) {
-        let offset = connection.output.count
-        take(request, on: connection, isAfterBarrier: true, now: now)
-        if connection.pending == nil {
-            recordResponse(on: connection, at: offset)
-            finishAnswer(on: connection, keepAlive: connection.stage == .open, now: now)
+    private func decideOnWorker(
+        _ request: HTTPRequest, _ record: RequestRecord, _ caller: Caller, tokenID: [UInt8]?,
+        on connection: HTTPConnection
+    ) {
+        connection.activity = .job
+        gateway.offload { [routes, localMember] in
+            routes.decide(request, localMember: localMember, caller: caller)
+        } then: { [self] decision in
+            guard case .job = connection.activity else { return }
+            connection.activity = .none
+            carryOut(decision, for: request, record, tokenID: tokenID, on: connection)
+            if !connection.hasRequestInFlight { release(connection, keepAlive: true) }
         }
-        markDirty(connection)
     }
 
-    private func principal(of request: HTTPRequest, on connection: ClientConnection) -> Principal {
-        if connection.access.isAdminSocket { return .local }
-        if let bearer = connection.access.bearer.principal(of: request) { return bearer }
-        guard let name = connection.certificateName else { return .anonymous }
-        return Principal(certificate: [UInt8](name.utf8))
-    }
-
-    /// Turns the reply to a DNS query into a refusal while this member waits for the cluster's first token.
-    func unlessLocked(_ reply: ReplicaReply) -> ReplicaReply {
-        guard endpoints.settings.requiresTokens, !localMember.access.isEnabled, case .answer = reply.result else {
-            return reply
+    private func carryOut(
+        _ decision: HTTPDecision<Routes.Pending>, for request: HTTPRequest, _ record: RequestRecord, tokenID: [UInt8]?,
+        on connection: HTTPConnection
+    ) {
+        var record = record
+        if gateway.isAuditing { record.audited = (AuditRecord(request, decision, tokenID: tokenID), record.principal) }
+        switch decision {
+        case .respond(var reply):
+            audit(record.audited, AuditResult(reply), on: connection)
+            reply.fillMetrics(renderMetrics)
+            reply.keepAlive = reply.keepAlive && staysOpen(connection)
+            let offset = connection.channel.output.count
+            routes.write(reply, localMember: localMember, into: &connection.channel.output)
+            finish(record, on: connection, at: offset, keepAlive: reply.keepAlive)
+        case .submit(let body, _, let pending) where body.waitsForChange && isAtWaitingLimit:
+            refuse(record, .waits, on: connection, keepAlive: pending.keepAlive)
+        case .submit(let body, let timeoutMilliseconds, let pending):
+            if body.waitsForChange { record.call.startNanoseconds = nil }
+            if case .backup = body { reserveBackup(on: connection) }
+            let isCounted = !connection.channel.origin.isAdmin && gateway.needsAdmission(body)
+            let ticket = gateway.submit(
+                body, as: record.principal, timeoutMilliseconds: timeoutMilliseconds,
+                cost: isCounted ? RequestCost(bytes: connection.requestBytes) : nil, for: self)
+            connection.activity = .replica(ticket)
+            connection.channel.isOccupied = isCounted
+            exchanges.insert(Exchange(connection: connection, request: record, pending: pending), at: ticket.slot)
         }
-        var refusal = reply
-        refusal.result = .failed(.denied(.unauthenticated))
-        return refusal
     }
 
-    package func startAuditing(to log: AuditLog) { access.audit = log }
-
-    /// Records the requests that are still in flight when the member exits.
-    func closeAuditLog() {
-        for connection in connections.elements { audit(AuditResult(), on: connection) }
-        access.audit?.flush(milliseconds: 400)
+    private var isAtWaitingLimit: Bool {
+        watches.count + gateway.member.status.waitingRequests >= ConnectionLimits.waitingConnectionsMax
     }
 
-    /// Completes the audit record of the connection's request, if it has one.
-    func audit(_ result: @autoclosure () -> AuditResult, on connection: ClientConnection) {
-        guard let record = connection.access.auditRecord.take() else { return }
-        write(record, result(), on: connection)
-    }
-
-    func audit(_ reply: ReplicaReply, for pending: PendingReply, on connection: ClientConnection) {
-        guard let record = connection.access.auditRecord.take() else { return }
-        if case .watch = reply.result { connection.access.watchRecord = record }
-        if reply.withholdsGrant { write(record, AuditResult(appliedBy: reply.revision), on: connection) }
-        write(record, AuditResult(reply, for: pending), on: connection)
-    }
-
-    func audit(endOfWatch denial: AccessDenial, on connection: ClientConnection) {
-        if let record = connection.access.watchRecord { write(record, AuditResult(denial), on: connection) }
-    }
-
-    /// Returns the fields that name a caller in the audit log.
-    func auditFields(of principal: Principal, tokenID: [UInt8]? = nil) -> [(StaticString, LogValue)] {
-        var fields: [(StaticString, LogValue)] = [("caller", "\(principal.kind)")]
-        // This member may have learned of the token only while the request waited.
-        if let id = tokenID ?? localMember.access.token(of: principal)?.id {
-            fields.append(("id", .text(String(decoding: id, as: UTF8.self))))
-        } else if !principal.name.isEmpty {
-            fields.append(("claimed", .text(String(decoding: principal.name, as: UTF8.self))))
-        }
-        return fields
-    }
-
-    private func write(_ record: AuditRecord, _ result: AuditResult, on connection: ClientConnection) {
-        guard record.isChange || result.isDenial else { return }
-        var fields = auditFields(of: connection.access.principal, tokenID: record.tokenID)
-        if let host = connection.host { fields.append(("address", "\(host)")) }
-        fields += [("method", "\(record.method.name)"), ("path", .text(record.path)), ("result", .text(result.word))]
-        if let revision = result.revision { fields.append(("revision", .number(revision.rawValue))) }
-        let (time, details) = (SystemClock.wallMilliseconds(), record.details(of: result))
-        for detail in details.isEmpty ? [nil] : details.map(Optional.init) {
-            access.audit?.append(
-                LogLine.encode(
-                    wallMilliseconds: time, level: result.isDenial ? .warning : .info, event: "audit",
-                    fields: fields + (detail.map { [("detail", .text($0))] } ?? [])))
-        }
+    /// Completes the audit record of a request, if it has one.
+    func audit(_ request: AuditedRequest?, _ result: @autoclosure () -> AuditResult, on connection: HTTPConnection) {
+        guard case (let record, let principal)? = request, case let result = result(),
+            record.isChange || result.isDenial
+        else { return }
+        var entry = AuditEntry(
+            principal: principal, on: connection.channel, method: "\(record.method.name)", path: record.path)
+        entry.tokenID = record.tokenID
+        entry.result = result.word
+        entry.isDenial = result.isDenial
+        entry.revision = result.revision
+        entry.details = record.details(of: result)
+        gateway.audit(entry)
     }
 }

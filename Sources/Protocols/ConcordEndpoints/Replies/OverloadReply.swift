@@ -1,22 +1,9 @@
 import ConcordAPI
 package import ConcordBytes
+package import ConcordGateway
 import ConcordHTTP
 
-/// The limit that made a member refuse a request.
-package enum OverloadReason: Int, CaseIterable, Sendable {
-    case queue, requestBytes, responseBytes, connections, address, waits
-
-    package var label: String {
-        switch self {
-        case .queue: "queue"
-        case .requestBytes: "request_bytes"
-        case .responseBytes: "response_bytes"
-        case .connections: "connections"
-        case .address: "address"
-        case .waits: "waits"
-        }
-    }
-
+extension OverloadReason {
     private var detail: String {
         switch self {
         case .queue: "nothing happened: this member gets more requests than it can serve; send it again later"
@@ -32,14 +19,18 @@ package enum OverloadReason: Int, CaseIterable, Sendable {
     fileprivate static let documents = allCases.map {
         JSONDocument.encode(Problem(.overloaded, $0.detail, retryAfterMilliseconds: 1000))
     }
+}
 
+extension Endpoints {
     /// Appends the 429 response.
-    package func write(isHead: Bool, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue) {
+    package func write(
+        _ reason: OverloadReason, isHead: Bool, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue
+    ) {
         output.write { writer in
             let response = ReplyWriter(localMember: localMember, isHead: isHead, keepAlive: keepAlive)
             response.begin(429, into: &writer)
             writer.writeRaw("Retry-After: 1\r\nContent-Type: application/problem+json\r\n")
-            response.finishLine(OverloadReason.documents[rawValue], into: &writer)
+            response.finishLine(OverloadReason.documents[reason.rawValue], into: &writer)
         }
     }
 }

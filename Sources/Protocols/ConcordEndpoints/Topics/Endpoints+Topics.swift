@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica

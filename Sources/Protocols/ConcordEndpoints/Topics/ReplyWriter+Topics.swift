@@ -1,7 +1,7 @@
 import ConcordAPI
-package import ConcordBytes
+import ConcordBytes
 import ConcordHTTP
-package import ConcordModel
+import ConcordModel
 
 // Encodes responses to topic requests, and the lines that pages and streams of messages share.
 
@@ -71,7 +71,7 @@ extension Problem {
 }
 
 extension WatchLines {
-    package static func messages(_ messages: [PublishedMessage], into writer: inout ByteWriter) {
+    static func messages(_ messages: [PublishedMessage], into writer: inout ByteWriter) {
         for message in messages {
             writer.writeRaw("{\"type\":\"message\",\"offset\":")
             writer.writeJSONNumber(message.offset)

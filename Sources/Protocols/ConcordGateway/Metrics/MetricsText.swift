@@ -1,5 +1,5 @@
 /// A histogram of durations with fixed buckets. Recording never allocates.
-struct DurationHistogram {
+package struct DurationHistogram: Sendable {
     /// The inclusive upper bounds, in nanoseconds.
     static let bounds: [UInt64] = [
         100, 250, 500, 1000, 2500, 5000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000,
@@ -10,7 +10,9 @@ struct DurationHistogram {
     private(set) var count: UInt64 = 0
     private(set) var seconds = 0.0
 
-    mutating func record(nanoseconds: UInt64) {
+    package init() {}
+
+    package mutating func record(nanoseconds: UInt64) {
         if let bucket = DurationHistogram.bounds.firstIndex(where: { nanoseconds <= $0 }) { buckets[bucket] += 1 }
         count += 1
         seconds += Double(nanoseconds) / 1e9
@@ -18,33 +20,37 @@ struct DurationHistogram {
 }
 
 /// Writes the Prometheus text format, version 0.0.4.
-struct MetricsText {
-    enum Kind: String {
+package struct MetricsText {
+    package enum Kind: String {
         case counter, gauge, histogram
     }
 
-    typealias Labels = [(name: String, value: String)]
+    package typealias Labels = [(name: String, value: String)]
 
-    private(set) var text = ""
+    package private(set) var text = ""
     private var family = ""
 
+    package init() {}
+
     /// Begins a metric, to which the following samples belong.
-    mutating func begin(_ kind: Kind, _ name: String, _ help: String) {
+    package mutating func begin(_ kind: Kind, _ name: String, _ help: String) {
         family = name
         text += "# HELP \(name) \(help)\n# TYPE \(name) \(kind.rawValue)\n"
     }
 
     /// Writes a metric with one sample.
-    mutating func add(_ kind: Kind, _ name: String, _ value: some Numeric & CustomStringConvertible, _ help: String) {
+    package mutating func add(
+        _ kind: Kind, _ name: String, _ value: some Numeric & CustomStringConvertible, _ help: String
+    ) {
         begin(kind, name, help)
         sample(value)
     }
 
-    mutating func sample(_ value: some Numeric & CustomStringConvertible, _ labels: Labels = []) {
+    package mutating func sample(_ value: some Numeric & CustomStringConvertible, _ labels: Labels = []) {
         line("", encode(labels), value.description)
     }
 
-    mutating func sample(_ histogram: DurationHistogram, _ labels: Labels = []) {
+    package mutating func sample(_ histogram: DurationHistogram, _ labels: Labels = []) {
         let labels = encode(labels)
         let prefix = labels.isEmpty ? "" : labels + ","
         var total: UInt64 = 0

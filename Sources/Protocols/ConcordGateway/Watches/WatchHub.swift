@@ -1,224 +1,222 @@
-internal import ConcordBytes
-internal import ConcordEndpoints
-internal import ConcordHTTP
-internal import ConcordLinux
-internal import ConcordModel
+import ConcordBytes
+package import ConcordModel
 package import ConcordReplica
+package import ConcordState
 
-/// All watches served by this member.
-struct WatchHub {
-    /// The groups for each subject. Watchers with different options (values, watch id) are in different groups.
-    var groups: [WatchSubject: [WatchGroup]] = [:]
-    /// The number of connections that have a watch.
-    var count = 0
-    /// Connections that may have events to send and have buffer space. A full connection is requeued when it drains.
-    var ready: [ClientConnection] = []
-    /// Set when recent changes may soon be compacted, so every watcher must capture them in this turn.
-    var mustCaptureEvents = false
-    let captureBudget = CaptureBudget()
-    /// The groups that may have a cached batch. Their batches are released once no connection is ready, or when
-    /// the list grows long under constant load.
-    var cachingGroups: [WatchGroup] = []
-    var progress = WatchProgress()
-
-    mutating func group(of watched: WatchedSubject) -> WatchGroup {
-        if let known = groups[watched.subject]?.first(where: { $0.watched == watched }) { return known }
-        let group = WatchGroup(watched)
-        groups[watched.subject, default: []].append(group)
-        return group
-    }
-
-    mutating func leave(_ stream: WatchStream) {
-        let group = stream.group
-        group.remove(stream)
-        guard group.watchers.isEmpty else { return }
-        let subject = group.watched.subject
-        groups[subject]?.removeAll { $0 === group }
-        if groups[subject]?.isEmpty == true { groups[subject] = nil }
-    }
+/// What a hub tells the front end that owns it.
+package protocol WatchHubDelegate: AnyObject {
+    /// A watch is about to end because its caller has lost the right to it.
+    func watchWasDenied(_ denial: AccessDenial, on channel: Channel)
+    /// The channel's last watch has ended, and its `end` notice is in the output.
+    func watchesDidEnd(on channel: Channel)
 }
 
-extension ClientConnections {
-    var isWatched: Bool { watches.count > 0 }
+/// The watch streams of one front end: their cursors, the sharing of their output, and their end.
+package final class WatchHub<Encoder: WatchEncoder> {
+    package unowned var delegate: (any WatchHubDelegate)?
+    /// The number of channels that have a watch.
+    package private(set) var count = 0
+    package let captureBudget = BatchBudget()
+    let gateway: Gateway
+    private(set) var watchers = SlotTable<Watcher<Encoder>>()
+    var progress = WatchProgress()
+    /// The groups for each subject. Watchers with different options (values, watch id) are in different groups.
+    private var groups: [WatchSubject: [WatchGroup<Encoder>]] = [:]
+    /// Watchers that may have events to send and have buffer space. A full one is requeued when it drains.
+    private var ready: ArraySlice<Watcher<Encoder>> = []
+    /// Set when recent changes may soon be compacted, so every watcher must capture them in this turn.
+    private var mustCaptureEvents = false
+    /// The groups that may have a cached batch. Their batches are released once no watcher is ready, or when the list
+    /// grows long under constant load.
+    private var cachingGroups: [WatchGroup<Encoder>] = []
+    private let jobs: WatchJobs<Encoder>
+    /// The version of the tokens and roles against which all watches were last checked.
+    private var accessVersion: UInt128 = 0
 
-    package var captureBudget: CaptureBudget { watches.captureBudget }
-
-    var isAtWaitingLimit: Bool {
-        watches.count + localMember.status.waitingRequests >= ServerLimits.waitingConnectionsMax
+    package init(_ gateway: Gateway) {
+        self.gateway = gateway
+        jobs = WatchJobs(gateway)
     }
 
-    /// Starts the watch streams. The response head must already be in the output buffer.
-    func beginWatches(_ watched: [WatchedSubject], _ starts: [WatchStart], on connection: ClientConnection, now: UInt64)
-    {
-        var streams: [WatchStream] = []
-        for (watched, start) in zip(watched, starts) {
-            let group = watches.group(of: watched)
-            let stream = WatchStream(group, start)
-            group.append(stream, of: connection)
-            streams.append(stream)
-            watches.progress.expect(at: now + watched.progressMilliseconds)
-            guard let offset = start.offset else { continue }
+    package var nextDeadline: UInt64 {
+        guard count > 0 else { return jobs.hasWork ? 0 : .max }
+        return !ready.isEmpty && !gateway.exceedsResponseBytes || jobs.hasWork ? 0 : progress.nextAt
+    }
+
+    /// Starts the watches of a channel that has none.
+    package func begin(_ encoders: [Encoder], _ starts: [WatchStart], as principal: Principal, on channel: Channel) {
+        let watcher = Watcher<Encoder>(channel, principal)
+        watcher.streams = zip(encoders, starts).map { encoder, start in
+            let stream = WatchStream(group(of: encoder), start, of: watcher)
+            stream.group.append(stream)
             // A subscriber needs its offset to resume, even if the stream breaks before the first message.
-            var line = ByteWriter()
-            WatchLines.progress(start.revision, next: offset, into: &line)
-            connection.output.write { $0.writeChunk(line.bytes) }
+            if start.offset != nil { channel.append(encoder.encode(.progress(start.revision, next: start.offset))) }
+            return stream
         }
-        connection.watches = WatchedStreams(streams)
-        watches.count += 1
-        if isStopping { return endWatches(on: connection, .stopping, now: now) }
-        for (stream, start) in zip(streams, starts) where start.isDiverged {
-            end(stream, of: connection, .diverged, now: now)
-        }
-        markReady(connection)
+        watchers.insert(watcher, at: channel.slot)
+        count += 1
+        progress.expect(at: gateway.now + watcher.progressMilliseconds)
+        for (stream, start) in zip(watcher.streams, starts) where start.isDiverged { end(stream, .diverged) }
+        markReady(watcher)
     }
 
-    func releaseWatches(of connection: ClientConnection) {
-        guard !connection.watches.isEmpty else { return }
-        for stream in connection.watches.all { watches.leave(stream) }
-        connection.watches = .none
-        watches.count -= 1
+    private func group(of encoder: Encoder) -> WatchGroup<Encoder> {
+        if let known = groups[encoder.subject]?.first(where: { $0.encoder == encoder }) { return known }
+        let group = WatchGroup(encoder, revision: gateway.member.status.revision)
+        groups[encoder.subject, default: []].append(group)
+        return group
     }
 
     /// Wakes the watchers whose subjects changed in this turn. The others stay up to date without reading the history.
     package func note(_ changes: ChangedSubjects) {
-        watches.mustCaptureEvents = changes.mayBeEvicted
-        func wake(_ groups: [WatchGroup]) {
+        mustCaptureEvents = changes.mayBeEvicted
+        func wake(_ groups: [WatchGroup<Encoder>]) {
             for group in groups {
-                for (connection, stream) in group.watchers {
+                group.changedAt = gateway.member.status.revision
+                for stream in group.streams {
                     stream.wake(since: changes.since)
-                    markReady(connection)
+                    markReady(stream.watcher)
                 }
             }
         }
-        guard let subjects = changes.subjects else { return watches.groups.values.forEach(wake) }
-        if subjects.count < watches.groups.count {
-            for subject in subjects { wake(watches.groups[subject] ?? []) }
+        guard let subjects = changes.subjects else { return groups.values.forEach(wake) }
+        if subjects.count < groups.count {
+            for subject in subjects { wake(groups[subject] ?? []) }
         } else {
-            for (subject, groups) in watches.groups where subjects.contains(subject) { wake(groups) }
+            for (subject, groups) in groups where subjects.contains(subject) { wake(groups) }
         }
     }
 
-    /// Queues the connection if one of its watches lags. If its buffer is full, it is checked again after a flush.
-    func markReady(_ connection: ClientConnection) {
-        guard !connection.isReadyToWatch, connection.output.count < ServerLimits.streamOutputBytes,
-            connection.watches.hasBehind
-        else { return }
-        connection.isReadyToWatch = true
-        watches.ready.append(connection)
+    /// Call this when the channel's output has drained.
+    package func didSend(on channel: Channel) {
+        // A watch may be idle for hours.
+        channel.releaseBuffers()
+        if let watcher = watchers[channel.slot] { markReady(watcher) }
     }
 
-    /// Writes events to the ready watchers, within the limits of their buffers and this turn's time budget.
-    package func serveWatches(from replica: Replica, now: UInt64, untilNanoseconds end: UInt64) {
-        guard isWatched else { return }
+    private func markReady(_ watcher: Watcher<Encoder>) {
+        guard !watcher.isReady, watcher.hasRoom, watcher.streams.contains(where: \.canAdvance) else { return }
+        watcher.isReady = true
+        ready.append(watcher)
+    }
+
+    // MARK: Serving
+
+    /// Writes events to the ready watchers, within the limits of their buffers and of one turn.
+    package func serve(_ state: StateMachine) {
+        if count > 0 { serveWatchers(state) }
+        jobs.start(state)
+        jobs.completed = []
+        if ready.isEmpty || cachingGroups.count > 2 * max(count, groups.count) {
+            cachingGroups.removeAll { $0.forgetBatch() || $0.streams.isEmpty }
+        }
+    }
+
+    private func serveWatchers(_ state: StateMachine) {
         // Events from a diverged state may be wrong, so even up-to-date watches are ended.
-        if replica.isStateDiverged { return endAllWatches(.diverged, now: now) }
-        if access.watchedVersion != localMember.access.version {
-            access.watchedVersion = localMember.access.version
-            for connection in connections.elements { _ = endForbiddenWatches(on: connection, replica, now: now) }
+        if gateway.member.isDiverged { return endAll(.diverged) }
+        if accessVersion != gateway.member.access.version {
+            accessVersion = gateway.member.access.version
+            for watcher in watchers.elements { endForbiddenWatches(of: watcher, state) }
         }
-        if watches.mustCaptureEvents { captureEvents(replica, now: now) }
-        let waiting = watches.ready
-        watches.ready.removeAll(keepingCapacity: true)
-        var steps = 0
-        func isOver() -> Bool {
-            if steps >= 16, SystemClock.monotonicNanoseconds() <= end { steps = 0 }
-            return steps >= 16 || exceedsResponseBytes
+        for group in jobs.completed {
+            for stream in group.streams { markReady(stream.watcher) }
         }
-        for (position, connection) in waiting.enumerated() {
-            if isOver() {
-                watches.ready.append(contentsOf: waiting[position...])
-                break
+        if mustCaptureEvents { captureEvents(state) }
+        let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
+        var isOver = gateway.exceedsResponseBytes
+        for _ in 0..<ready.count where !isOver {
+            guard let watcher = ready.popFirst() else { break }
+            watcher.isReady = false
+            // All watches of a channel share one send.
+            for stream in watcher.laggingStreams where watcher.hasRoom && !isOver {
+                advance(stream, state)
+                isOver = gateway.exceedsResponseBytes || gateway.environment.nanoseconds() > end
             }
-            connection.isReadyToWatch = false
-            guard connections[connection.token.key] === connection else { continue }
-            // All watches of a connection share one send.
-            connection.watches.forEachBehind { stream in
-                advance(stream, of: connection, replica, now: now)
-                steps += 1
-                return connection.output.count < ServerLimits.streamOutputBytes && !isOver()
-            }
-            markReady(connection)
+            markReady(watcher)
         }
-        if watches.ready.isEmpty || watches.cachingGroups.count > 2 * max(watches.count, watches.groups.count) {
-            for group in watches.cachingGroups { group.forgetBatch() }
-            watches.cachingGroups.removeAll(keepingCapacity: true)
-        }
-        sendProgress(replica, now: now)
+        if ready.isEmpty { ready = [] }
+        sendProgress(state)
     }
 
-    private func advance(_ stream: WatchStream, of connection: ClientConnection, _ replica: Replica, now: UInt64) {
-        if let denial = replica.denial(watching: stream.group.watched.subject, to: connection.access.principal) {
-            audit(endOfWatch: denial, on: connection)
-            return end(stream, of: connection, .forbidden, now: now)
+    private func advance(_ stream: WatchStream<Encoder>, _ state: StateMachine) {
+        guard isAllowed(stream, state) else { return }
+        if !stream.group.hasBatch { cachingGroups.append(stream.group) }
+        switch stream.advance(state, jobs, gateway) {
+        case .bytes(let bytes): send(bytes, to: stream.watcher)
+        case .end(let reason): end(stream, reason)
         }
-        if !stream.group.hasBatch { watches.cachingGroups.append(stream.group) }
-        switch stream.advance(replica) {
-        case .lines(let lines):
-            guard !lines.isEmpty else { return }
-            connection.output.append(lines)
-            markDirty(connection)
-        case .end(let reason): end(stream, of: connection, reason, now: now)
-        }
+    }
+
+    func send(_ bytes: [UInt8], to watcher: Watcher<Encoder>) {
+        guard !bytes.isEmpty else { return }
+        watcher.channel.append(bytes)
+        gateway.markDirty(watcher.channel)
     }
 
     /// Makes lagging watchers capture their pending events, even if their output buffers are full.
-    private func captureEvents(_ replica: Replica, now: UInt64) {
-        watches.mustCaptureEvents = false
-        for group in watches.groups.values.joined() {
-            for (connection, stream) in group.watchers where !stream.captureEvents(replica, captureBudget) {
-                end(stream, of: connection, .compacted, now: now)
+    private func captureEvents(_ state: StateMachine) {
+        mustCaptureEvents = false
+        for group in groups.values.joined() where !group.sendsState {
+            let hadBatch = group.hasBatch
+            for stream in group.streams where !stream.captureEvents(state, captureBudget, jobs) {
+                end(stream, .compacted)
             }
-            group.forgetBatch()
+            if !group.forgetBatch(), !hadBatch { cachingGroups.append(group) }
         }
     }
-
-    /// Whether a watcher can make progress right now, in which case the event loop must not sleep.
-    var hasReadyWatch: Bool { !watches.ready.isEmpty && !exceedsResponseBytes }
 
     // MARK: Ending watches
 
-    /// Ends one watch, and closes the connection if it has no others.
-    private func end(
-        _ stream: WatchStream, of connection: ClientConnection, _ reason: WatchLines.End, now: UInt64
-    ) {
-        guard connection.watches.contains(where: { $0 === stream }) else { return }
-        var writer = ByteWriter()
-        WatchLines.end(reason, stream.revision, next: stream.offset, id: stream.group.watched.id, into: &writer)
-        connection.output.write { $0.writeChunk(writer.bytes) }
-        markDirty(connection)
-        let others = connection.watches.all.filter { $0 !== stream }
-        if others.isEmpty { return finishWatches(on: connection, now: now) }
-        watches.leave(stream)
-        connection.watches = .several(others)
-    }
-
-    /// Ends the watches that the connection's caller no longer has the right to.
-    /// - Returns: whether any watch remains.
-    func endForbiddenWatches(on connection: ClientConnection, _ replica: Replica, now: UInt64) -> Bool {
-        guard localMember.access.isEnabled else { return !connection.watches.isEmpty }
-        for stream in connection.watches.all {
-            guard let denial = replica.denial(watching: stream.group.watched.subject, to: connection.access.principal)
-            else { continue }
-            audit(endOfWatch: denial, on: connection)
-            stream.skip(to: replica.revision)
-            end(stream, of: connection, .forbidden, now: now)
-        }
-        return !connection.watches.isEmpty
-    }
-
-    private func endWatches(on connection: ClientConnection, _ reason: WatchLines.End, now: UInt64) {
-        for stream in connection.watches.all { end(stream, of: connection, reason, now: now) }
-    }
-
-    private func finishWatches(on connection: ClientConnection, now: UInt64) {
-        releaseWatches(of: connection)
-        connection.hasEndedWatches = true
-        connection.output.write { $0.endChunkedBody() }
-        finishAnswer(on: connection, keepAlive: false, now: now)
-    }
-
     /// Ends every watch. Clients can resume on another member from the revision they have reached.
-    func endAllWatches(_ reason: WatchLines.End = .stopping, now: UInt64) {
-        for connection in connections.elements { endWatches(on: connection, reason, now: now) }
+    package func endAll(_ reason: WatchEnd) {
+        for watcher in watchers.elements {
+            for stream in watcher.streams { end(stream, reason) }
+        }
+    }
+
+    /// Forgets the watches of a channel that has closed.
+    package func remove(_ channel: Channel) {
+        guard let watcher = watchers.remove(at: channel.slot) else { return }
+        for stream in watcher.streams { leaveGroup(stream) }
+        watcher.streams = []
+        count -= 1
+        if count == 0 { ready = [] }
+    }
+
+    func endForbiddenWatches(of watcher: Watcher<Encoder>, _ state: StateMachine) {
+        guard gateway.member.access.isEnabled else { return }
+        for stream in watcher.streams { _ = isAllowed(stream, state) }
+    }
+
+    /// Ends the watch if its caller no longer has the right to it.
+    private func isAllowed(_ stream: WatchStream<Encoder>, _ state: StateMachine) -> Bool {
+        guard state.isAccessEnabled,
+            let denial = state.denial(
+                watching: stream.group.subject, to: stream.watcher.principal, clock: gateway.member.access.clock)
+        else { return true }
+        delegate?.watchWasDenied(denial, on: stream.watcher.channel)
+        stream.skip(to: state.revision)
+        end(stream, .forbidden)
+        return false
+    }
+
+    private func end(_ stream: WatchStream<Encoder>, _ reason: WatchEnd) {
+        let watcher = stream.watcher
+        send(stream.group.encoder.encode(.end(reason, stream.revision, next: stream.offset)), to: watcher)
+        leaveGroup(stream)
+        watcher.streams.removeAll { $0 === stream }
+        guard watcher.streams.isEmpty else { return }
+        remove(watcher.channel)
+        delegate?.watchesDidEnd(on: watcher.channel)
+    }
+
+    private func leaveGroup(_ stream: WatchStream<Encoder>) {
+        stream.endListing(gateway)
+        let group = stream.group
+        group.remove(stream)
+        guard group.streams.isEmpty else { return }
+        groups[group.subject]?.removeAll { $0 === group }
+        if groups[group.subject]?.isEmpty == true { groups[group.subject] = nil }
     }
 }

@@ -1,125 +1,11 @@
-internal import ConcordBytes
-internal import ConcordEndpoints
-internal import ConcordHTTP
-internal import ConcordModel
-internal import ConcordReplica
+import ConcordBytes
+import ConcordModel
+import ConcordReplica
+import ConcordState
 
-/// Watch output that is encoded once and shared by all watchers of a group that are at the same revision.
-final class WatchBatch {
-    /// The revision at which the batch starts (exclusive).
-    let after: Revision
-    /// The revision at which the batch ends (inclusive).
-    let through: Revision
-    /// HTTP body chunks of up to about 1 MiB each.
-    let parts: [[UInt8]]
-    private var budget: CaptureBudget?
-
-    init(after: Revision, through: Revision, lines: [[UInt8]]) {
-        self.after = after
-        self.through = through
-        parts = lines.map { lines in
-            var writer = ByteWriter(capacity: lines.count + 16)
-            writer.writeChunk(lines)
-            return writer.bytes
-        }
-    }
-
-    deinit { budget?.usedBytes -= bytesCount }
-
-    private var bytesCount: Int { parts.reduce(0) { $0 + $1.count } }
-
-    /// Counts this batch against `budget` until it is released.
-    func charge(to budget: CaptureBudget) {
-        guard self.budget == nil else { return }
-        self.budget = budget
-        budget.usedBytes += bytesCount
-    }
-}
-
-/// The memory held by batches that watchers captured ahead of compaction.
-package final class CaptureBudget {
-    package var usedBytes = 0
-
-    var isExhausted: Bool { usedBytes >= ServerLimits.capturedEventBytesMax }
-}
-
-/// The connections that watch the same subject with the same options.
-final class WatchGroup {
-    let watched: WatchedSubject
-    private(set) var watchers: [(connection: ClientConnection, stream: WatchStream)] = []
-    /// The most recent batch, cached because most watchers are at the same revision.
-    private var latest: WatchBatch?
-    private var latestMessages: MessageBatch?
-
-    init(_ watched: WatchedSubject) {
-        self.watched = watched
-    }
-
-    func append(_ stream: WatchStream, of connection: ClientConnection) { watchers.append((connection, stream)) }
-
-    func remove(_ stream: WatchStream) {
-        guard let position = watchers.lastIndex(where: { $0.stream === stream }) else { return }
-        watchers.swapAt(position, watchers.count - 1)
-        watchers.removeLast()
-    }
-
-    /// Returns the changes after `revision`.
-    /// - Parameter isWhole: whether to return all changes, ignoring the per-turn limits.
-    /// - Returns: `nil` if the revision has been compacted.
-    func batch(after revision: Revision, _ replica: Replica, isWhole: Bool) -> WatchBatch? {
-        if let cached = cachedBatch(after: revision, replica, isWhole: isWhole) { return cached }
-        let batch: WatchBatch
-        switch watched.content {
-        case .state(let query):
-            var writer = ByteWriter()
-            WatchLines.state(replica.watchedState(query), of: watched, revision: replica.revision, into: &writer)
-            batch = WatchBatch(after: revision, through: replica.revision, lines: [writer.bytes])
-        case .events(let withValues):
-            let limit = isWhole ? Int.max : ServerLimits.watchedEventsPerTurn
-            let bytesMax = isWhole || !withValues ? Int.max : ServerLimits.streamOutputBytes
-            guard
-                case .events(let events, let through) = replica.events(
-                    of: watched.subject, after: revision, limit: limit, bytesMax: bytesMax)
-            else { return nil }
-            batch = WatchBatch(
-                after: revision, through: through,
-                lines: WatchLines.events(events, withValues: withValues, id: watched.id))
-        }
-        latest = batch
-        return batch
-    }
-
-    /// Returns the most recent batch if it serves a watcher at `revision`.
-    func cachedBatch(after revision: Revision, _ replica: Replica, isWhole: Bool) -> WatchBatch? {
-        guard let latest else { return nil }
-        let isCurrent = latest.through == replica.revision
-        // A state line does not depend on the watcher's previous revision, so all watchers can share it.
-        if case .state = watched.content { return isCurrent ? latest : nil }
-        // An older batch must at least advance the watcher, which would otherwise ask for it forever.
-        return latest.after == revision && (isCurrent || !isWhole && latest.through > revision) ? latest : nil
-    }
-
-    /// Returns the messages of the watched topic from `offset` on.
-    func messages(from offset: UInt64, _ replica: Replica) -> MessageBatch {
-        if let latestMessages, latestMessages.from == offset, latestMessages.revision == replica.revision {
-            return latestMessages
-        }
-        let batch = MessageBatch(
-            of: watched.subject.key, from: offset, limit: ServerLimits.watchedEventsPerTurn,
-            bytesMax: ServerLimits.streamOutputBytes, replica)
-        latestMessages = batch
-        return batch
-    }
-
-    var hasBatch: Bool { latest != nil || latestMessages != nil }
-
-    /// Releases the cached batch.
-    func forgetBatch() { (latest, latestMessages) = (nil, nil) }
-}
-
-/// A single watch: a cursor into the event history that every member keeps. It advances only when its connection has
+/// A single watch: a cursor into the event history that every member keeps. It advances only when its channel has
 /// buffer space, so a slow watcher does not affect the others.
-final class WatchStream {
+final class WatchStream<Encoder: WatchEncoder> {
     /// The listing or batch that is being sent.
     private enum Sending {
         case listing(Listing)
@@ -131,7 +17,8 @@ final class WatchStream {
         init(_ rest: WatchListing) { self.rest = rest }
     }
 
-    let group: WatchGroup
+    let group: WatchGroup<Encoder>
+    unowned let watcher: Watcher<Encoder>
     /// All changes up to this revision have been written to the output buffer.
     private(set) var revision: Revision
     private var sending: Sending?
@@ -140,14 +27,18 @@ final class WatchStream {
     private var partsSent: UInt32 = 0
     /// Whether the subject may have changed since `revision`. If false, the watcher is up to date with this member.
     private(set) var isBehind = true
-    /// Whether the watcher has been notified that there is currently no leader.
-    var hasReportedOutage = false
 
-    init(_ group: WatchGroup, _ start: WatchStart) {
+    init(_ group: WatchGroup<Encoder>, _ start: WatchStart, of watcher: Watcher<Encoder>) {
         self.group = group
+        self.watcher = watcher
         revision = start.revision
         offset = start.offset
         sending = start.listing.map { .listing(Listing($0)) }
+    }
+
+    /// Whether the stream lags and does not wait for the worker.
+    var canAdvance: Bool {
+        if case .batch(let batch) = sending { batch.parts != nil } else { isBehind }
     }
 
     /// Records that the subject changed after `revision`. An up-to-date watcher first skips ahead to that revision.
@@ -163,119 +54,91 @@ final class WatchStream {
 
     /// Captures all pending events in a batch, so that compaction cannot discard them.
     /// - Returns: false if some have already been compacted.
-    func captureEvents(_ replica: Replica, _ budget: CaptureBudget) -> Bool {
-        guard isBehind, sending == nil, offset == nil else { return true }
+    func captureEvents(_ state: StateMachine, _ budget: BatchBudget, _ jobs: WatchJobs<Encoder>) -> Bool {
+        guard isBehind, sending == nil, offset == nil, !group.sendsState else { return true }
         // Without budget, the watcher keeps reading from the history and may find it compacted.
-        if budget.isExhausted, group.cachedBatch(after: revision, replica, isWhole: true) == nil { return true }
-        guard let batch = group.batch(after: revision, replica, isWhole: true) else { return false }
+        if budget.isExhausted, group.cachedBatch(after: revision, state, isWhole: true) == nil { return true }
+        guard let batch = group.batch(after: revision, state, isWhole: true, jobs) else { return false }
         batch.charge(to: budget)
         sending = .batch(batch)
         return true
     }
 
+    /// Stops an initial listing, whose copy of the state may by now be the last owner of its nodes.
+    func endListing(_ gateway: Gateway) {
+        guard case .listing(let listing) = sending else { return }
+        sending = nil
+        gateway.discard(listing.rest)
+    }
+
     enum Step {
-        /// The bytes to send. Empty if no event matched.
-        case lines([UInt8])
-        case end(WatchLines.End)
+        /// Empty if no event matched, or if the worker has yet to encode them.
+        case bytes([UInt8])
+        case end(WatchEnd)
     }
 
     /// Returns the next part of the stream.
-    func advance(_ replica: Replica) -> Step {
+    func advance(_ state: StateMachine, _ jobs: WatchJobs<Encoder>, _ gateway: Gateway) -> Step {
         if let offset {
-            let batch = group.messages(from: offset, replica)
-            (self.offset, revision, isBehind) = (batch.next, batch.revision, batch.hasMore)
-            return batch.end.map(Step.end) ?? .lines(batch.chunk)
+            let batch = group.messages(from: offset, state)
+            self.offset = batch.next
+            revision = batch.revision
+            isBehind = batch.hasMore
+            return batch.end.map(Step.end) ?? .bytes(batch.bytes)
         }
         switch sending {
-        case .listing(let listing): return .lines(next(of: listing))
-        case .batch(let batch): return .lines(next(of: batch, replica))
+        case .listing(let listing):
+            let nodes = listing.rest.next(
+                nodesMax: WatchLimits.eventsPerStep, bytesMax: OverloadLimits.streamOutputBytes)
+            if nodes == nil { endListing(gateway) }
+            return .bytes(group.encoder.encode(nodes.map(WatchNotice.initial) ?? .synced(revision)))
+        case .batch(let batch): return .bytes(next(of: batch, state))
         case nil:
-            guard let batch = group.batch(after: revision, replica, isWhole: false) else { return .end(.compacted) }
-            return .lines(next(of: batch, replica))
+            guard let batch = group.batch(after: revision, state, isWhole: false, jobs) else { return .end(.compacted) }
+            return .bytes(next(of: batch, state))
         }
     }
 
-    private func next(of batch: WatchBatch, _ replica: Replica) -> [UInt8] {
+    private func next(of batch: WatchBatch, _ state: StateMachine) -> [UInt8] {
+        sending = .batch(batch)
+        guard let parts = batch.parts, let through = batch.through else { return [] }
         let part = Int(partsSent)
-        if part + 1 < batch.parts.count {
+        if part + 1 < parts.count {
             partsSent += 1
-            sending = .batch(batch)
         } else {
             partsSent = 0
             sending = nil
-            revision = batch.through
-            isBehind = revision < replica.revision
+            revision = through
+            isBehind = revision < (group.sendsState ? group.changedAt : state.revision)
         }
-        return part < batch.parts.count ? batch.parts[part] : []
-    }
-
-    private func next(of listing: Listing) -> [UInt8] {
-        guard case .events(let withValues) = group.watched.content else { return [] }
-        let id = group.watched.id
-        var lines = ByteWriter()
-        if let nodes = listing.rest.next(
-            nodesMax: ServerLimits.watchedEventsPerTurn, bytesMax: ServerLimits.streamOutputBytes)
-        {
-            for node in nodes { WatchLines.initial(node, withValue: withValues, id: id, into: &lines) }
-        } else {
-            WatchLines.synced(revision, id: id, into: &lines)
-            sending = nil
-        }
-        var writer = ByteWriter()
-        writer.writeChunk(lines.bytes)
-        return writer.bytes
+        return part < parts.count ? parts[part] : []
     }
 }
 
-/// The watches of one connection. The common case of a single watch avoids allocating an array.
-enum WatchedStreams {
-    case none
-    case one(WatchStream)
-    case several([WatchStream])
+/// The watches of one channel.
+final class Watcher<Encoder: WatchEncoder> {
+    let channel: Channel
+    let principal: Principal
+    var streams: [WatchStream<Encoder>] = [] {
+        didSet { progressMilliseconds = streams.map(\.group.encoder.progressMilliseconds).min() ?? 0 }
+    }
+    /// The shortest interval that a watch asks for. It is stored because every watcher is checked ten times a second.
+    private(set) var progressMilliseconds: UInt64 = 0
+    /// Whether the watcher is in the hub's queue.
+    var isReady = false
+    /// Whether the watcher has been notified that there is currently no leader.
+    var hasReportedOutage = false
 
-    init(_ streams: [WatchStream]) {
-        switch streams.count {
-        case 0: self = .none
-        case 1: self = .one(streams[0])
-        default: self = .several(streams)
-        }
+    init(_ channel: Channel, _ principal: Principal) {
+        self.channel = channel
+        self.principal = principal
     }
 
-    var isEmpty: Bool { if case .none = self { true } else { false } }
+    var hasRoom: Bool { channel.output.count < OverloadLimits.streamOutputBytes }
 
-    var all: [WatchStream] {
-        switch self {
-        case .none: []
-        case .one(let stream): [stream]
-        case .several(let streams): streams
-        }
-    }
-
-    var hasBehind: Bool { contains(where: \.isBehind) }
-
-    /// Visits the watches that lag, until `body` returns false. Those that lag the most come first, so that a busy
-    /// watch cannot starve the others on its connection.
-    func forEachBehind(_ body: (WatchStream) -> Bool) {
-        switch self {
-        case .none: break
-        case .one(let stream): if stream.isBehind { _ = body(stream) }
-        case .several(let streams): _ = streams.filter(\.isBehind).sorted { $0.revision < $1.revision }.allSatisfy(body)
-        }
-    }
-
-    func contains(where matches: (WatchStream) -> Bool) -> Bool {
-        switch self {
-        case .none: false
-        case .one(let stream): matches(stream)
-        case .several(let streams): streams.contains(where: matches)
-        }
-    }
-
-    func forEach(_ body: (WatchStream) -> Void) {
-        switch self {
-        case .none: break
-        case .one(let stream): body(stream)
-        case .several(let streams): streams.forEach(body)
-        }
+    /// The watches that can advance. Those that lag the most come first, so that a busy watch cannot starve the others.
+    var laggingStreams: [WatchStream<Encoder>] {
+        streams.count == 1 && streams[0].canAdvance
+            ? streams : streams.filter(\.canAdvance).sorted { $0.revision < $1.revision }
     }
 }

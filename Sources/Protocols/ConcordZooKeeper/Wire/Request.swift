@@ -2,7 +2,7 @@ import ConcordBytes
 import ConcordModel
 
 /// A decoded packet of a client.
-enum Request {
+enum Request: Sendable {
     case connect(ConnectRequest)
     case command(FourLetterWord)
     case write([WriteStep], isMulti: Bool)
@@ -14,19 +14,16 @@ enum Request {
     case getEphemerals(prefix: [UInt8])
     case addWatch(path: [UInt8], WatchModes)
     case findWatches(path: [UInt8], WatchModes, removes: Bool)
-    case setWatches(after: Int64, WatchLists)
+    /// The watches that a client had before it reconnected, and that have yet to be set again.
+    case setWatches(after: Int64, ArraySlice<(kind: WatchKind, path: [UInt8])>)
     case auth(scheme: [UInt8], credentials: [UInt8])
     case whoAmI
     case ping
     case refused(ZooKeeperError, closes: Bool)
 
-    /// The watches that a client had before it reconnected.
-    struct WatchLists {
-        var data: [[UInt8]]
-        var exists: [[UInt8]]
-        var children: [[UInt8]]
-        var persistent: [[UInt8]] = []
-        var recursive: [[UInt8]] = []
+    /// The lists of `setWatches2`, in their order. `setWatches` has the first three.
+    enum WatchKind: CaseIterable {
+        case data, exists, children, persistent, recursive
     }
 
     /// Whether the answer depends on the state, so that it must follow a read barrier.
@@ -81,12 +78,11 @@ enum Request {
                 removes: code == .removeWatches)
         case .setWatches, .setWatches2:
             let zxid = try reader.readLong()
-            var lists = WatchLists(
-                data: try reader.readStrings(), exists: try reader.readStrings(), children: try reader.readStrings())
-            if code == .setWatches2 {
-                (lists.persistent, lists.recursive) = (try reader.readStrings(), try reader.readStrings())
+            var watches: [(kind: WatchKind, path: [UInt8])] = []
+            for kind in WatchKind.allCases.prefix(code == .setWatches ? 3 : 5) {
+                watches += try reader.readStrings().map { (kind, $0) }
             }
-            return .setWatches(after: zxid, lists)
+            return .setWatches(after: zxid, watches[...])
         case .auth:
             _ = try reader.readInt()
             return .auth(

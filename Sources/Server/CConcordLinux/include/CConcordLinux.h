@@ -96,6 +96,7 @@ uint64_t concord_monotonic_ns(void);
 uint64_t concord_boottime_ns(void);
 uint64_t concord_wall_ns(void);
 uint64_t concord_process_cpu_ns(void);
+uint64_t concord_thread_cpu_ns(void);
 int concord_random(void *bytes, size_t count);
 // Raises the soft limit on open files to the hard limit, and returns the result.
 int64_t concord_raise_descriptor_limit(void);

@@ -46,17 +46,24 @@ extension TokenText {
 }
 
 extension Server {
-    /// Opens the audit log and the admin socket. The data directory must be locked and initialized.
-    static func openAccess(
-        _ access: AccessConfiguration, for components: inout ServerLoop.Components
-    ) throws(StartFailure) {
+    static func openAuditLog(_ access: AccessConfiguration, log: Logger) throws(StartFailure) -> AuditLog? {
+        try opening(access.auditLog) { path throws(SystemError) in try AuditLog(path, log: log) }
+    }
+
+    /// The data directory must be locked and initialized.
+    static func openAdminSocket(_ access: AccessConfiguration, kind: Token.Kind, _ poller: Poller) throws(StartFailure)
+        -> Listener?
+    {
+        try opening(access.adminSocket) { path throws(SystemError) in
+            try Listener(LocalSocketPath(path), kind: kind, poller: poller)
+        }
+    }
+
+    private static func opening<Value>(_ path: String?, _ open: (String) throws(SystemError) -> Value)
+        throws(StartFailure) -> Value?
+    {
         do throws(SystemError) {
-            if let path = access.auditLog {
-                components.clients.startAuditing(to: try AuditLog(path, log: components.log))
-            }
-            if let path = access.adminSocket {
-                components.adminListener = try Listener(LocalSocketPath(path), poller: components.poller)
-            }
+            return try path.map(open)
         } catch {
             throw StartFailure(
                 exit: error.isAddressInUse ? .inUse : .configuration, reason: "\(error)",

@@ -1,4 +1,6 @@
+package import ConcordGateway
 package import ConcordLinux
+internal import ConcordModel
 internal import Synchronization
 
 /// Appends JSON lines to the audit file on a thread of its own. A full or slow disk loses lines and raises an alarm,
@@ -21,6 +23,25 @@ package final class AuditLog: Sendable {
         _ = try Descriptor.appending(path).number
         wakeup = try Wakeup()
         _ = try Thread.start(name: "audit") { [self] in run(path, log) }
+    }
+
+    package func append(_ entry: AuditEntry) {
+        var fields: [(StaticString, LogValue)] = [("caller", "\(entry.principal.kind)")]
+        if let id = entry.tokenID {
+            fields.append(("id", .text(String(decoding: id, as: UTF8.self))))
+        } else if !entry.principal.name.isEmpty {
+            fields.append(("claimed", .text(String(decoding: entry.principal.name, as: UTF8.self))))
+        }
+        if let address = entry.address { fields.append(("address", .text(address))) }
+        fields += [("method", .text(entry.method)), ("path", .text(entry.path)), ("result", .text(entry.result))]
+        if let revision = entry.revision { fields.append(("revision", .number(revision.rawValue))) }
+        let time = SystemClock.wallMilliseconds()
+        for detail in entry.details.isEmpty ? [nil] : entry.details.map(Optional.init) {
+            append(
+                LogLine.encode(
+                    wallMilliseconds: time, level: entry.isDenial ? .warning : .info, event: "audit",
+                    fields: fields + (detail.map { [("detail", .text($0))] } ?? [])))
+        }
     }
 
     /// - Returns: false if the queue is full and the line was dropped.

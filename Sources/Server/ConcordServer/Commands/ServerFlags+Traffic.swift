@@ -1,4 +1,5 @@
 internal import ConcordCommandLine
+internal import ConcordEndpoints
 internal import ConcordDNS
 internal import ConcordLinux
 
@@ -16,7 +17,7 @@ extension ServerFlags {
         default: "1s", help: "log requests that take at least this long")
     static let connectionsPerAddress = OptionalFlag(
         "connections-per-address", environment: "CONCORD_CONNECTIONS_PER_ADDRESS",
-        .integer(in: 1...ServerLimits.clientConnectionsMax),
+        .integer(in: 1...ConnectionLimits.connectionsMax),
         help: "the most client connections from one IP address; by default one address may use them all")
 
     static let ioThreads = Flag(

@@ -1,64 +1,38 @@
-internal import ConcordBytes
-internal import ConcordDNS
 internal import ConcordLinux
 
-/// A DNS connection over TCP (RFC 7766). Its queries are answered one at a time, so it buffers at most one response.
-final class DNSConnection {
-    enum Progress {
-        case query([UInt8])
-        case waiting
-        case ended
+/// The UDP socket of the DNS responder.
+final class DNSDatagramPort: Port {
+    private let socket: DatagramSocket
+    private let frontEnd: DNSFrontEnd
+
+    /// - Parameter listener: the TCP socket, whose port number this one shares.
+    init(_ frontEnd: DNSFrontEnd, beside listener: Listener, at address: ServerConfiguration.Address, kind: Token.Kind)
+        throws(StartFailure)
+    {
+        self.frontEnd = frontEnd
+        socket = try DNSDatagramPort.open(address, beside: listener, kind: kind)
     }
 
-    /// When the connection was opened or last completed a query. Partial queries do not keep it open.
-    private(set) var lastActive: UInt64
-    let token: Token
-    private let socket: StreamSocket
-    private let poller: Poller
-    private var input = ByteQueue()
-    private var output = ByteQueue()
-    private var awaitsResponse = false
-
-    init(_ socket: consuming StreamSocket, key: UInt64, poller: Poller, now: UInt64) throws(SystemError) {
-        token = Token(.dnsConnection, key: key)
-        lastActive = now
-        self.poller = poller
-        try poller.loop.watch(socket.number, token: token.rawValue, interest: .readable)
-        self.socket = socket
-    }
-
-    /// Sends the buffered response, and then reads up to the end of the next query.
-    func advance(scratch: borrowing ScratchBuffer, now: UInt64) -> Progress {
-        if awaitsResponse { return wait(for: []) }
-        if case .failed = socket.send(from: &output) { return .ended }
-        guard output.isEmpty else { return .waiting }
-        while true {
-            if input.count >= 2 {
-                let length = Int(input[0]) << 8 | Int(input[1])
-                guard length <= DNSLimits.queryBytesMax else { return .ended }
-                if input.count >= 2 + length {
-                    input.consume(2)
-                    (awaitsResponse, lastActive) = (true, now)
-                    return .query(input.take(length))
-                }
-            }
-            switch socket.receive(into: &input, scratch: scratch) {
-            case .moved: continue
-            case .blocked: return wait(for: .readable)
-            case .ended, .failed: return .ended
-            }
+    private static func open(_ address: ServerConfiguration.Address, beside listener: Listener, kind: Token.Kind)
+        throws(StartFailure) -> DatagramSocket
+    {
+        do throws(SystemError) {
+            let socket = try DatagramSocket(Server.literal(address, port: listener.port), name: "\(address)")
+            try listener.poller.loop.watch(socket.descriptor.number, token: Token(kind).rawValue, interest: .readable)
+            return socket
+        } catch {
+            throw Server.listenFailure(error, flag: "--dns-listen")
         }
     }
 
-    /// Buffers the response. The socket's next event sends it.
-    func respond(_ message: [UInt8]) {
-        output.append([UInt8(message.count >> 8), UInt8(message.count & 0xFF)] + message)
-        awaitsResponse = false
-        // If this fails, the connection times out.
-        _ = wait(for: .writable)
+    func handle(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer) {
+        for _ in 0..<ServerLimits.dnsDatagramsPerTurn {
+            guard let (message, path) = socket.receive(scratch: scratch) else { return }
+            frontEnd.receive(message, along: path)
+        }
     }
 
-    private func wait(for interest: Interest) -> Progress {
-        (try? poller.loop.change(socket.number, token: token.rawValue, interest: interest)) == nil ? .ended : .waiting
+    func flush(scratch: borrowing ScratchBuffer) {
+        for (message, path) in frontEnd.takeDatagrams() { socket.send(message, along: path) }
     }
 }

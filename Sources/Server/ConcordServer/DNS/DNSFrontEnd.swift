@@ -1,117 +1,158 @@
+internal import ConcordBytes
 internal import ConcordDNS
+internal import ConcordEndpoints
+internal import ConcordGateway
 internal import ConcordLinux
+internal import ConcordModel
+internal import ConcordReplica
+internal import ConcordState
 
-/// The UDP and TCP sockets of the DNS responder, served by the event loop.
-final class DNSServer {
-    enum Client {
+/// Answers DNS queries from datagrams and from channels. The queries of a channel are answered one at a time
+/// (RFC 7766), so it buffers at most one response.
+final class DNSFrontEnd: FrontEnd {
+    private enum Client {
         case datagram(DatagramSocket.ReturnPath)
-        case connection(key: UInt64)
+        case stream(Channel)
     }
 
-    var lookups: DNSLookups<Client>
-    let listener: Listener
-    private let datagrams: DatagramSocket
-    private let poller: Poller
-    private let metrics: Metrics
-    private var connections = SlotMap<DNSConnection>()
-    private var nextIdleCheck: UInt64 = 0
+    private let gateway: Gateway
+    /// `nil` without `--dns-listen`.
+    private var lookups: DNSLookups<Client>?
+    /// The label that each read is for.
+    private var labels = SlotTable<[UInt8]>()
+    private var replies: [(label: [UInt8], result: ReplicaReply.Result)] = []
+    /// When each channel was opened or last completed a query. Partial queries do not keep it open.
+    private var lastActive = SlotTable<UInt64>()
+    private var datagrams: [(message: [UInt8], path: DatagramSocket.ReturnPath)] = []
+    private var responses: [DNSCode: UInt64] = [:]
 
-    init(
-        listener: Listener, datagrams: consuming DatagramSocket, zone: DNSZone, poller: Poller, metrics: Metrics
-    ) throws(SystemError) {
-        try poller.loop.watch(datagrams.descriptor.number, token: Token(.dnsDatagrams).rawValue, interest: .readable)
-        lookups = DNSLookups(zone: zone)
-        self.listener = listener
-        self.datagrams = datagrams
-        self.poller = poller
-        self.metrics = metrics
+    init(zone: DNSZone?, _ gateway: Gateway) {
+        self.gateway = gateway
+        lookups = zone.map(DNSLookups.init)
+        gateway.add(self)
     }
 
-    var nextDeadline: UInt64 {
-        min(lookups.nextDeadline, listener.resumesAt ?? .max, connections.count > 0 ? nextIdleCheck : .max)
+    var nextDeadline: UInt64 { lookups?.nextDeadline ?? .max }
+    var isBusy: Bool { false }
+    var isWatching: Bool { false }
+
+    // MARK: Queries
+
+    func receive(_ message: [UInt8], along path: DatagramSocket.ReturnPath) {
+        if let query = DNSQuery(message, isStream: false) { take(query, from: .datagram(path)) }
     }
 
-    func tick(now: UInt64) {
-        listener.tick(now: now)
-        guard now >= nextIdleCheck else { return }
-        nextIdleCheck = now + 1000
-        for connection in connections.elements where connection.lastActive + ServerLimits.dnsIdleMilliseconds <= now {
-            connections.remove(connection.token.key)
+    func open(_ channel: Channel) { lastActive.insert(gateway.now, at: channel.slot) }
+    func close(_ channel: Channel) { lastActive.remove(at: channel.slot) }
+    func stop(_ phase: StopPhase) {}
+
+    func deadline(of channel: Channel) -> UInt64 { (lastActive[channel.slot] ?? 0) + ServerLimits.dnsIdleMilliseconds }
+
+    func wake(_ channel: Channel) -> Bool {
+        guard !channel.isOccupied, channel.output.isEmpty else { return false }
+        let length = channel.input.count >= 2 ? Int(channel.input[0]) << 8 | Int(channel.input[1]) : 0
+        guard channel.input.count >= 2 + length, length <= DNSLimits.queryBytesMax else {
+            if channel.hasInputEnded || length > DNSLimits.queryBytesMax { gateway.close(channel) }
+            return false
         }
+        channel.input.consume(2)
+        if let query = DNSQuery(channel.input.take(length), isStream: true) {
+            channel.isOccupied = true
+            lastActive.insert(gateway.now, at: channel.slot)
+            take(query, from: .stream(channel))
+        } else {
+            gateway.close(channel)
+        }
+        return false
     }
 
-    /// At the limit, a new connection evicts the one that has been idle the longest.
-    func accept(_ socket: consuming StreamSocket, now: UInt64) {
-        if connections.count == ServerLimits.dnsConnectionsMax,
-            let oldest = connections.elements.min(by: { $0.lastActive < $1.lastActive })
-        {
-            connections.remove(oldest.token.key)
-        }
-        let key = connections.reserve()
-        do throws(SystemError) {
-            connections.fill(key, with: try DNSConnection(socket, key: key, poller: poller, now: now))
-        } catch {
-            connections.remove(key)
-        }
-    }
-
-    func receiveDatagrams(scratch: borrowing ScratchBuffer) {
-        for _ in 0..<ServerLimits.dnsDatagramsPerTurn {
-            guard let (message, path) = datagrams.receive(scratch: scratch) else { return }
-            if let query = DNSQuery(message, isStream: false) { take(query, from: .datagram(path)) }
-        }
-    }
-
-    func handleConnection(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
-        let key = Token(rawValue: event.token).key
-        guard let connection = connections[key], !event.isClosed else { return connections.remove(key) }
-        switch connection.advance(scratch: scratch, now: now) {
-        case .waiting: break
-        case .ended: connections.remove(key)
-        case .query(let message):
-            guard let query = DNSQuery(message, isStream: true) else { return connections.remove(key) }
-            take(query, from: .connection(key: key))
-        }
-    }
-
-    /// Sends the responses that are ready, for at most one turn's time budget.
-    func flush() {
-        let end = SystemClock.monotonicNanoseconds() + ServerLimits.turnNanoseconds
-        while let (response, client) = lookups.takeResponse() {
-            send(response, to: client)
-            if SystemClock.monotonicNanoseconds() > end { return }
-        }
+    func didSend(on channel: Channel) {
+        let isFree = !channel.isOccupied && channel.output.isEmpty
+        let hasQuery =
+            channel.input.count >= 2 && channel.input.count - 2 >= Int(channel.input[0]) << 8 | Int(channel.input[1])
+        channel.wantsInput = isFree && !hasQuery
+        if isFree, hasQuery { gateway.markRunnable(channel) }
+        if isFree, !hasQuery, channel.hasInputEnded { gateway.close(channel) }
     }
 
     private func take(_ query: DNSQuery, from client: Client) {
-        if let response = lookups.add(query, from: client) { send(response, to: client) }
+        if let response = lookups?.add(query, from: client) { send(response, to: client) }
     }
+
+    // MARK: Reads
+
+    /// The reads carry no credentials, so they have the rights of the anonymous caller. They need no admission, because
+    /// there is at most one for each service, and few queries may wait.
+    func prepare(_ state: StateMachine) {
+        for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
+            let ticket = gateway.submit(
+                .read(.coordination(.instances(service: name)), .linearizable, minimum: .zero),
+                timeoutMilliseconds: ServerLimits.dnsReadMilliseconds, cost: nil, for: self)
+            labels.insert(label, at: ticket.slot)
+        }
+    }
+
+    func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
+        if let label = labels.remove(at: ticket.slot) { replies.append((label, reply.result)) }
+    }
+
+    func refuse(_ ticket: Ticket) {
+        if let label = labels.remove(at: ticket.slot) { replies.append((label, .failed(.overloaded))) }
+    }
+
+    /// Sends the responses that are ready, for at most one step's time budget.
+    func advance(_ state: StateMachine) {
+        guard lookups != nil else { return }
+        for (label, result) in replies { finishRead(of: label, result, name: state.service(labelled: label)) }
+        replies = []
+        let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
+        while let (response, client) = lookups?.takeResponse() {
+            send(response, to: client)
+            if gateway.environment.nanoseconds() > end { return }
+        }
+    }
+
+    private func finishRead(of label: [UInt8], _ result: ReplicaReply.Result, name: [UInt8]) {
+        func finish(_ result: Result<DNSService, DNSCode>, count: Int = 0) {
+            lookups?.finishRead(of: label, named: name, result, instancesCount: count, now: gateway.now)
+        }
+        switch result {
+        case .answer where gateway.member.awaitsFirstToken, .failed(.denied): finish(.failure(.refused))
+        case .answer(.coordination(.instances(let instances))):
+            let (count, bytes) = (instances.count, instances.reduce(0) { $0 + $1.document.count })
+            guard 4 * count * OverloadLimits.itemBytes + bytes > OverloadLimits.inlineBytesMax else {
+                return finish(.success(DNSService(instances.compactMap(\.listedAddress))), count: count)
+            }
+            gateway.offload {
+                DNSService(instances.compactMap(\.listedAddress))
+            } then: {
+                finish(.success($0), count: count)
+            }
+        default: finish(.failure(.serverFailure))
+        }
+    }
+
+    // MARK: Responses
 
     private func send(_ response: DNSResponse, to client: Client) {
-        metrics.dnsResponses[response.code, default: 0] += 1
+        responses[response.code, default: 0] += 1
         switch client {
-        case .datagram(let path): datagrams.send(response.bytes, along: path)
-        case .connection(let key): connections[key]?.respond(response.bytes)
+        case .datagram(let path): datagrams.append((response.bytes, path))
+        case .stream(let channel):
+            guard channel.stage == .open else { return }
+            channel.append([UInt8(response.bytes.count >> 8), UInt8(response.bytes.count & 0xFF)] + response.bytes)
+            channel.isOccupied = false
+            gateway.markDirty(channel)
         }
     }
-}
 
-extension Server {
-    /// Opens the DNS port if `--dns-listen` was given.
-    static func dnsServer(
-        _ configuration: ServerConfiguration, _ components: ServerLoop.Components
-    ) throws(StartFailure) -> DNSServer? {
-        guard case (var address, let zone)? = configuration.dns else { return nil }
-        let listener = try listener(address, kind: .dnsListener, flag: "--dns-listen", components.poller)
-        address.port = listener.port
-        do throws(SystemError) {
-            let server = try DNSServer(
-                listener: listener, datagrams: DatagramSocket(literal(address, port: address.port), name: "\(address)"),
-                zone: zone, poller: components.poller, metrics: components.clients.metrics)
-            components.log.info("dns_listening", [("address", "\(address)")])
-            return server
-        } catch {
-            throw listenFailure(error, flag: "--dns-listen")
-        }
+    func takeDatagrams() -> [(message: [UInt8], path: DatagramSocket.ReturnPath)] {
+        defer { datagrams = [] }
+        return datagrams
+    }
+
+    func writeMetrics(to page: inout MetricsText) {
+        page.begin(.counter, "concord_dns_queries_total", "DNS responses by code.")
+        for code in DNSCode.allCases { page.sample(responses[code] ?? 0, [("code", code.name)]) }
     }
 }

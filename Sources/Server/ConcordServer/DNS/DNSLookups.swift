@@ -1,7 +1,4 @@
 package import ConcordDNS
-internal import ConcordEndpoints
-internal import ConcordModel
-package import ConcordReplica
 
 /// The DNS queries that wait for a service's instances.
 ///
@@ -9,9 +6,6 @@ package import ConcordReplica
 /// fresh as a linearizable `GET /v1/services/{name}`.
 package struct DNSLookups<Client> {
     private typealias Waiter = (query: DNSQuery, client: Client)
-
-    /// Returns the name of the service that a label stands for in this member's current state.
-    package typealias Naming = (_ label: [UInt8]) -> [UInt8]
 
     private struct Lookup {
         /// The registered name of the service being read, which may differ from its label.
@@ -23,11 +17,9 @@ package struct DNSLookups<Client> {
 
     private let zone: DNSZone
     private var lookups: [[UInt8]: Lookup] = [:]
-    private var services: [RequestID: [UInt8]] = [:]
     /// The queries whose read has completed. Encoding all their responses at once could take longer than a turn.
     private var answerable: ArraySlice<(waiter: Waiter, result: Result<DNSService, DNSCode>)> = []
     private var count = 0
-    private var lastRequest: UInt64 = 0
 
     package init(zone: DNSZone) { self.zone = zone }
 
@@ -47,37 +39,27 @@ package struct DNSLookups<Client> {
         answerable.isEmpty ? lookups.values.lazy.filter(\.reading.isEmpty).map(\.notBefore).min() ?? .max : 0
     }
 
-    /// Returns the reads that are due. They carry no credentials, so they have the rights of the anonymous caller.
-    package mutating func takeRequests(now: UInt64, naming: Naming) -> [ReplicaRequest] {
-        var requests: [ReplicaRequest] = []
-        for (service, lookup) in lookups where lookup.reading.isEmpty && lookup.notBefore <= now {
-            lookups[service] = lookup.next.isEmpty ? nil : Lookup(name: naming(service), reading: lookup.next)
-            guard let name = lookups[service]?.name else { continue }
-            lastRequest += 1
-            let id = RequestID(lastRequest << SlotMap<ClientConnection>.indexBits | RequestID.dnsSlot)
-            services[id] = service
-            requests.append(
-                ReplicaRequest(
-                    id: id, timeoutMilliseconds: ServerLimits.dnsReadMilliseconds,
-                    body: .read(.coordination(.instances(service: name)), .linearizable, minimum: .zero)))
+    /// Returns the reads that are due.
+    /// - Parameter naming: returns the name of the service that a label stands for in this member's current state.
+    package mutating func takeReads(now: UInt64, naming: ([UInt8]) -> [UInt8]) -> [(label: [UInt8], name: [UInt8])] {
+        var reads: [(label: [UInt8], name: [UInt8])] = []
+        for (label, lookup) in lookups where lookup.reading.isEmpty && lookup.notBefore <= now {
+            lookups[label] = lookup.next.isEmpty ? nil : Lookup(name: naming(label), reading: lookup.next)
+            if let name = lookups[label]?.name { reads.append((label, name)) }
         }
-        return requests
+        return reads
     }
 
-    package mutating func deliver(_ reply: ReplicaReply, now: UInt64, naming: Naming) {
-        guard let service = services.removeValue(forKey: reply.id), let lookup = lookups[service] else { return }
-        var next = Lookup(next: lookup.next)
-        let result: Result<DNSService, DNSCode>
-        switch reply.result {
+    /// - Parameter name: what the label stood for when the read was answered.
+    package mutating func finishRead(
+        of label: [UInt8], named name: [UInt8], _ result: Result<DNSService, DNSCode>, instancesCount: Int, now: UInt64
+    ) {
+        guard let lookup = lookups[label] else { return }
+        var result = result
         // The name was chosen before the member had caught up, so the list may be that of the wrong service.
-        case .answer where naming(service) != lookup.name: result = .failure(.serverFailure)
-        case .answer(.coordination(.instances(let instances))):
-            result = .success(DNSService(instances.compactMap(\.listedAddress)))
-            next.notBefore = now + UInt64(instances.count / ServerLimits.dnsInstancesPerMillisecond)
-        case .failed(.denied): result = .failure(.refused)
-        default: result = .failure(.serverFailure)
-        }
-        lookups[service] = next
+        if case .success = result, name != lookup.name { result = .failure(.serverFailure) }
+        lookups[label] = Lookup(
+            next: lookup.next, notBefore: now + UInt64(instancesCount / ServerLimits.dnsInstancesPerMillisecond))
         answerable += lookup.reading.map { ($0, result) }
     }
 
@@ -90,11 +72,4 @@ package struct DNSLookups<Client> {
         case .failure(let code): return (DNSResponse(code, to: waiter.query), waiter.client)
         }
     }
-}
-
-extension RequestID {
-    /// A request id embeds the slot of its client connection. No connection has this one.
-    fileprivate static var dnsSlot: UInt64 { 1 << SlotMap<ClientConnection>.indexBits - 16 }
-
-    var isFromDNS: Bool { SlotMap<ClientConnection>.index(of: rawValue) == RequestID.dnsSlot }
 }

@@ -12,33 +12,41 @@ package final class Poller {
 }
 
 /// Identifies the target of an epoll event by its kind and its key in that kind's `SlotMap`.
-struct Token: Hashable {
-    enum Kind: UInt8 {
-        case clientListener = 1
-        case peerListener = 2
-        case signals = 3
-        case client = 4
-        case outbound = 5
-        case inbound = 6
-        case adminListener = 7
-        case dnsDatagrams = 16
-        case dnsListener = 17
-        case dnsConnection = 18
-        case zooKeeperListener = 19
-        case zooKeeperConnection = 20
+package struct Token: Hashable {
+    package enum Kind: Equatable, Sendable {
+        case peerListener, signals, outbound, inbound
+        /// A position in `Ingress.ports`.
+        case port(Int)
     }
 
     let rawValue: UInt64
 
-    init(rawValue: UInt64) {
+    package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
     init(_ kind: Kind, key: UInt64 = 0) {
-        rawValue = UInt64(kind.rawValue) << 56 | key
+        let number =
+            switch kind {
+            case .peerListener: 1
+            case .signals: 2
+            case .outbound: 3
+            case .inbound: 4
+            case .port(let index): 5 + index
+            }
+        rawValue = UInt64(number) << 56 | key
     }
 
-    var kind: Kind? { Kind(rawValue: UInt8(truncatingIfNeeded: rawValue >> 56)) }
+    package var kind: Kind {
+        switch rawValue >> 56 {
+        case 1: .peerListener
+        case 2: .signals
+        case 3: .outbound
+        case 4: .inbound
+        case let number: .port(Int(number) - 5)
+        }
+    }
+
     var key: UInt64 { rawValue & (1 << 56 - 1) }
 }
 
@@ -82,13 +90,6 @@ struct SlotMap<Element: AnyObject> {
     subscript(key: UInt64) -> Element? {
         index(of: key).flatMap { slots[$0].element }
     }
-
-    /// The current occupant of the slot at `index`, regardless of generation.
-    subscript(index index: Int) -> Element? {
-        index < slots.count ? slots[index].element : nil
-    }
-
-    static func index(of key: UInt64) -> UInt64 { key & (1 << indexBits - 1) }
 
     mutating func remove(_ key: UInt64) {
         guard let index = index(of: key), slots[index].isTaken else { return }

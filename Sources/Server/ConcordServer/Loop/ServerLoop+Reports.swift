@@ -2,7 +2,7 @@ internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
 
-// Log messages about the replica's notices, the state's size and backups.
+// Log messages about the replica's notices and the state's size.
 
 extension ServerLoop {
     func report(_ notice: Notice) {
@@ -154,17 +154,6 @@ extension ServerLoop {
                 ("setting", .text(setting)), ("used", .number(used)), ("limit", .number(limit)),
                 ("advice", "at the limit, writes that grow the state get no_space: delete nodes or raise the setting"),
             ])
-    }
-
-    func report(_ backup: FinishedBackup, abortReason reason: LogValue = "the client went away, or was too slow") {
-        let fields: [(StaticString, LogValue)] = [
-            ("bytes", .number(backup.bytes)), ("milliseconds", .number(backup.milliseconds)),
-        ]
-        if backup.isComplete {
-            log.info("backup_sent", fields)
-        } else {
-            log.warning("backup_cut", fields + [("reason", reason)])
-        }
     }
 
     func logMemoryCorruption() {

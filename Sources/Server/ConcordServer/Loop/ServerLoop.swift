@@ -1,13 +1,12 @@
-internal import ConcordEndpoints
+internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordState
 internal import ConcordStorage
-internal import ConcordZooKeeper
 
-/// A member's event loop, which performs the I/O for the pure replica. One thread owns the sockets, the HTTP state and
+/// A member's event loop, which performs the I/O for the pure replica. One thread owns the sockets, the front ends and
 /// the replica.
 ///
 /// Each iteration ("turn") waits for events, feeds the input from the disk, peers and clients to the replica as one
@@ -19,12 +18,12 @@ final class ServerLoop {
     let storage: StorageThread
     let snapshots: SnapshotThread
     let peers: PeerNetwork
-    let clients: ClientConnections
-    private let dns: DNSServer?
-    let zooKeeper: ZooKeeperServer?
+    let ingress: Ingress
+    let gateway: Gateway
+    /// Encodes what is too large for a turn.
+    let clientWorker: WorkerThread
+    let metrics = Metrics()
     private let signals: StopSignals
-    private let clientListener: Listener
-    private let adminListener: Listener?
     let peerListener: Listener
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
@@ -50,15 +49,11 @@ final class ServerLoop {
         var storage: StorageThread
         var snapshots: SnapshotThread
         var peers: PeerNetwork
-        var clients: ClientConnections
-        var dns: DNSServer?
-        var zooKeeper: ZooKeeperServer?
-        var clientListener: Listener
+        var ingress: Ingress
         var peerListener: Listener
         var join: JoinThread?
         /// The loop takes it out. A second copy would keep the state and log of the start in memory.
         var replica: Replica?
-        var adminListener: Listener?
     }
 
     init(_ components: inout Components, signals: StopSignals, now: UInt64) throws(SystemError) {
@@ -68,11 +63,9 @@ final class ServerLoop {
         storage = components.storage
         snapshots = components.snapshots
         peers = components.peers
-        clients = components.clients
-        dns = components.dns
-        zooKeeper = components.zooKeeper
-        clientListener = components.clientListener
-        adminListener = components.adminListener
+        ingress = components.ingress
+        gateway = ingress.gateway
+        clientWorker = try WorkerThread(name: "responses", isUrgent: false, waking: poller.wakeup)
         peerListener = components.peerListener
         join = components.join
         guard let replica = components.replica.take() else { preconditionFailure("two loops share a replica") }
@@ -81,25 +74,26 @@ final class ServerLoop {
         try components.poller.loop.watch(
             signals.source.descriptor.number, token: Token(.signals).rawValue, interest: .readable)
         self.signals = signals
-        clients.tls = tls.clients
         peers.credentials.tls = tls.peers
         signals.loopDidStart()
-        clients.renderMetrics = { [unowned self] in
-            Array(MetricsPage(clients, self.replica, certificates: tls.expiries).text.utf8)
+        ingress.renderMetrics { [unowned self] in
+            Array(MetricsPage(metrics, ingress, self.replica, certificates: tls.expiries).text.utf8)
         }
-        if let zooKeeper { connect(zooKeeper.frontEnd) }
         awaitClusterToJoin()
     }
 
     /// Runs until the member shuts down or halts.
     func run() throws(SystemError) -> ServerExit {
+        defer {
+            gateway.stop(.ended)
+            drainGateway()
+            ingress.close()
+        }
         peers.setTargets(replica.targets, now: now)
         perform(replica.takeEffects())
+        _ = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
         while exit == nil {
             try turn()
-        }
-        for backup in clients.abortBackups(now: now) {
-            report(backup, abortReason: "this member stopped before the backup was sent")
         }
         return exit ?? .failed
     }
@@ -107,46 +101,26 @@ final class ServerLoop {
     private func turn() throws(SystemError) {
         let polls = nextReady == ready.count
         if polls {
-            try poller.loop.wait(until: clients.hasWork ? 0 : nextDeadline, into: &ready)
+            try poller.loop.wait(until: nextDeadline, into: &ready)
             nextReady = 0
         }
         let start = SystemClock.monotonicNanoseconds()
         now = start / 1_000_000
-        replica.trackChanges(clients.isWatched || zooKeeper?.frontEnd.watchesCount ?? 0 > 0)
         let wallMilliseconds = SystemClock.wallMilliseconds()
-        clients.localMember.setClock(wallMilliseconds: wallMilliseconds)
+        replica.trackChanges(gateway.isWatching)
         replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
+        gateway.beginTurn(now: now, wallMilliseconds: wallMilliseconds)
         takeCompletions()
         takeTimers()
-        if polls { clients.receiveInParallel(ready, scratch: scratch, now: now) }
-        let budget = clients.inputNanoseconds
-        clients.runWaiting(scratch: scratch, now: now, untilNanoseconds: start + budget)
-        // New events have a budget of their own, or pipelining clients could starve all others.
-        let end = SystemClock.monotonicNanoseconds() + budget
-        while nextReady < ready.count {
-            handle(ready[nextReady])
-            nextReady += 1
-            if SystemClock.monotonicNanoseconds() > end { break }
-        }
-        let isInputDrained = nextReady == ready.count && ready.count < EventLoop.readyMax - 1
-        if !isInputDrained { peers.receiveFromMembers(scratch: scratch, now: now) }
-        clients.serveQueue(isInputDrained: isInputDrained, now: now)
-        serveTLS(scratch: scratch)
+        takeInput(isNew: polls, start: start)
         feedReplica()
         if nextReady == ready.count { replica.step(.pollCompleted) }
         perform(replica.takeEffects())
-        withReplica { clients.serveWatches(from: $0, now: now, untilNanoseconds: end + ServerLimits.turnNanoseconds) }
         peers.flush(now: now)
-        if let zooKeeper {
-            advance(zooKeeper)
-            zooKeeper.flush()
-        }
-        clients.sendInParallel(scratch: scratch, now: now)
-        clients.flush(now: now)
-        dns?.flush()
-        for backup in clients.finishedBackups { report(backup) }
-        clients.finishedBackups.removeAll()
+        withReplica { gateway.advance($0.state) }
+        flushPorts()
         if stop.isUnderWay { continueStop() }
+        drainGateway()
         let ended = SystemClock.monotonicNanoseconds()
         noteTurn(from: start, to: ended)
         warnAboutSlowTurn(milliseconds: (ended - start) / 1_000_000)
@@ -156,10 +130,8 @@ final class ServerLoop {
     @inline(never) func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }
 
     private var nextDeadline: UInt64 {
-        var deadline = min(withReplica { $0.nextDeadline }, peers.nextDeadline, clients.nextDeadline)
-        if let at = clientListener.resumesAt { deadline = min(deadline, at) }
-        if let at = peerListener.resumesAt { deadline = min(deadline, at) }
-        return min(deadline, dns?.nextDeadline ?? .max, zooKeeper?.nextDeadline ?? .max, stop.nextDeadline)
+        let deadline = min(withReplica { $0.nextDeadline }, peers.nextDeadline, ingress.nextDeadline)
+        return min(deadline, peerListener.resumesAt ?? .max, stop.nextDeadline)
     }
 
     // MARK: Input
@@ -168,7 +140,7 @@ final class ServerLoop {
         for completion in storage.takeCompletions() {
             switch completion {
             case .logDurable(let sequence, let nanoseconds):
-                clients.metrics.logSyncs.record(nanoseconds: nanoseconds)
+                metrics.logSyncs.record(nanoseconds: nanoseconds)
                 replica.step(.logDurable(sequence))
             case .logRead(let first, let entries): replica.step(.logRead(from: first, entries))
             case .logUnreadable(let first, let error):
@@ -178,7 +150,7 @@ final class ServerLoop {
                 replica.step(.memberRecordDurable)
                 peers.credentials.identity.clusterID = replica.record.clusterID
             case .diskSpace(let isFull):
-                clients.metrics.isDiskFull = isFull
+                metrics.isDiskFull = isFull
                 reportSpace(isFull: isFull)
                 replica.step(.diskSpace(isFull: isFull))
             }
@@ -188,47 +160,53 @@ final class ServerLoop {
             recordSnapshotResult(result)
             replica.step(.snapshot(result))
         }
-        for chunk in clients.backups.takeChunks() { clients.deliver(chunk, now: now) }
+        clientWorker.finishJobs()
     }
 
     private func takeTimers() {
         peers.tick(now: now)
-        clients.tick(now: now)
-        dns?.tick(now: now)
-        zooKeeper?.listener.tick(now: now)
-        clientListener.tick(now: now)
-        adminListener?.tick(now: now)
         peerListener.tick(now: now)
+        for port in ingress.ports { port.tick() }
+    }
+
+    /// Reads from peers and clients within the turn's budget, and admits the requests that there is room for.
+    /// - Parameter isNew: whether `ready` comes from this turn's poll.
+    private func takeInput(isNew: Bool, start: UInt64) {
+        let budget = gateway.inputNanoseconds
+        for port in ingress.ports {
+            if isNew { port.receiveAhead(ready, scratch: scratch) }
+            port.runWaiting(scratch: scratch, untilNanoseconds: start + budget)
+        }
+        // New events have a budget of their own, or pipelining clients could starve all others.
+        let end = SystemClock.monotonicNanoseconds() + budget
+        while nextReady < ready.count {
+            handle(ready[nextReady])
+            nextReady += 1
+            if SystemClock.monotonicNanoseconds() > end { break }
+        }
+        let isInputDrained = nextReady == ready.count && ready.count < EventLoop.readyMax - 1
+        if !isInputDrained { peers.receiveFromMembers(scratch: scratch, now: now) }
+        gateway.serveQueue(isInputDrained: isInputDrained, hasRunnable: ingress.ports.contains { $0.hasRunnable })
+        serveTLS()
     }
 
     private func handle(_ event: ReadyDescriptor) {
         switch Token(rawValue: event.token).kind {
-        case .clientListener: accept(clientListener) { clients.accept(secured($0), now: now) }
-        case .adminListener: adminListener.map { accept($0) { clients.accept($0, isAdmin: true, now: now) } }
-        case .peerListener: accept(peerListener) { peers.accept($0, now: now) }
-        case .client: clients.handle(event, scratch: scratch, now: now)
+        case .port(let index): ingress.ports[index].handle(event, scratch: scratch)
+        case .peerListener: peerListener.acceptAll(now: now, log: log) { peers.accept($0, now: now) }
         case .outbound: peers.handleOutbound(event, scratch: scratch, now: now)
         case .inbound: peers.handleInbound(event, scratch: scratch, now: now)
-        case .dnsDatagrams: dns?.receiveDatagrams(scratch: scratch)
-        case .dnsListener: if let dns { accept(dns.listener) { dns.accept($0, now: now) } }
-        case .dnsConnection: dns?.handleConnection(event, scratch: scratch, now: now)
-        case .zooKeeperListener:
-            if let zooKeeper { accept(zooKeeper.listener) { zooKeeper.accept(secured($0), now: now) } }
-        case .zooKeeperConnection: zooKeeper?.handle(event, scratch: scratch)
         case .signals: takeSignals()
-        case nil: preconditionFailure("received an event with an unknown token")
         }
     }
 
-    private func accept(_ listener: Listener, _ take: (consuming StreamSocket) -> Void) {
-        guard let error = listener.acceptAll(now: now, take) else { return }
-        guard throttle.admit("accept", now: now) != nil else { return }
-        log.warning(
-            "accept_failed",
-            [
-                ("reason", "\(error)"),
-                ("advice", "raise the limit of open files (ulimit -n), or find out who holds so many connections"),
-            ])
+    private func serveTLS() {
+        if !peers.handshakes.isEmpty {
+            HandshakeQueue.withinBudget { peers.continueNextHandshake(scratch: scratch, now: now) }
+        }
+        let isReloaded = tls.takeReload()
+        for port in ingress.ports { port.serveTLS(scratch: scratch, isReloaded: isReloaded) }
+        if isReloaded { peers.closeDistrusted(now: now) }
     }
 
     private func feedReplica() {
@@ -240,17 +218,11 @@ final class ServerLoop {
             }
         }
         peers.events.removeAll(keepingCapacity: true)
-        for request in clients.abandonedRequests { replica.step(.abandon(request)) }
-        clients.abandonedRequests.removeAll(keepingCapacity: true)
-        for request in clients.submittedRequests { replica.step(.request(request)) }
-        clients.submittedRequests.removeAll(keepingCapacity: true)
-        for request in dns?.lookups.takeRequests(now: now, naming: service) ?? [] { replica.step(.request(request)) }
-        guard let zooKeeper else { return }
-        advance(zooKeeper)
-        for request in zooKeeper.frontEnd.takeRequests() { replica.step(.request(request)) }
+        withReplica { replica in
+            gateway.prepare(replica.state)
+            gateway.feed(&replica)
+        }
     }
-
-    private func service(labelled label: [UInt8]) -> [UInt8] { withReplica { $0.state.service(labelled: label) } }
 
     // MARK: Effects
 
@@ -261,16 +233,11 @@ final class ServerLoop {
         if let index = effects.releasedLog { storage.release(upTo: index) }
         for job in effects.snapshotJobs { add(job) }
         for (member, message) in effects.messages { peers.send(message, to: member, now: now) }
-        refreshLocalMember()
-        if let changes = effects.changes { clients.note(changes) }
+        withReplica { gateway.observe($0, effects.changes) }
+        observeStatus()
         for reply in effects.replies {
-            if reply.id.isFromDNS {
-                dns?.lookups.deliver(clients.unlessLocked(reply), now: now, naming: service)
-            } else if reply.id.isFromZooKeeper {
-                zooKeeper?.frontEnd.deliver(reply)
-            } else {
-                clients.deliver(reply, now: now)
-            }
+            gateway.deliver(reply)
+            if gateway.isOutOfMemory { flushPorts() }
         }
         if let targets = effects.targets { peers.setTargets(targets, now: now) }
         for notice in effects.notices { report(notice) }
@@ -282,12 +249,11 @@ final class ServerLoop {
         }
     }
 
-    private func refreshLocalMember() {
-        let status = withReplica { $0.status }
-        clients.localMember.refresh(status: status, readiness: status.readiness)
-        clients.localMember.access = withReplica { $0.accessGate }
-        clients.metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
-        let isReady = status.readiness == .ready
+    private func flushPorts() { for port in ingress.ports { port.flush(scratch: scratch) } }
+
+    private func observeStatus() {
+        let (status, isReady) = (gateway.member.status, gateway.member.isReady)
+        metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }
@@ -313,7 +279,7 @@ final class ServerLoop {
     private func takeSignals() {
         while let signal = try? signals.source.next() {
             if signal == .hangup {
-                reload()
+                tls.requestReload()
             } else if stop.isUnderWay {
                 if stop.elapsed(now: now) >= ServerLimits.duplicateSignalMilliseconds { exit = .success }
             } else {
@@ -326,21 +292,18 @@ final class ServerLoop {
     private func beginStop() {
         let leads = replica.status.raftStatus.role == .leader && replica.votersCount > 1
         stop.begin(now: now, leads: leads)
-        clients.isStopping = true
-        clientListener.close()
-        zooKeeper?.listener.close()
-        clients.endAllWatches(now: now)
+        for port in ingress.ports { port.stopListening() }
+        gateway.stop(.draining)
         replica.step(.endWaits)
         if leads { replica.step(.stepDown) }
     }
 
     private func continueStop() {
-        let isBusy = clients.isBusy || zooKeeper?.frontEnd.isIdle == false
-        for step in stop.advance(now: now, hasLeader: hasOtherLeader, isBusy: isBusy) {
+        for step in stop.advance(now: now, hasLeader: hasOtherLeader, isBusy: gateway.isBusy) {
             switch step {
             case .closeIdle:
-                clients.closeIdle(now: now)
-                zooKeeper?.frontEnd.isStopping = true
+                gateway.stop(.closing)
+                flushPorts()
             case .end:
                 log.info(
                     "stopped",

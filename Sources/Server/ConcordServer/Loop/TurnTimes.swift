@@ -1,3 +1,4 @@
+internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
@@ -7,6 +8,8 @@ internal import ConcordStorage
 struct TurnTimes {
     /// The longest turn so far, in nanoseconds.
     private(set) var longest: UInt64 = 0
+    /// The CPU time of the loop's thread at the end of the last turn.
+    private var threadNanoseconds: UInt64 = 0
     /// Set while a snapshot is being written.
     private var snapshotInProgress: SnapshotSpan?
     /// The snapshot that became durable in this turn. It is kept separately because the next may start in the same
@@ -26,6 +29,12 @@ struct TurnTimes {
     mutating func endSnapshot(_ identity: SnapshotIdentity) {
         guard let span = snapshotInProgress.take() else { return }
         written = (identity, span)
+    }
+
+    /// Returns the CPU time since the last call. Waiting for events takes next to none.
+    mutating func takeWork(threadNanoseconds now: UInt64) -> UInt64 {
+        defer { threadNanoseconds = now }
+        return now - threadNanoseconds
     }
 
     mutating func add(turn nanoseconds: UInt64) {
@@ -62,10 +71,13 @@ extension ServerLoop {
     /// Records a finished turn, and logs any snapshot completed in it. Times are in nanoseconds.
     func noteTurn(from start: UInt64, to end: UInt64) {
         turns.add(turn: end - start)
-        clients.metrics.turns.record(nanoseconds: end - start)
-        clients.adaptAdmission(turnMilliseconds: (end - start) / 1_000_000, now: end / 1_000_000)
+        metrics.turns.record(nanoseconds: end - start)
+        let work = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
+        metrics.turnWork.record(nanoseconds: work)
+        metrics.longestTurnWorkNanoseconds.raise(to: work)
+        gateway.endTurn(milliseconds: (end - start) / 1_000_000)
         guard let (identity, span) = turns.takeWritten() else { return }
-        clients.metrics.snapshotsWritten += 1
+        metrics.snapshotsWritten += 1
         log.info(
             "snapshot_written",
             [

@@ -1,64 +1,28 @@
-internal import ConcordBackup
-package import ConcordLinux
-internal import ConcordReplica
+internal import ConcordGateway
+internal import ConcordLinux
 
-/// Encodes backups off the event loop. Chunks are produced on demand, as the client reads them, so a slow client delays
-/// only its own backup.
-package final class BackupThread: Sendable {
-    /// The next bytes to send to a client.
-    struct Chunk: Sendable {
-        var id: UInt64
-        var bytes: [UInt8]
-        var isLast: Bool
-    }
+/// Runs jobs beside the event loop, one at a time and in order.
+final class WorkerThread: Sendable {
+    private let waiting: Mailbox<Job>
+    private let done: Mailbox<Job>
 
-    private enum Job: Sendable {
-        case begin(UInt64, BackupSource)
-        case next(UInt64)
-        case end(UInt64)
-    }
-
-    private let jobs: Mailbox<Job>
-    private let chunks: Mailbox<Chunk>
-
-    package init(waking wakeup: Wakeup) throws(SystemError) {
-        let jobs = Mailbox<Job>(waking: try Wakeup())
-        let chunks = Mailbox<Chunk>(waking: wakeup)
-        self.jobs = jobs
-        self.chunks = chunks
-        _ = try Thread.start(name: "backups") {
-            var streams: [UInt64: BackupStream] = [:]
+    /// - Parameter isUrgent: whether the thread competes with the event loop on equal terms for a busy processor.
+    init(name: String, isUrgent: Bool, waking wakeup: Wakeup) throws(SystemError) {
+        waiting = Mailbox(waking: try Wakeup())
+        done = Mailbox(waking: wakeup)
+        _ = try Thread.start(name: name) { [waiting, done] in
+            if !isUrgent { Thread.lowerPriority() }
             while true {
-                for job in jobs.waitAndTakeAll() {
-                    switch job {
-                    case .begin(let id, let source): streams[id] = BackupStream(source)
-                    case .end(let id): streams[id] = nil
-                    case .next(let id):
-                        guard let (bytes, isLast) = streams[id]?.next() else { continue }
-                        if isLast { streams[id] = nil }
-                        chunks.post(Chunk(id: id, bytes: bytes, isLast: isLast))
-                    }
+                for job in waiting.waitAndTakeAll() {
+                    job.run()
+                    done.post(job)
                 }
             }
         }
     }
 
-    /// - Parameter id: must not have been used before.
-    func begin(_ id: UInt64, _ source: BackupSource) {
-        jobs.post(.begin(id, source))
-    }
+    func add(_ jobs: [Job]) { waiting.post(jobs) }
 
-    /// Requests the next chunk of a backup in progress.
-    func next(_ id: UInt64) {
-        jobs.post(.next(id))
-    }
-
-    /// Cancels a backup and releases its copy of the state.
-    func end(_ id: UInt64) {
-        jobs.post(.end(id))
-    }
-
-    func takeChunks() -> [Chunk] {
-        chunks.takeAll()
-    }
+    /// Completes the jobs that have run. Only the event loop may call this.
+    func finishJobs() { for job in done.takeAll() { job.finish() } }
 }

@@ -1,84 +1,67 @@
-internal import ConcordDNS
 internal import ConcordEndpoints
-internal import ConcordHTTP
+internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordRaft
-package import ConcordReplica
+internal import ConcordReplica
 internal import ConcordState
-internal import ConcordZooKeeper
 
 /// The body of `/metrics`.
-package struct MetricsPage {
+struct MetricsPage {
     private var page = MetricsText()
     private let metrics: Metrics
     private let status: StatusView
     private let gauges: ReplicaGauges
 
-    package init(_ clients: ClientConnections, _ replica: Replica, certificates: [(port: String, seconds: Int64)] = [])
-    {
-        (metrics, status, gauges) = (clients.metrics, replica.status, replica.gauges)
-        addRequests()
-        addZooKeeper(metrics.zooKeeper)
-        addLoad(clients)
+    init(_ metrics: Metrics, _ ingress: Ingress, _ replica: Replica, certificates: [(port: String, seconds: Int64)]) {
+        self.metrics = metrics
+        status = replica.status
+        gauges = replica.gauges
+        ingress.gateway.writeMetrics(to: &page)
+        addConnections(ingress)
+        addLoad(ingress.gateway)
         addRaft(voters: replica.votersCount)
         addState(replica.state)
-        addMember()
+        addMember(isReady: ingress.gateway.member.isReady)
         page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
         for (port, seconds) in certificates { page.sample(seconds, [("port", port)]) }
     }
 
-    package var text: String { page.text }
+    var text: String { page.text }
 
-    private mutating func addRequests() {
-        let names = Endpoints.table.map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]
-        let routes = zip(metrics.routes, names.map { [(name: "method", value: $0), (name: "endpoint", value: $1)] })
-        page.begin(.counter, "concord_http_requests_total", "HTTP responses by route and status.")
-        for (route, labels) in routes {
-            for (status, count) in route.responses { page.sample(count, labels + [("code", "\(status)")]) }
-        }
-        page.begin(.histogram, "concord_http_request_duration_seconds", "Time from a complete request to its response.")
-        for (route, labels) in routes where route.durations.count > 0 { page.sample(route.durations, labels) }
-        page.add(.counter, "concord_slow_requests_total", metrics.slowRequests, "Requests slower than --slow-request.")
-        page.begin(.counter, "concord_dns_queries_total", "DNS responses by code.")
-        for code in DNSCode.allCases { page.sample(metrics.dnsResponses[code] ?? 0, [("code", code.name)]) }
-    }
-
-    private mutating func addZooKeeper(_ frontEnd: ZooKeeperFrontEnd?) {
-        let (connections, watches) = (UInt64(frontEnd?.connectionsCount ?? 0), UInt64(frontEnd?.watchesCount ?? 0))
-        let (requests, notifications) = (frontEnd?.counters.packetsReceived, frontEnd?.counters.notifications)
-        page.add(.gauge, "concord_zookeeper_connections", connections, "Open connections of ZooKeeper clients.")
-        page.add(.gauge, "concord_zookeeper_watches", watches, "Watches of ZooKeeper clients.")
-        page.add(.counter, "concord_zookeeper_requests_total", requests ?? 0, "Packets from ZooKeeper clients.")
-        page.add(.counter, "concord_zookeeper_notifications_total", notifications ?? 0, "ZooKeeper watches fired.")
-    }
-
-    private mutating func addLoad(_ clients: ClientConnections) {
-        page.begin(.counter, "concord_overload_refusals_total", "Requests refused by admission control.")
-        for (reason, count) in zip(OverloadReason.allCases, metrics.refusals) {
-            page.sample(count, [("reason", reason.label)])
-        }
+    private mutating func addConnections(_ ingress: Ingress) {
+        let ports = ingress.streamPorts.filter { !$0.isAdmin }
+        page.begin(.gauge, "concord_port_connections", "Open connections of each port.")
+        for port in ports { page.sample(port.count, [("port", port.name)]) }
+        page.begin(.gauge, "concord_port_connections_limit", "The limit of each port's connections.")
+        for port in ports { page.sample(port.limits.connectionsMax, [("port", port.name)]) }
+        page.add(.gauge, "concord_connections", ports[0].count, "Open client connections.")
         page.add(
-            .counter, "concord_slow_readers_dropped_total", metrics.slowReadersDropped,
-            "Connections closed to free the memory of unread responses.")
-        page.add(.gauge, "concord_connections", clients.count, "Open client connections.")
-        page.add(.gauge, "concord_connections_limit", clients.connectionsMax, "The limit of client connections.")
-        page.add(.gauge, "concord_watches", clients.watches.count, "Open watch streams.")
+            .gauge, "concord_connections_limit", ports[0].limits.connectionsMax, "The limit of client connections.")
+        page.add(.gauge, "concord_watches", ingress.http.watches.count, "Open watch streams.")
+    }
+
+    private mutating func addLoad(_ gateway: Gateway) {
         page.begin(.gauge, "concord_waits", "Requests that wait for a lock or for a change.")
         page.sample(gauges.lockWaits, [("kind", "lock")])
         page.sample(gauges.polls, [("kind", "poll")])
         page.begin(.gauge, "concord_queue_length", "Requests in each queue, or committed entries to apply.")
-        page.sample(clients.admission.queue.count, [("queue", "admission")])
+        page.sample(gateway.queuedCount, [("queue", "admission")])
         page.sample(gauges.writes, [("queue", "writes")])
         page.sample(gauges.reads, [("queue", "reads")])
         page.sample(gauges.keepAlives, [("queue", "keep_alives")])
         page.sample(gauges.unappliedEntries, [("queue", "apply")])
         page.begin(.gauge, "concord_buffered_bytes", "Unanswered requests, unsent responses and unapplied writes.")
-        page.sample(clients.buffered.requests, [("buffer", "requests")])
-        page.sample(clients.buffered.responses, [("buffer", "responses")])
+        page.sample(gateway.buffered.requests, [("buffer", "requests")])
+        page.sample(gateway.buffered.responses, [("buffer", "responses")])
         page.sample(gauges.writeBytes, [("buffer", "writes")])
         page.begin(.histogram, "concord_loop_turn_duration_seconds", "Time that the event loop works per turn.")
         page.sample(metrics.turns)
+        page.begin(.histogram, "concord_loop_turn_cpu_seconds", "CPU time that the event loop uses per turn.")
+        page.sample(metrics.turnWork)
+        page.add(
+            .gauge, "concord_loop_turn_cpu_max_seconds", Double(metrics.longestTurnWorkNanoseconds) / 1e9,
+            "The most CPU time that one turn has used.")
     }
 
     private mutating func addRaft(voters: Int) {
@@ -115,11 +98,11 @@ package struct MetricsPage {
             "Whether this member's state differs from that of the others.")
     }
 
-    private mutating func addMember() {
+    private mutating func addMember(isReady: Bool) {
         page.begin(.gauge, "concord_member_info", "This member's identity.")
         page.sample(
             1, [("name", status.name), ("build", ServerConfiguration.build), ("cluster_id", status.clusterText ?? "")])
-        flag("concord_ready", status.readiness == .ready, "Whether /readyz succeeds.")
+        flag("concord_ready", isReady, "Whether /readyz succeeds.")
         flag("concord_disk_full", metrics.isDiskFull, "Whether the disk has no space for the next log segment.")
         page.add(.gauge, "concord_feature_level", status.featureLevel, "The cluster's feature level.")
         page.add(.counter, "process_cpu_seconds_total", Double(SystemClock.processTimeNanoseconds()) / 1e9, "CPU time.")

@@ -231,8 +231,6 @@ package final class PeerNetwork {
 
     // MARK: Accepting
 
-    var acceptedCount: Int { inbound.count }
-
     package func accept(_ socket: consuming StreamSocket, now: UInt64) {
         guard inbound.count < ServerLimits.peerConnectionsMax else {
             complain("accepted", "peer_connections_exhausted", PeerNetwork.connectionFloodAdvice, now: now)

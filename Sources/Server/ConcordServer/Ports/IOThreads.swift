@@ -1,4 +1,3 @@
-internal import ConcordBytes
 internal import ConcordLinux
 internal import Synchronization
 
@@ -14,15 +13,18 @@ final class IOThreads {
 
     private final class Batch: @unchecked Sendable {
         /// A thread reads this only after claiming an index, so the loop may clear it once all are done.
-        var connections: [ClientConnection]
+        var connections: [StreamLink]
         let count: Int
         let work: Work
         let now: UInt64
         let claimed = Atomic(0)
         let finished = Atomic(0)
 
-        init(_ connections: [ClientConnection], _ work: Work, now: UInt64) {
-            (self.connections, count, self.work, self.now) = (connections, connections.count, work, now)
+        init(_ connections: [StreamLink], _ work: Work, now: UInt64) {
+            self.connections = connections
+            count = connections.count
+            self.work = work
+            self.now = now
         }
 
         /// - Returns: whether this thread finished the last connection.
@@ -35,11 +37,11 @@ final class IOThreads {
             }
         }
 
-        @inline(never) private func serve(_ connection: ClientConnection, scratch: borrowing ScratchBuffer) {
+        @inline(never) private func serve(_ connection: StreamLink, scratch: borrowing ScratchBuffer) {
             switch work {
-            case .receive: connection.receiveAhead(scratch: scratch, now: now)
+            case .receive: connection.receiveAhead(scratch: scratch)
             // The loop flushes the connection again, and then meets any failure itself.
-            case .send: _ = connection.flush(now: now)
+            case .send: _ = connection.send(now: now)
             }
         }
     }
@@ -68,7 +70,7 @@ final class IOThreads {
     }
 
     /// Does the work, unless there is too little of it to pay for waking a thread.
-    func run(_ work: Work, on connections: [ClientConnection], scratch: borrowing ScratchBuffer, now: UInt64) {
+    func run(_ work: Work, on connections: [StreamLink], scratch: borrowing ScratchBuffer, now: UInt64) {
         let helpers = connections.count / ServerLimits.connectionsPerIOThread - 1
         guard helpers > 0 else { return }
         let batch = Batch(connections, work, now: now)
@@ -80,25 +82,5 @@ final class IOThreads {
             if SystemClock.monotonicNanoseconds() > spinEnd { _ = done.wait() }
         }
         batch.connections = []
-    }
-}
-
-extension ClientConnections {
-    /// Reads ahead for the ready connections that wait for their next request. `handle` then parses the bytes.
-    func receiveInParallel(_ events: [ReadyDescriptor], scratch: borrowing ScratchBuffer, now: UInt64) {
-        guard let threads else { return }
-        let readers = events.compactMap { event -> ClientConnection? in
-            let token = Token(rawValue: event.token)
-            guard token.kind == .client, event.isReadable, let connection = connections[token.key] else { return nil }
-            return connection.isIdle && connection.mayReceiveAhead ? connection : nil
-        }
-        threads.run(.receive, on: readers, scratch: scratch, now: now)
-    }
-
-    /// Sends this turn's output. `flush` then finds it gone, and does the bookkeeping.
-    func sendInParallel(scratch: borrowing ScratchBuffer, now: UInt64) {
-        guard let threads else { return }
-        let writers = dirty.filter { !$0.output.isEmpty && !$0.isReadPaused }
-        threads.run(.send, on: writers, scratch: scratch, now: now)
     }
 }

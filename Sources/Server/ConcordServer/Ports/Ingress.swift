@@ -1,75 +1,85 @@
 internal import ConcordEndpoints
+internal import ConcordGateway
 internal import ConcordLinux
-internal import ConcordModel
-internal import ConcordRaft
-internal import ConcordReplica
-internal import ConcordState
 internal import ConcordZooKeeper
 
-extension Server {
-    /// Opens the ZooKeeper port if `--zookeeper-listen` was given.
-    static func zooKeeperServer(
-        _ configuration: ServerConfiguration, _ components: ServerLoop.Components
-    ) throws(StartFailure) -> ZooKeeperServer? {
-        guard case (var address, var settings)? = configuration.zooKeeper else { return nil }
-        let listener = try listener(address, kind: .zooKeeperListener, flag: "--zookeeper-listen", components.poller)
-        (address.port, settings.port, settings.build) = (listener.port, listener.port, ServerConfiguration.build)
-        components.log.info("zookeeper_listening", [("address", "\(address)")])
-        return ZooKeeperServer(
-            listener: listener, settings: settings, tls: components.tls.clients,
-            connectionsPerAddress: configuration.connectionsPerAddress, poller: components.poller)
-    }
-}
+/// Everything between the clients' sockets and the replica. This is the only place that lists the protocols.
+final class Ingress {
+    let gateway: Gateway
+    private(set) var ports: [any Port] = []
+    let http: HTTPFrontEnd<Endpoints>
+    let auditLog: AuditLog?
+    /// A front end without a port stays idle, and still has its metrics.
+    private var frontEnds: [any FrontEnd] = []
+    private var adminListener: Listener?
 
-extension ServerLoop {
-    /// Gives the front end the log, the audit log and the rate limits that it shares with HTTP.
-    func connect(_ frontEnd: ZooKeeperFrontEnd) {
-        clients.metrics.zooKeeper = frontEnd
-        frontEnd.report = { [unowned self] address, reason in
-            guard let repeated = throttle.admit("zookeeper \(reason)", now: now) else { return }
-            log.info(
-                "zookeeper_client_dropped",
-                [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
+    /// - Parameter listener: that of the client port, whose number the member needs before anything else.
+    init(
+        _ configuration: ServerConfiguration, _ gateway: Gateway, endpoints: Endpoints, on listener: Listener,
+        tls: ServerTLS.Port?, log: Logger
+    ) throws(StartFailure) {
+        self.gateway = gateway
+        http = HTTPFrontEnd(endpoints, gateway)
+        auditLog = try Server.openAuditLog(configuration.access, log: log)
+        gateway.isAuditing = auditLog != nil
+        gateway.metrics.slowMilliseconds = configuration.slowRequestMilliseconds
+        let threads = try Server.system { () throws(SystemError) in try IOThreads(count: configuration.ioThreads) }
+
+        func serve(_ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int) {
+            let limits = StreamPort.Limits(
+                connectionsMax: connectionsMax, connectionsPerAddress: configuration.connectionsPerAddress)
+            let port = StreamPort(name, frontEnd, on: listener, limits: limits, gateway, log: log)
+            port.tls = listener.isLocal ? nil : tls
+            port.threads = threads
+            ports.append(port)
         }
-        frontEnd.rateLimit = { [unowned self] principal in
-            clients.localMember.access.token(of: principal).flatMap {
-                clients.access.rates.delay(for: $0, isRenewal: false, now: now)
-            }
+
+        /// Returns the address with the port that the kernel has chosen.
+        func listen(_ address: ServerConfiguration.Address, flag: String) throws(StartFailure) -> (Listener, String) {
+            let opened = try Server.listener(address, kind: .port(ports.count), flag: flag, listener.poller)
+            var address = address
+            address.port = opened.port
+            return (opened, "\(address)")
         }
-        guard let audit = clients.access.audit else { return }
-        frontEnd.audit = { [unowned self] record in
-            let fields: [(StaticString, LogValue)] = [
-                ("address", .text(record.address)), ("method", .text("zookeeper \(record.operation)")),
-                ("path", .text(record.path)), ("result", .text(record.result)),
-            ]
-            audit.append(
-                LogLine.encode(
-                    wallMilliseconds: SystemClock.wallMilliseconds(), level: record.isDenial ? .warning : .info,
-                    event: "audit", fields: clients.auditFields(of: record.principal) + fields))
+
+        serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax)
+
+        let dns = DNSFrontEnd(zone: configuration.dns?.1, gateway)
+        if let address = configuration.dns?.0 {
+            let (opened, text) = try listen(address, flag: "--dns-listen")
+            let limits = StreamPort.Limits(connectionsMax: ServerLimits.dnsConnectionsMax, evictsIdle: true)
+            ports.append(StreamPort("dns", dns, on: opened, limits: limits, gateway, log: log))
+            ports.append(try DNSDatagramPort(dns, beside: opened, at: address, kind: .port(ports.count)))
+            log.info("dns_listening", [("address", .text(text))])
         }
+        frontEnds.append(dns)
+
+        var settings = configuration.zooKeeper?.1 ?? ZooKeeperSettings()
+        let opened = try configuration.zooKeeper.map { port throws(StartFailure) in
+            try listen(port.0, flag: "--zookeeper-listen")
+        }
+        settings.port = opened?.0.port ?? 0
+        settings.build = ServerConfiguration.build
+        let zooKeeper = ZooKeeperFrontEnd(settings: settings, gateway)
+        if let (opened, text) = opened {
+            serve("zookeeper", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax)
+            log.info("zookeeper_listening", [("address", .text(text))])
+        }
+        frontEnds.append(zooKeeper)
+
+        adminListener = try Server.openAdminSocket(configuration.access, kind: .port(ports.count), listener.poller)
+        if let adminListener { serve("admin", http, on: adminListener, connectionsMax: .max) }
     }
 
-    /// Lets the front end work on the current state. Call only between entries.
-    func advance(_ server: ZooKeeperServer) {
-        let status = clients.localMember.status
-        server.leaderlessSince = status.raftStatus.leader == nil ? server.leaderlessSince ?? now : nil
-        guard !server.frontEnd.isIdle else { return }
-        var (member, outageMilliseconds) = withReplica { replica in
-            let mode: ZooKeeperMember.Mode =
-                replica.isLeader
-                ? (replica.votersCount == 1 ? .standalone : .leader) : replica.isVoter ? .follower : .observer
-            let member = ZooKeeperMember(
-                state: replica.state, clusterClock: clients.localMember.access.clock,
-                mode: replica.hasLeader ? mode : nil)
-            return (member, replica.outageMilliseconds)
-        }
-        if status.agreement == .diverged {
-            member.refusal = "this member's state is being replaced"
-        } else if let since = server.leaderlessSince, now - since >= outageMilliseconds {
-            member.refusal = "this member has no leader"
-        }
-        member.awaitsFirstToken = clients.endpoints.settings.requiresTokens && !member.state.isAccessEnabled
-        // The turn's own time may be older than a request, if the process was paused in between.
-        server.frontEnd.advance(member, now: SystemClock.monotonicMilliseconds())
+    var streamPorts: [StreamPort] { ports.compactMap { $0 as? StreamPort } }
+
+    var nextDeadline: UInt64 { ports.reduce(gateway.nextDeadline) { min($0, $1.nextDeadline) } }
+
+    func renderMetrics(with render: @escaping () -> [UInt8]) { http.renderMetrics = render }
+
+    /// Removes the admin socket and writes out the audit log.
+    func close() {
+        adminListener?.close()
+        auditLog?.flush(milliseconds: 400)
     }
 }

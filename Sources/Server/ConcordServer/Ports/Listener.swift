@@ -1,15 +1,16 @@
-internal import ConcordLinux
+package import ConcordLinux
 
 /// A listening socket that survives running out of file descriptors.
-final class Listener {
+package final class Listener {
     private var socket: ListeningSocket?
     let token: Token
-    let port: UInt16
+    package let port: UInt16
     /// When accepting resumes after a pause, or `nil` if it is not paused.
     private(set) var resumesAt: UInt64?
-    private let number: Int32
+    package let number: Int32
     private let path: LocalSocketPath?
-    private let poller: Poller
+    let poller: Poller
+    private var throttle = LogThrottle(intervalMilliseconds: 10_000)
     /// A reserve descriptor. When descriptors run out, it is released briefly to accept and close a pending connection,
     /// so that the client does not hang.
     private var spare: Wakeup?
@@ -19,12 +20,14 @@ final class Listener {
     private static let reservedDescriptorsMax = 64
     private static let shortagePauseMilliseconds: UInt64 = 100
 
-    convenience init(_ address: SocketAddress, name: String, kind: Token.Kind, poller: Poller) throws(SystemError) {
+    package convenience init(_ address: SocketAddress, name: String, kind: Token.Kind, poller: Poller)
+        throws(SystemError)
+    {
         try self.init(try ListeningSocket(address, name: name), path: nil, kind: kind, poller: poller)
     }
 
-    convenience init(_ path: LocalSocketPath, poller: Poller) throws(SystemError) {
-        try self.init(try path.listen(), path: path, kind: .adminListener, poller: poller)
+    package convenience init(_ path: LocalSocketPath, kind: Token.Kind, poller: Poller) throws(SystemError) {
+        try self.init(try path.listen(), path: path, kind: kind, poller: poller)
     }
 
     private init(_ socket: consuming ListeningSocket, path: LocalSocketPath?, kind: Token.Kind, poller: Poller)
@@ -39,6 +42,9 @@ final class Listener {
         self.socket = consume socket
         self.poller = poller
     }
+
+    /// Whether this is a Unix socket.
+    var isLocal: Bool { path != nil }
 
     /// Closes the socket, so that new connections are refused.
     func close() {
@@ -61,8 +67,18 @@ final class Listener {
     }
 
     /// Accepts pending connections and passes each to `take`.
+    func acceptAll(now: UInt64, log: Logger, _ take: (consuming StreamSocket) -> Void) {
+        guard let error = acceptAll(now: now, take), throttle.admit("", now: now) != nil else { return }
+        log.warning(
+            "accept_failed",
+            [
+                ("reason", "\(error)"),
+                ("advice", "raise the limit of open files (ulimit -n), or find out who holds so many connections"),
+            ])
+    }
+
     /// - Returns: the error if accepting failed, typically for lack of descriptors or memory.
-    func acceptAll(now: UInt64, _ take: (consuming StreamSocket) -> Void) -> SystemError? {
+    private func acceptAll(now: UInt64, _ take: (consuming StreamSocket) -> Void) -> SystemError? {
         let ceiling = descriptorCeiling
         for _ in 0..<Listener.acceptsPerTurn {
             do throws(SystemError) {
@@ -87,7 +103,7 @@ final class Listener {
     private var descriptorCeiling: Int {
         let limit = ProcessEnvironment.descriptorLimit
         let reserve = min(Listener.reservedDescriptorsMax, limit / 4)
-        return limit - (token.kind == .peerListener || token.kind == .adminListener ? reserve / 2 : reserve)
+        return limit - (token.kind == .peerListener || isLocal ? reserve / 2 : reserve)
     }
 
     /// Resumes accepting once the pause is over.

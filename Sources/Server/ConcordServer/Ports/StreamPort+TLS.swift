@@ -1,52 +1,47 @@
-internal import ConcordAPI
-internal import ConcordBytes
-internal import ConcordEndpoints
-internal import ConcordHTTP
+internal import ConcordGateway
 internal import ConcordLinux
+internal import ConcordModel
 
-extension ClientConnections {
+extension StreamPort {
     /// Stops watching the connection until it is first in the queue.
-    func queueHandshake(of connection: ClientConnection) {
-        connection.isInHandshakeQueue = true
-        handshakes.add(connection.token.key, hasStarted: connection.socket.tls?.hasSentHello == true)
-        markDirty(connection)
+    func queueHandshake(of link: StreamLink) {
+        link.isInHandshakeQueue = true
+        handshakes.add(link.channel.key, hasStarted: link.socket.tls?.hasSentHello == true)
+        gateway.markDirty(link.channel)
+    }
+
+    /// Each port has its own budget, so that a flood on one cannot block another.
+    func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool) {
+        if !handshakes.isEmpty { HandshakeQueue.withinBudget { continueNextHandshake(scratch: scratch) } }
+        guard isReloaded else { return }
+        for link in links.elements where isDistrusted(link) { drop(link) }
     }
 
     /// - Returns: false if no connection was waiting.
-    func continueNextHandshake(scratch: borrowing ScratchBuffer, now: UInt64, log: Logger) -> Bool {
+    private func continueNextHandshake(scratch: borrowing ScratchBuffer) -> Bool {
         guard let key = handshakes.next() else { return false }
-        guard let connection = connections[key] else { return true }
-        connection.isInHandshakeQueue = false
-        if connection.receive(scratch: scratch, now: now) == nil || isDistrusted(connection) {
-            if let failure = connection.socket.tls?.failure, let repeated = tlsFailures.admit("\(failure)", now: now) {
-                log.info("tls_handshake_failed", [("reason", "\(failure)"), ("repeated", .number(repeated))])
+        guard let link = links[key] else { return true }
+        link.isInHandshakeQueue = false
+        guard link.receive(scratch: scratch) != nil, !isDistrusted(link) else {
+            let failure = link.socket.tls?.failure.map { "\($0)" }
+            if let failure, let repeated = throttle.admit(failure, now: gateway.now) {
+                log.info("tls_handshake_failed", [("reason", .text(failure)), ("repeated", .number(repeated))])
             }
-            drop(connection, now: now)
-        } else {
-            markRunnable(connection)
-            markDirty(connection)
+            drop(link, because: failure.map { "TLS: \($0)" })
+            return true
         }
+        link.channel.lacksTLS = tls?.isRequired == true && link.socket.tls?.stage == .plaintext
+        if let name = link.socket.tls?.peer?.name {
+            link.channel.certificate = Principal(certificate: Array(name.utf8))
+        }
+        gateway.markRunnable(link.channel)
+        gateway.markDirty(link.channel)
         return true
     }
 
-    /// Closes the connections whose client certificate has expired, or whose authority has been removed.
-    func closeDistrusted(now: UInt64) {
-        for connection in connections.elements where isDistrusted(connection) { drop(connection, now: now) }
-    }
-
-    private func isDistrusted(_ connection: ClientConnection) -> Bool {
-        guard let peer = connection.socket.tls?.peer, let tls else { return false }
+    /// Whether the client's certificate has expired, or its authority has been removed.
+    private func isDistrusted(_ link: StreamLink) -> Bool {
+        guard let peer = link.socket.tls?.peer, let tls else { return false }
         return peer.expiry < Certificate.now || !tls.source.current.hasAuthority(of: peer)
-    }
-
-    /// Refuses a request that should have been encrypted. Health checks are exempt, since many probes have no TLS.
-    /// - Returns: whether the request was refused.
-    func refusePlaintext(_ request: HTTPRequest, on connection: ClientConnection) -> Bool {
-        guard connection.socket.tls?.stage == .plaintext, tls?.isRequired == true, !Endpoints.isHealthCheck(request)
-        else { return false }
-        let problem = Problem(.invalidRequest, "this port requires TLS: use https:// instead of http://")
-        endpoints.write(problem, keepAlive: false, localMember: localMember, into: &connection.output)
-        connection.stage = .closing
-        return true
     }
 }

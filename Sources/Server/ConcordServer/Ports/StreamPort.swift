@@ -1,154 +1,251 @@
 internal import ConcordBytes
-internal import ConcordLinux
-internal import ConcordModel
-internal import ConcordReplica
-internal import ConcordZooKeeper
+package import ConcordGateway
+package import ConcordLinux
 
-/// The sockets of the ZooKeeper port, served by the event loop.
-final class ZooKeeperServer {
-    private final class Client {
-        let socket: StreamSocket
-        let address: String
-        let connection: ZooKeeperConnection
-        var interest = Interest.readable
+/// A listening socket and its connections, for any protocol. The port accepts, limits, secures, times out, reads and
+/// sends; its front end sees only channels.
+package final class StreamPort: Port {
+    package struct Limits {
+        /// A connection beyond this goes into the reserve, where it has time for one urgent request.
+        package var connectionsMax: Int
+        /// There is no limit by default, because all clients behind a proxy share one address.
+        package var connectionsPerAddress: Int?
+        /// Whether a connection beyond the limit takes the place of the one that would time out first instead.
+        var evictsIdle = false
 
-        init(_ socket: consuming StreamSocket, key: UInt64, address: String, now: UInt64) {
-            self.socket = socket
-            self.address = address
-            connection = ZooKeeperConnection(
-                key: key, address: address, randomBytes: SystemRandom.bytes(count: 16), now: now)
+        package init(connectionsMax: Int, connectionsPerAddress: Int? = nil, evictsIdle: Bool = false) {
+            self.connectionsMax = connectionsMax
+            self.connectionsPerAddress = connectionsPerAddress
+            self.evictsIdle = evictsIdle
         }
     }
 
-    let frontEnd: ZooKeeperFrontEnd
-    let listener: Listener
-    /// When the member last lost its leader; `nil` while it has one.
-    var leaderlessSince: UInt64?
-    private let poller: Poller
-    private let tls: ServerTLS.Port?
-    private let connectionsPerAddress: Int
-    private var clients = SlotMap<Client>()
+    /// The label of the port's metrics.
+    package let name: String
+    package var limits: Limits
+    /// Whether the clients have all rights.
+    package var isAdmin: Bool
+    let gateway: Gateway
+    let log: Logger
+    var tls: ServerTLS.Port?
+    var threads: IOThreads?
+    var handshakes = HandshakeQueue()
+    var throttle = LogThrottle(intervalMilliseconds: 10_000)
+    private(set) var links = SlotMap<StreamLink>()
+    private let frontEnd: any FrontEnd
+    private let listener: Listener
+    private let queues = ChannelQueues()
+    /// The number of connections from each address, without those in the reserve.
     private var addresses: [String: Int] = [:]
-    /// The time that TLS handshakes have taken in this turn.
-    private var handshakeNanoseconds: UInt64 = 0
+    /// The connections accepted beyond a limit, oldest first.
+    private var reserve: [StreamLink] = []
+    private var wheel: TimingWheel
 
-    init(
-        listener: Listener, settings: ZooKeeperSettings, tls: ServerTLS.Port?, connectionsPerAddress: Int?,
-        poller: Poller
+    package init(
+        _ name: String, _ frontEnd: any FrontEnd, on listener: Listener, limits: Limits, _ gateway: Gateway, log: Logger
     ) {
-        frontEnd = ZooKeeperFrontEnd(settings: settings, requestID: RequestID.init(zooKeeperNumber:))
-        (self.listener, self.poller, self.tls) = (listener, poller, tls)
-        self.connectionsPerAddress = connectionsPerAddress ?? .max
+        self.name = name
+        self.frontEnd = frontEnd
+        self.listener = listener
+        self.limits = limits
+        isAdmin = listener.isLocal
+        self.gateway = gateway
+        self.log = log
+        wheel = TimingWheel(now: gateway.now)
     }
 
-    var nextDeadline: UInt64 { min(frontEnd.nextDeadline, listener.resumesAt ?? .max) }
+    package var count: Int { links.count }
+    var hasRunnable: Bool { queues.runnableCount > 0 }
 
-    func accept(_ socket: consuming StreamSocket, now: UInt64) {
-        guard let address = socket.remoteHost?.description else { return }
-        guard clients.count < ZooKeeperLimits.connectionsMax, addresses[address, default: 0] < connectionsPerAddress
-        else {
-            return frontEnd.report(address, "there are too many connections")
-        }
-        let key = clients.reserve()
-        let token = Token(.zooKeeperConnection, key: key).rawValue
-        guard (try? poller.loop.watch(socket.number, token: token, interest: .readable)) != nil else {
-            return clients.remove(key)
-        }
-        let client = Client(socket, key: key, address: address, now: now)
-        clients.fill(key, with: client)
-        addresses[client.address, default: 0] += 1
-        frontEnd.add(client.connection)
+    var descriptorsMax: Int {
+        isAdmin ? 0 : limits.connectionsMax + (limits.evictsIdle ? 0 : ServerLimits.reserveConnectionsMax)
     }
 
-    func handle(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer) {
-        guard let client = clients[Token(rawValue: event.token).key] else { return }
-        if event.isReadable, client.connection.wantsInput {
-            guard receive(from: client, scratch: scratch) else { return drop(client) }
-        } else if event.isClosed {
-            return drop(client)
-        }
-        if event.isWritable { send(to: client) }
+    var nextDeadline: UInt64 {
+        if hasRunnable || !handshakes.isEmpty || !queues.dirty.isEmpty { return 0 }
+        return min(wheel.nextDeadline ?? .max, listener.resumesAt ?? .max)
     }
 
-    /// - Returns: false if the connection has failed.
-    private func receive(from client: Client, scratch: borrowing ScratchBuffer) -> Bool {
-        let (connection, isHandshaking) = (client.connection, client.socket.isHandshaking)
-        // A handshake that must wait is reported again by the next poll.
-        guard !isHandshaking || handshakeNanoseconds < ServerLimits.handshakeNanosecondsPerTurn else { return true }
-        let start = isHandshaking ? SystemClock.monotonicNanoseconds() : 0
-        let result = client.socket.receive(into: &connection.input, scratch: scratch)
-        if isHandshaking {
-            handshakeNanoseconds += SystemClock.monotonicNanoseconds() - start
-            connection.lacksTLS = tls?.isRequired == true && client.socket.tls?.stage == .plaintext
-            if let name = client.socket.tls?.peer?.name {
-                connection.certificate = .init(certificate: Array(name.utf8))
+    /// The admin socket stays open to the end, because an operator may need it most during a shutdown.
+    func stopListening() { if !isAdmin { listener.close() } }
+
+    // MARK: Accepting
+
+    package func acceptAll() { listener.acceptAll(now: gateway.now, log: log) { accept($0) } }
+
+    private func accept(_ socket: consuming StreamSocket) {
+        let address = socket.remoteHost?.description
+        let origin = Channel.Origin(address: address, isAdmin: isAdmin, excess: makeRoom(for: address))
+        let key = links.reserve()
+        guard (try? listener.poller.loop.watch(socket.number, token: token(key), interest: .readable)) != nil else {
+            return links.remove(key)
+        }
+        // Plaintext is let through, so that the front end can answer a health check and refuse the rest with a reason.
+        if let tls { socket.tls = TLSSession(accepting: tls.source.current, allowsPlaintext: true) }
+        let link = StreamLink(socket, gateway.open(frontEnd, key: key, from: origin, queues: queues), now: gateway.now)
+        links.fill(key, with: link)
+        if origin.excess != nil { reserve.append(link) } else if let address { addresses[address, default: 0] += 1 }
+        scheduleCheck(of: link)
+    }
+
+    /// Evicts an old connection where necessary, so that silent connections cannot keep a health check out.
+    /// - Returns: the limit that a new connection exceeds.
+    private func makeRoom(for address: String?) -> OverloadReason? {
+        let isFull = links.count - reserve.count >= limits.connectionsMax
+        if limits.evictsIdle {
+            if isFull, let oldest = links.elements.min(by: { deadline(of: $0) < deadline(of: $1) }) { drop(oldest) }
+            return nil
+        }
+        let isCrowded = address.map { addresses[$0, default: 0] >= limits.connectionsPerAddress ?? .max } ?? false
+        guard isFull || isCrowded else { return nil }
+        if reserve.count == ServerLimits.reserveConnectionsMax { timeOut(reserve[0]) }
+        return isFull ? .connections : .address
+    }
+
+    private func token(_ key: UInt64) -> UInt64 { listener.token.rawValue | key }
+
+    // MARK: Input
+
+    func receiveAhead(_ events: [ReadyDescriptor], scratch: borrowing ScratchBuffer) {
+        guard let threads else { return }
+        let readers = events.compactMap { event -> StreamLink? in
+            let token = Token(rawValue: event.token)
+            guard token.kind == listener.token.kind, event.isReadable, let link = links[token.key] else { return nil }
+            return link.mayReceiveAhead ? link : nil
+        }
+        threads.run(.receive, on: readers, scratch: scratch, now: gateway.now)
+    }
+
+    package func handle(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer) {
+        guard event.token != listener.token.rawValue else { return acceptAll() }
+        guard let link = links[Token(rawValue: event.token).key] else { return }
+        let channel = link.channel
+        if link.lingersSince != nil {
+            if link.receive(scratch: scratch) == nil { drop(link) }
+            return channel.input = ByteQueue()
+        }
+        guard channel.stage != .closed else { return }
+        let reads = link.interest.contains(.readable) || link.hasReceivedAhead
+        if event.isClosed && !reads { return drop(link) }
+        if link.socket.isHandshaking { return queueHandshake(of: link) }
+        if event.isReadable && reads {
+            // Under overload, pipelined requests stay in the kernel until the pending one is answered. One read and one
+            // send then serve them all.
+            channel.isReadPaused = gateway.isShedding && channel.isOccupied && !link.hasReceivedAhead
+            if !channel.isReadPaused { receive(on: link, scratch: scratch) }
+        }
+        gateway.markDirty(channel)
+    }
+
+    private func receive(on link: StreamLink, scratch: borrowing ScratchBuffer) {
+        var taken = 0
+        while taken < ServerLimits.receiveBytesPerTurn / 4 {
+            let count = link.receive(scratch: scratch)
+            if count == nil { link.channel.hasInputEnded = true }
+            // A short read means that the socket is drained.
+            guard link.channel.stage == .open, frontEnd.wake(link.channel), count == scratch.count else { return }
+            taken += scratch.count
+        }
+    }
+
+    package func runWaiting(scratch: borrowing ScratchBuffer, untilNanoseconds end: UInt64) {
+        for position in 0..<queues.runnableCount {
+            guard position == 0 || SystemClock.monotonicNanoseconds() <= end, let channel = queues.takeRunnable() else {
+                return
             }
-            if let failure = client.socket.tls?.failure { frontEnd.report(client.address, "TLS: \(failure)") }
-            if isDistrusted(client) { return false }
-        }
-        switch result {
-        case .failed: return false
-        case .blocked: return true
-        case .ended: connection.hasInputEnded = true
-        case .moved: break
-        }
-        frontEnd.wake(connection)
-        return true
-    }
-
-    /// Sends the output of this turn.
-    func flush() {
-        handshakeNanoseconds = 0
-        for connection in frontEnd.takeDirty() {
-            if let client = clients[connection.key] { send(to: client) }
-        }
-    }
-
-    private func send(to client: Client) {
-        let connection = client.connection
-        if !connection.output.isEmpty {
-            switch client.socket.send(from: &connection.output) {
-            case .failed, .ended: return drop(client)
-            case .moved: if connection.hasWaitingRequests { frontEnd.wake(connection) }
-            case .blocked: break
+            guard channel.stage == .open, let link = links[channel.key] else { continue }
+            if channel.isReadPaused, channel.input.isEmpty {
+                receive(on: link, scratch: scratch)
+            } else {
+                _ = frontEnd.wake(channel)
             }
+            channel.isReadPaused = channel.isReadPaused && gateway.isShedding && channel.isOccupied
+            gateway.markDirty(channel)
         }
-        guard connection.stage == .open || connection.stage == .closing && !connection.output.isEmpty else {
-            if connection.stage == .closing { client.socket.shutdownWrite() }
-            return drop(client)
+    }
+
+    // MARK: Output
+
+    package func flush(scratch: borrowing ScratchBuffer) {
+        let (dirty, now) = (queues.takeDirty(), gateway.now)
+        if let threads {
+            // The loop then finds the output gone, and does the bookkeeping.
+            let writers = dirty.compactMap { $0.output.isEmpty || $0.isReadPaused ? nil : links[$0.key] }
+            threads.run(.send, on: writers, scratch: scratch, now: now)
         }
-        var interest: Interest = connection.wantsInput ? .readable : []
-        if !connection.output.isEmpty { interest.insert(.writable) }
-        guard interest != client.interest else { return }
-        client.interest = interest
-        let token = Token(.zooKeeperConnection, key: connection.key).rawValue
-        if (try? poller.loop.change(client.socket.number, token: token, interest: interest)) == nil { drop(client) }
+        for channel in dirty {
+            guard let link = links[channel.key], link.lingersSince == nil else { continue }
+            // Output that is held back for the next turn must not run into the send timeout.
+            let mayWait = now < channel.lastSent + ServerLimits.sendMilliseconds / 2 && channel.stage == .open
+            if channel.isReadPaused && channel.isRunnable && mayWait && !gateway.isOutOfMemory { continue }
+            if channel.stage != .closed, link.send(now: now) {
+                gateway.didSend(on: channel)
+            } else {
+                gateway.close(channel)
+            }
+            if channel.stage == .closing, channel.output.isEmpty {
+                gateway.close(channel)
+                link.lingersSince = now
+                link.socket.shutdownWrite()
+            }
+            if channel.stage == .closed && link.lingersSince == nil || !updateInterest(of: link) { drop(link) }
+        }
     }
 
-    private func drop(_ client: Client) {
-        frontEnd.remove(client.connection)
-        clients.remove(client.connection.key)
-        addresses[client.address] = addresses[client.address].flatMap { $0 > 1 ? $0 - 1 : nil }
+    /// - Returns: false if the registration with epoll fails.
+    private func updateInterest(of link: StreamLink) -> Bool {
+        let wanted = link.wantedInterest
+        guard wanted != link.interest else { return true }
+        link.interest = wanted
+        return (try? listener.poller.loop.change(link.socket.number, token: token(link.channel.key), interest: wanted))
+            != nil
     }
 
-    /// Closes the connections whose client certificate has expired, or whose authority has been removed.
-    func closeDistrusted() {
-        for client in clients.elements where isDistrusted(client) { drop(client) }
+    // MARK: Timeouts
+
+    package func tick() {
+        listener.tick(now: gateway.now)
+        for key in wheel.advance(to: gateway.now) {
+            guard let link = links[key] else { continue }
+            if deadline(of: link) > gateway.now { scheduleCheck(of: link) } else { timeOut(link) }
+        }
     }
 
-    private func isDistrusted(_ client: Client) -> Bool {
-        guard let peer = client.socket.tls?.peer, let tls else { return false }
-        return peer.expiry < Certificate.now || !tls.source.current.hasAuthority(of: peer)
-    }
-}
-
-extension RequestID {
-    /// A request id embeds the slot of its client connection. No connection has this one.
-    private static var zooKeeperSlot: UInt64 { 1 << SlotMap<ClientConnection>.indexBits - 17 }
-
-    fileprivate init(zooKeeperNumber number: UInt64) {
-        self.init(number << SlotMap<ClientConnection>.indexBits | RequestID.zooKeeperSlot)
+    /// The time at which the connection ends unless the client makes progress.
+    private func deadline(of link: StreamLink) -> UInt64 {
+        if let since = link.lingersSince { return since + ServerLimits.lingerMilliseconds }
+        if link.channel.stage == .closed { return 0 }
+        if link.channel.origin.excess != nil { return link.openedAt + ServerLimits.reserveMilliseconds }
+        if link.socket.isHandshaking { return link.openedAt + ServerLimits.clientHandshakeMilliseconds }
+        let sendDeadline = link.channel.output.isEmpty ? .max : link.channel.lastSent + ServerLimits.sendMilliseconds
+        return min(sendDeadline, frontEnd.deadline(of: link.channel))
     }
 
-    var isFromZooKeeper: Bool { SlotMap<ClientConnection>.index(of: rawValue) == RequestID.zooKeeperSlot }
+    /// Checks at least once a second, because a deadline moves earlier when an idle connection starts a request.
+    private func scheduleCheck(of link: StreamLink) {
+        wheel.insert(link.channel.key, deadline: min(deadline(of: link), gateway.now + 1000))
+    }
+
+    private func timeOut(_ link: StreamLink) {
+        let channel = link.channel
+        guard channel.stage == .open else { return drop(link) }
+        frontEnd.timeOut(channel)
+        if channel.origin.excess != nil {
+            _ = link.send(now: gateway.now)
+        } else if channel.stage == .closing {
+            gateway.markDirty(channel)
+            return scheduleCheck(of: link)
+        }
+        drop(link)
+    }
+
+    func drop(_ link: StreamLink, because reason: String? = nil) {
+        gateway.close(link.channel, because: reason)
+        if link.channel.origin.excess != nil {
+            reserve.removeAll { $0 === link }
+        } else if let address = link.channel.origin.address, let count = addresses[address] {
+            addresses[address] = count > 1 ? count - 1 : nil
+        }
+        links.remove(link.channel.key)
+    }
 }

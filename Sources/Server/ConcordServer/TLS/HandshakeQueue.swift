@@ -1,3 +1,5 @@
+internal import ConcordLinux
+
 /// The connections that have TLS handshake messages to process.
 ///
 /// A handshake costs as much as a hundred requests. If each were handled in the order of the epoll events, a burst of
@@ -21,5 +23,11 @@ package struct HandshakeQueue {
 
     package mutating func next() -> UInt64? {
         (started.popFirst() ?? fresh.popFirst()).flatMap { keys.remove($0) }
+    }
+
+    /// Repeats `step` until it returns false or a port's time for handshakes in this turn is up.
+    static func withinBudget(_ step: () -> Bool) {
+        let end = SystemClock.monotonicNanoseconds() + ServerLimits.handshakeNanosecondsPerTurn
+        while step(), SystemClock.monotonicNanoseconds() < end {}
     }
 }

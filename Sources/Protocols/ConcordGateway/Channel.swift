@@ -1,0 +1,160 @@
+package import ConcordBytes
+package import ConcordModel
+
+/// A client's connection without its socket. A port fills `input` and drains `output`, and a front end does the reverse.
+package final class Channel {
+    package enum Stage: Sendable {
+        case open
+        /// No more input is read. The channel closes once its output is sent.
+        case closing
+        case closed
+    }
+
+    /// What a port knows about a connection when it accepts it.
+    package struct Origin: Sendable {
+        /// The client's IP address, if it has one.
+        package var address: String?
+        /// Whether the client has all rights, because it could open the admin socket.
+        package var isAdmin: Bool
+        /// The limit beyond which the connection was accepted. It lasts only long enough for one urgent request.
+        package var excess: OverloadReason?
+
+        package init(address: String?, isAdmin: Bool = false, excess: OverloadReason? = nil) {
+            self.address = address
+            self.isAdmin = isAdmin
+            self.excess = excess
+        }
+    }
+
+    /// The port's name for the connection.
+    package let key: UInt64
+    /// A small number that no other open channel has, for a `SlotTable`.
+    package let slot: Int
+    package let origin: Origin
+    package var input = ByteQueue()
+    package var output = ByteQueue()
+    package var stage = Stage.open
+
+    // The port sets these.
+
+    /// The name in the client's verified certificate, or anonymous.
+    package var certificate = Principal.anonymous
+    /// Whether the port requires TLS and the client does not use it.
+    package var lacksTLS = false
+    /// Whether the client has finished sending.
+    package var hasInputEnded = false
+    /// Whether input is left in the kernel because the member is overloaded and the channel is occupied.
+    package var isReadPaused = false
+    package var receivedBytes: UInt64 = 0
+    package var sentBytes: UInt64 = 0
+    package var lastSent: UInt64
+
+    // The front end sets these.
+
+    package var wantsInput = true
+    /// Whether further input would have to wait for a request that counts towards admission.
+    package var isOccupied = false
+    /// The memory that the front end holds for this client outside `input` and `output`.
+    package var held = BufferedBytes()
+    /// Exempts a download with limits of its own from being dropped as a slow reader.
+    package var isDownloading = false
+
+    // The gateway sets these.
+
+    /// Why the member, rather than the client or the front end, has closed the channel.
+    package internal(set) var closeReason: String?
+    package internal(set) var isRunnable = false
+    var isDirty = false
+    /// This channel's share of `Gateway.buffered`.
+    var accounted = BufferedBytes()
+    /// Since when every send has left output behind.
+    var unreadSince: UInt64?
+    /// A caller that had no rate limit in this version of the tokens.
+    var unlimited: (principal: Principal, version: UInt128)?
+    unowned let frontEnd: any FrontEnd
+    let queues: ChannelQueues
+
+    /// The output that follows `output`. While there is any, `output` holds at least `OverloadLimits.outputBytesMax`.
+    private var backlog: ArraySlice<ArraySlice<UInt8>> = []
+    private var backlogBytes = 0
+
+    init(key: UInt64, slot: Int, origin: Origin, frontEnd: any FrontEnd, queues: ChannelQueues, now: UInt64) {
+        self.key = key
+        self.slot = slot
+        self.origin = origin
+        self.frontEnd = frontEnd
+        self.queues = queues
+        lastSent = now
+    }
+
+    package var unsentBytes: Int { output.count + backlogBytes }
+
+    /// Whether the next response must wait. Otherwise it may be written to `output` directly.
+    package var isFull: Bool { output.count >= OverloadLimits.outputBytesMax }
+
+    /// Adds output of any size, also to a full channel. It is copied only as fast as the client reads it.
+    package func append(_ bytes: [UInt8]) {
+        guard !backlog.isEmpty || bytes.count > OverloadLimits.outputBytesMax else { return output.append(bytes) }
+        backlog.append(bytes[...])
+        backlogBytes += bytes.count
+        refillOutput()
+    }
+
+    func refillOutput() {
+        while !backlog.isEmpty, !isFull {
+            let piece = backlog[backlog.startIndex].prefix(OverloadLimits.outputBytesMax)
+            output.append(piece)
+            backlogBytes -= piece.count
+            backlog[backlog.startIndex].removeFirst(piece.count)
+            guard backlog[backlog.startIndex].isEmpty else { continue }
+            backlog[backlog.startIndex] = []
+            backlog = backlog.count == 1 ? [] : backlog.dropFirst()
+        }
+    }
+
+    /// Frees the buffers that are empty.
+    package func releaseBuffers() {
+        if output.isEmpty { output = ByteQueue() }
+        if input.isEmpty { input = ByteQueue() }
+    }
+
+    func discardBuffers() {
+        input = ByteQueue()
+        output = ByteQueue()
+        backlog = []
+        backlogBytes = 0
+        held = BufferedBytes()
+    }
+}
+
+/// The bytes that one channel, or all of them, hold in memory.
+package struct BufferedBytes: Sendable {
+    package var requests = 0
+    package var responses = 0
+}
+
+/// The channels that wait for their port.
+package final class ChannelQueues {
+    /// Those whose output, stage or wish for input may have changed.
+    package internal(set) var dirty: [Channel] = []
+    /// Those that have input left over from an earlier turn.
+    var runnable: ArraySlice<Channel> = []
+
+    package init() {}
+
+    package var runnableCount: Int { runnable.count }
+
+    package func takeDirty() -> [Channel] {
+        guard !dirty.isEmpty else { return [] }
+        defer { dirty = [] }
+        for channel in dirty { channel.isDirty = false }
+        return dirty
+    }
+
+    package func takeRunnable() -> Channel? {
+        guard let channel = runnable.popFirst() else { return nil }
+        if runnable.isEmpty { runnable = [] }
+        channel.isRunnable = false
+        return channel
+    }
+}

@@ -1,0 +1,153 @@
+package import ConcordModel
+package import ConcordReplica
+package import ConcordState
+
+/// The only way from a client to the replica. It owns what all protocols share: admission, read barriers, the memory
+/// budgets, rate limits and the audit log. See docs/decisions/0046.
+///
+/// Its driver calls `beginTurn`, passes input to the channels, and calls `serveQueue`, `prepare` and `feed`. After the
+/// replica's turn it calls `observe`, `deliver` and `advance`, sends the output, and takes `jobs` and `notices`.
+package final class Gateway {
+    /// The two facts that cannot be passed in once a turn. A test or a simulation makes them up.
+    package struct Environment {
+        package var nanoseconds: () -> UInt64
+        package var randomBytes: (_ count: Int) -> [UInt8]
+
+        package init(nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8]) {
+            self.nanoseconds = nanoseconds
+            self.randomBytes = randomBytes
+        }
+    }
+
+    private struct Registration {
+        unowned let frontEnd: any FrontEnd
+    }
+
+    package let environment: Environment
+    package var limits = OverloadLimits()
+    package var member: MemberView
+    /// The start of this turn, in milliseconds on the monotonic clock and on the wall clock.
+    package private(set) var now: UInt64
+    package private(set) var wallMilliseconds: UInt64 = 0
+    /// Whether `audit` has any effect, so that front ends can save the work of describing requests.
+    package var isAuditing = false
+    package var metrics = GatewayMetrics()
+
+    /// What `feed` gives to the replica.
+    package var requests: [ReplicaRequest] = []
+    var abandoned: [RequestID] = []
+    package var jobs: [Job] = []
+    package var notices: [GatewayNotice] = []
+
+    var tickets = TicketTable()
+    var admission = Admission()
+    var barriers = Barriers()
+    var channels = SlotTable<Channel>()
+    var channelSlots = SlotAllocator()
+    package internal(set) var buffered = BufferedBytes()
+    private var rates = TokenRates()
+    private var registrations: [Registration] = []
+    private var nextScan: UInt64 = 0
+
+    package init(member: MemberView, environment: Environment, now: UInt64) {
+        self.member = member
+        self.environment = environment
+        self.now = now
+    }
+
+    /// The caller must keep the front end alive for as long as it uses the gateway.
+    package func add(_ frontEnd: any FrontEnd) { registrations.append(Registration(frontEnd: frontEnd)) }
+
+    // MARK: A turn
+
+    package var nextDeadline: UInt64 {
+        if !requests.isEmpty || !abandoned.isEmpty || barriers.isWanted { return 0 }
+        if admission.queuedCount > 0, admission.hasCapacity(limits) { return 0 }
+        var deadline = needsScan ? nextScan : .max
+        for registration in registrations { deadline = min(deadline, registration.frontEnd.nextDeadline) }
+        return deadline
+    }
+
+    package var isWatching: Bool { registrations.contains { $0.frontEnd.isWatching } }
+    package var isBusy: Bool { registrations.contains { $0.frontEnd.isBusy } }
+    private var needsScan: Bool { admission.queuedCount > 0 || exceedsResponseBytes }
+
+    package func beginTurn(now: UInt64, wallMilliseconds: UInt64) {
+        self.now = now
+        self.wallMilliseconds = wallMilliseconds
+        guard needsScan, now >= nextScan else { return }
+        nextScan = now + OverloadLimits.scanMilliseconds
+        refuseOverdueRequests()
+        dropSlowReaders()
+    }
+
+    package func prepare(_ state: StateMachine) {
+        for registration in registrations { registration.frontEnd.prepare(state) }
+        submitBarrier()
+    }
+
+    package func feed(_ replica: inout Replica) {
+        for request in abandoned { replica.step(.abandon(request)) }
+        abandoned.removeAll(keepingCapacity: true)
+        for request in requests { replica.step(.request(request)) }
+        requests.removeAll(keepingCapacity: true)
+    }
+
+    package func observe(_ replica: Replica, _ changes: ChangedSubjects?) {
+        member.refresh(replica, now: now)
+        for registration in registrations { registration.frontEnd.observe(changes) }
+    }
+
+    package func advance(_ state: StateMachine) {
+        for registration in registrations { registration.frontEnd.advance(state) }
+    }
+
+    package func stop(_ phase: StopPhase) {
+        for registration in registrations { registration.frontEnd.stop(phase) }
+    }
+
+    package func writeMetrics(to page: inout MetricsText) {
+        for registration in registrations { registration.frontEnd.writeMetrics(to: &page) }
+        metrics.write(to: &page)
+    }
+
+    // MARK: Work for another thread
+
+    /// Runs `work` beside the event loop, and then `finish` in a later turn. Jobs finish in the order of these calls.
+    package func offload<Result: Sendable>(
+        _ work: @escaping @Sendable () -> Result, then finish: @escaping (Result) -> Void
+    ) {
+        jobs.append(Job(work, then: finish))
+    }
+
+    /// Frees a value on the worker. A copy of the state may be the last owner of very many nodes.
+    package func discard(_ value: some Sendable) {
+        offload({ withExtendedLifetime(value) {} }, then: { _ in })
+    }
+
+    // MARK: Callers
+
+    /// Returns the caller's token if the audit log or a rate limit needs it. Rights do not depend on this.
+    package func trackedToken(of principal: Principal, on channel: Channel) -> AccessToken? {
+        guard !principal.bytes.isEmpty else { return nil }
+        let version = member.access.version
+        if !isAuditing, let known = channel.unlimited, known == (principal, version) { return nil }
+        let token = member.access.token(of: principal)
+        if token?.requestsPerSecond == 0 { channel.unlimited = (principal, version) }
+        return token
+    }
+
+    /// Counts a request towards the rate limit of its token, which all ports share.
+    /// - Returns: `nil` if the request may proceed, or the milliseconds until one may.
+    package func delay(for token: AccessToken, isRenewal: Bool) -> UInt64? {
+        rates.delay(for: token, isRenewal: isRenewal, now: now)
+    }
+
+    package func audit(_ entry: AuditEntry) {
+        guard isAuditing else { return }
+        var entry = entry
+        // This member may have learned of the token only while the request waited.
+        entry.tokenID = entry.tokenID ?? member.access.token(of: entry.principal)?.id
+        notices.append(.audit(entry))
+    }
+}

@@ -1,0 +1,53 @@
+package import ConcordModel
+
+/// The subject and options of one watch, and its protocol's wire format. Equal encoders share their output.
+///
+/// Every result is complete on its own, so that the output of several watches can be mixed on one channel.
+package protocol WatchEncoder: Equatable, Sendable {
+    /// The state of a lock or a service, parsed once for all encoders that watch it.
+    associatedtype State
+
+    var subject: WatchSubject { get }
+    var content: WatchContent { get }
+    /// How long the stream may be idle before a progress notification is sent.
+    var progressMilliseconds: UInt64 { get }
+
+    static func parse(_ answer: QueryResult) -> State
+    func encode(_ state: State, at revision: Revision) -> [UInt8]
+    /// Encodes the events of whole revisions, in parts of up to about 1 MiB.
+    func encode(_ events: [Event]) -> [[UInt8]]
+    func encode(_ notice: WatchNotice) -> [UInt8]
+}
+
+package enum WatchContent: Equatable, Sendable {
+    /// Sends every change, in order.
+    case events(withValues: Bool)
+    /// Sends the current state after a change. Intermediate states may be skipped.
+    case state(Query)
+}
+
+/// What a stream carries besides events and states. For a topic, `next` is the offset at which to continue.
+package enum WatchNotice: Sendable {
+    case initial([Node])
+    case synced(Revision)
+    case messages([PublishedMessage])
+    case progress(Revision, next: UInt64?)
+    case noLeader
+    case end(WatchEnd, Revision, next: UInt64?)
+}
+
+package enum WatchEnd: String, Sendable {
+    case compacted, diverged, forbidden, stopping, deleted
+}
+
+package enum WatchLimits {
+    /// The maximum number of events, messages or nodes of the initial listing that one step sends to a watcher.
+    static let eventsPerStep = 500
+    /// The retry delay when a read barrier has not yet confirmed watch progress.
+    static let progressRetryMilliseconds: UInt64 = 50
+    /// The total size of the events that watchers may keep beyond compaction, and again of those that the worker has
+    /// encoded for them. It equals the default history size.
+    package static let capturedBytesMax = 256 << 20
+    /// A job stops after this much output, and leaves its other watchers to the next one.
+    static let jobBytes = 32 << 20
+}

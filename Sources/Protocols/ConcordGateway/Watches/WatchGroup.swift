@@ -1,0 +1,128 @@
+import ConcordModel
+import ConcordState
+
+/// Watch output that is encoded once and shared by all watchers of a group that are at the same revision.
+final class WatchBatch {
+    /// The revision at which the batch starts (exclusive).
+    let after: Revision
+    /// The revision at which the batch ends (inclusive). For a state, it is `nil` until a job has copied one.
+    var through: Revision?
+    /// `nil` until the worker has encoded them.
+    var parts: [[UInt8]]?
+    private var budget: BatchBudget?
+
+    init(after: Revision, through: Revision?, parts: [[UInt8]]? = nil) {
+        self.after = after
+        self.through = through
+        self.parts = parts
+    }
+
+    deinit { budget?.usedBytes -= bytesCount }
+
+    private var bytesCount: Int { parts?.reduce(0) { $0 + $1.count } ?? 0 }
+
+    /// Counts an encoded batch against `budget` until it is released.
+    func charge(to budget: BatchBudget) {
+        guard self.budget == nil, parts != nil else { return }
+        self.budget = budget
+        budget.usedBytes += bytesCount
+    }
+}
+
+/// The memory of batches that slow watchers can keep from being released.
+package final class BatchBudget {
+    package var usedBytes = 0
+
+    var isExhausted: Bool { usedBytes >= WatchLimits.capturedBytesMax }
+}
+
+/// The streams that watch the same subject with the same options.
+final class WatchGroup<Encoder: WatchEncoder> {
+    let encoder: Encoder
+    let subject: WatchSubject
+    let content: WatchContent
+    private(set) var streams: [WatchStream<Encoder>] = []
+    /// The subject has not changed after this revision.
+    var changedAt: Revision
+    /// The most recent batch, cached because most watchers are at the same revision.
+    private var latest: WatchBatch?
+    private var latestMessages: MessageBatch?
+
+    init(_ encoder: Encoder, revision: Revision) {
+        self.encoder = encoder
+        subject = encoder.subject
+        content = encoder.content
+        changedAt = revision
+    }
+
+    var sendsState: Bool { if case .state = content { true } else { false } }
+
+    func append(_ stream: WatchStream<Encoder>) { streams.append(stream) }
+
+    func remove(_ stream: WatchStream<Encoder>) {
+        guard let position = streams.lastIndex(where: { $0 === stream }) else { return }
+        streams.swapAt(position, streams.count - 1)
+        streams.removeLast()
+    }
+
+    /// Returns the changes after `revision`. If they are too large for a turn, a job fills in the batch later.
+    /// - Parameter isWhole: whether to return all changes, ignoring the limits of a step.
+    /// - Returns: `nil` if the revision has been compacted.
+    func batch(after revision: Revision, _ state: StateMachine, isWhole: Bool, _ jobs: WatchJobs<Encoder>)
+        -> WatchBatch?
+    {
+        if let cached = cachedBatch(after: revision, state, isWhole: isWhole) { return cached }
+        guard case .events(let withValues) = content else {
+            latest = jobs.encodeState(for: self)
+            return latest
+        }
+        guard revision < state.revision else { return WatchBatch(after: revision, through: revision, parts: []) }
+        guard revision.next >= state.historyFloor else { return nil }
+        if let large = state.largeRevision(after: revision) {
+            latest = jobs.encodeEvents(for: self, after: revision, through: large, state)
+            return latest
+        }
+        let (events, through) = state.events(
+            of: subject, after: revision, limit: isWhole ? .max : WatchLimits.eventsPerStep,
+            bytesMax: isWhole || !withValues ? .max : OverloadLimits.streamOutputBytes)
+        let bytes = events.reduce(0) {
+            $0 + OverloadLimits.itemBytes + $1.key.bytes.count + (withValues ? $1.value?.count ?? 0 : 0)
+        }
+        latest =
+            bytes > OverloadLimits.inlineBytesMax
+            ? jobs.encodeEvents(for: self, after: revision, through: through, state)
+            : WatchBatch(after: revision, through: through, parts: encoder.encode(events))
+        return latest
+    }
+
+    /// Returns the most recent batch if it serves a watcher at `revision`.
+    func cachedBatch(after revision: Revision, _ state: StateMachine, isWhole: Bool) -> WatchBatch? {
+        guard let latest else { return nil }
+        let through = latest.through ?? state.revision
+        let isCurrent = through == state.revision
+        // A state does not depend on the watcher's previous revision, so all watchers can share it.
+        if sendsState { return isCurrent ? latest : nil }
+        // An older batch must at least advance the watcher, which would otherwise ask for it forever.
+        return latest.after == revision && (isCurrent || !isWhole && through > revision) ? latest : nil
+    }
+
+    /// Returns the messages of the watched topic from `offset` on.
+    func messages(from offset: UInt64, _ state: StateMachine) -> MessageBatch {
+        if let latestMessages, latestMessages.from == offset, latestMessages.revision == state.revision {
+            return latestMessages
+        }
+        let batch = MessageBatch(for: encoder, from: offset, state)
+        latestMessages = batch
+        return batch
+    }
+
+    var hasBatch: Bool { latest != nil || latestMessages != nil }
+
+    /// Releases the cached batch, unless further watchers can still join it before it is encoded.
+    /// - Returns: whether the group is now without one.
+    func forgetBatch() -> Bool {
+        latestMessages = nil
+        if latest?.parts != nil { latest = nil }
+        return latest == nil
+    }
+}

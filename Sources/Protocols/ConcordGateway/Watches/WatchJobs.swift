@@ -1,0 +1,118 @@
+import ConcordModel
+import ConcordState
+
+/// Encodes on the worker thread what could be too large for a turn: the state of a lock or a service, and large
+/// revisions.
+///
+/// One job of each kind runs at a time. It serves all groups that wait for the same thing, so a list is parsed once
+/// for all filters, and a revision is scanned once for all subjects.
+final class WatchJobs<Encoder: WatchEncoder> {
+    private typealias Order = (group: WatchGroup<Encoder>, batch: WatchBatch)
+
+    /// The groups that wait for the same revisions. The copy of the state keeps these from being compacted.
+    private struct Round {
+        let state: StateMachine
+        let after: Revision
+        let through: Revision
+        var orders: [Order] = []
+    }
+
+    /// The groups whose batches were completed since the hub last looked.
+    var completed: [WatchGroup<Encoder>] = []
+    private let gateway: Gateway
+    private let budget = BatchBudget()
+    private var stateOrders: [Order] = []
+    private var rounds: [Round] = []
+    private var isEncodingStates = false
+    private var isEncodingEvents = false
+
+    init(_ gateway: Gateway) { self.gateway = gateway }
+
+    /// Whether `start` would begin a job.
+    var hasWork: Bool { mayEncodeStates || mayEncodeEvents }
+    private var mayEncodeStates: Bool { !stateOrders.isEmpty && !isEncodingStates }
+    private var mayEncodeEvents: Bool { !rounds.isEmpty && !isEncodingEvents && !budget.isExhausted }
+
+    /// Returns a batch that gets the state as it is when its job starts.
+    func encodeState(for group: WatchGroup<Encoder>) -> WatchBatch {
+        let batch = WatchBatch(after: .zero, through: nil)
+        stateOrders.append((group, batch))
+        return batch
+    }
+
+    func encodeEvents(for group: WatchGroup<Encoder>, after: Revision, through: Revision, _ state: StateMachine)
+        -> WatchBatch
+    {
+        let batch = WatchBatch(after: after, through: through)
+        let known = rounds.lastIndex { $0.after == after && $0.through == through }
+        if known == nil { rounds.append(Round(state: state, after: after, through: through)) }
+        rounds[known ?? rounds.count - 1].orders.append((group, batch))
+        return batch
+    }
+
+    func start(_ state: StateMachine) {
+        if mayEncodeStates { startStates(state) }
+        if mayEncodeEvents { startEvents() }
+    }
+
+    private func startStates(_ state: StateMachine) {
+        // The groups of one subject must be neighbours. Those that have waited longest still come first.
+        var places: [WatchSubject: Int] = [:]
+        for order in stateOrders where places[order.group.subject] == nil { places[order.group.subject] = places.count }
+        let orders = stateOrders.sorted { places[$0.group.subject] ?? 0 < places[$1.group.subject] ?? 0 }
+        for order in orders { order.batch.through = state.revision }
+        stateOrders = []
+        isEncodingStates = true
+        let encoders = orders.map(\.group.encoder)
+        gateway.offload {
+            var parsed: (query: Query, state: Encoder.State)?
+            return WatchJobs.encode(encoders) { encoder in
+                guard case .state(let query) = encoder.content else { return [] }
+                if parsed?.query != query { parsed = (query, Encoder.parse(state.answer(query))) }
+                return parsed.map { [encoder.encode($0.state, at: state.revision)] } ?? []
+            }
+        } then: { [self] results in
+            isEncodingStates = false
+            let rest = complete(orders, with: results)
+            for order in rest { order.batch.through = nil }
+            stateOrders = rest + stateOrders
+        }
+    }
+
+    private func startEvents() {
+        let round = rounds[0]
+        let (state, after, through) = (round.state, round.after, round.through)
+        let (orders, encoders) = (round.orders, round.orders.map(\.group.encoder))
+        rounds[0].orders = []
+        isEncodingEvents = true
+        gateway.offload {
+            let events = state.events(of: Set(encoders.map(\.subject)), after: after, through: through)
+            return WatchJobs.encode(encoders) { $0.encode(events[$0.subject] ?? []) }
+        } then: { [self] results in
+            isEncodingEvents = false
+            rounds[0].orders = complete(orders, with: results) + rounds[0].orders
+            for order in orders { order.batch.charge(to: budget) }
+            if rounds[0].orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
+        }
+    }
+
+    /// Encodes for one group after another until the output is large enough.
+    private static func encode(_ encoders: [Encoder], _ encode: (Encoder) -> [[UInt8]]) -> [[[UInt8]]] {
+        var (results, bytes) = ([[[UInt8]]](), 0)
+        for encoder in encoders where bytes < WatchLimits.jobBytes {
+            let parts = encode(encoder)
+            bytes += parts.reduce(0) { $0 + $1.count }
+            results.append(parts)
+        }
+        return results
+    }
+
+    /// - Returns: the orders that the job has left, and that somebody may still wait for.
+    private func complete(_ orders: [Order], with results: [[[UInt8]]]) -> [Order] {
+        for (order, parts) in zip(orders, results) {
+            order.batch.parts = parts
+            completed.append(order.group)
+        }
+        return orders.dropFirst(results.count).filter { !$0.group.streams.isEmpty }
+    }
+}

@@ -1,0 +1,104 @@
+import ConcordBytes
+import ConcordModel
+import ConcordState
+
+/// Answers one read or `multiRead` from a state. It touches nothing else, so it can run on the worker thread.
+struct ZNodeReader {
+    let caller: ZNodeCaller
+    /// The work done so far, in units of a plain read.
+    private(set) var work = 0
+    /// The reads that the caller was not allowed.
+    private(set) var denials: [(code: OpCode, path: [UInt8])] = []
+
+    init(caller: ZNodeCaller) { self.caller = caller }
+
+    /// Returns whether answering could take longer than a turn.
+    static func isLarge(_ request: Request, in state: StateMachine) -> Bool {
+        func work(_ code: OpCode, _ path: [UInt8]) -> Int {
+            guard let node = state.znode(Key(znodePath: path)) else { return 1 }
+            return 1 + (code.listsChildren ? Int(node.stat.childrenCount) / 2 : (node.value?.count ?? 0) / 1024)
+        }
+        switch request {
+        case .read(.getAllChildrenNumber, _, _): return state.nodesCount > 100 * ZooKeeperLimits.workPerTurn
+        case .read(let code, let path, _): return code.listsChildren && work(code, path) > ZooKeeperLimits.workPerTurn
+        case .multiRead(let reads): return reads.reduce(0) { $0 + work($1.code, $1.path) } > ZooKeeperLimits.workPerTurn
+        default: return false
+        }
+    }
+
+    /// Returns the node if the caller may read it in this way.
+    static func node(_ key: Key, for code: OpCode, as caller: ZNodeCaller, in state: StateMachine)
+        throws(ZooKeeperError) -> ZNode
+    {
+        try state.znode(key, needing: code == .exists ? [] : code == .getACL ? [.read, .admin] : .read, as: caller)
+    }
+
+    /// Writes the body of the reply.
+    mutating func answer(_ request: Request, from state: StateMachine, into writer: inout ByteWriter)
+        throws(ZooKeeperError)
+    {
+        if case .refused(let error, _) = request { throw error }
+        if case .read(let code, let path, _) = request { return try read(code, path, from: state, into: &writer) }
+        guard case .multiRead(let reads) = request else { return }
+        let limit = writer.count + ZooKeeperLimits.multiReadBytesMax
+        for (code, path) in reads {
+            let start = writer.count
+            work += 1
+            do throws(ZooKeeperError) {
+                guard start < limit, work < ZooKeeperLimits.multiReadWorkMax else { throw .quotaExceeded }
+                writer.writeMultiHeader(code)
+                try read(code, path, from: state, into: &writer)
+            } catch {
+                writer.bytes.removeLast(writer.count - start)
+                writer.writeMultiError(error)
+            }
+        }
+        writer.writeMultiEnd()
+    }
+
+    private mutating func read(_ code: OpCode, _ path: [UInt8], from state: StateMachine, into writer: inout ByteWriter)
+        throws(ZooKeeperError)
+    {
+        if code == .exists, path.contains(0) { throw .badArguments }
+        let key = Key(znodePath: path)
+        let node: ZNode
+        do {
+            node = try ZNodeReader.node(key, for: code, as: caller, in: state)
+        } catch {
+            if error == .noAuth { denials.append((code, path)) }
+            throw error
+        }
+        switch code {
+        case .getChildren, .getChildren2:
+            let limit = writer.count + ZooKeeperLimits.listingBytesMax
+            writer.writeInt(Int32(clamping: node.stat.childrenCount))
+            state.forEachChildName(of: key) { if writer.count <= limit { writer.writeBuffer($0) } }
+            work += Int(node.stat.childrenCount) / 8
+            guard writer.count <= limit else { throw .quotaExceeded }
+        case .getData: writer.writeBuffer(node.value)
+        case .getACL: write(node.acl, masksDigests: !state.grants(node.acl, .admin, on: key, to: caller), into: &writer)
+        case .getAllChildrenNumber:
+            let count = state.descendantsCount(of: key)
+            writer.writeInt(Int32(clamping: count))
+            work += Int(count) / 1000
+        default: break
+        }
+        if code != .getChildren, code != .getAllChildrenNumber { writer.writeStat(node.stat) }
+    }
+
+    private func write(_ acl: ACL, masksDigests: Bool, into writer: inout ByteWriter) {
+        let entries = acl.entries
+        writer.writeInt(Int32(entries.count))
+        for entry in entries {
+            let identity = entry.identity
+            writer.writeInt(Int32(bitPattern: entry.permissions.rawValue))
+            writer.writeBuffer(ArraySlice(identity.scheme.name.utf8))
+            let isMasked = masksDigests && identity.scheme == .digest
+            writer.writeBuffer(isMasked ? DigestCredentials(identity.id).user + ":x".utf8 : identity.id[...])
+        }
+    }
+}
+
+extension OpCode {
+    var listsChildren: Bool { self == .getChildren || self == .getChildren2 }
+}

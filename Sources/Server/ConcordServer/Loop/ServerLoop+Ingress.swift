@@ -1,0 +1,40 @@
+internal import ConcordGateway
+internal import ConcordLinux
+
+extension ServerLoop {
+    /// Logs what the gateway has to say, and passes its jobs to the worker.
+    func drainGateway() {
+        if !gateway.jobs.isEmpty {
+            clientWorker.add(gateway.jobs)
+            gateway.jobs = []
+        }
+        guard !gateway.notices.isEmpty else { return }
+        for notice in gateway.notices { report(notice) }
+        gateway.notices = []
+    }
+
+    private func report(_ notice: GatewayNotice) {
+        switch notice {
+        case .audit(let entry): ingress.auditLog?.append(entry)
+        case .slowRequest(let request):
+            let result: (StaticString, LogValue) =
+                request.status.map { ("status", .number(UInt64($0))) } ?? ("result", .text(request.result ?? ""))
+            log.warning(
+                "slow_request",
+                [
+                    ("method", .text(request.method)), ("path", .text(request.path)), result,
+                    ("milliseconds", .number(request.milliseconds)), ("queued_ms", .number(request.queuedMilliseconds)),
+                    ("client", .text(request.address ?? "")), ("repeated", .number(request.repeatedCount)),
+                ])
+        case .clientDropped(let event, let address, let reason):
+            guard let repeated = throttle.admit("\(event) \(reason)", now: now) else { return }
+            log.info(event, [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
+        case .backupEnded(let bytes, let milliseconds, let abortReason):
+            let fields: [(StaticString, LogValue)] = [
+                ("bytes", .number(bytes)), ("milliseconds", .number(milliseconds)),
+            ]
+            guard let abortReason else { return log.info("backup_sent", fields) }
+            log.warning("backup_cut", fields + [("reason", .text(abortReason))])
+        }
+    }
+}

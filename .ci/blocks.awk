@@ -1,4 +1,6 @@
 # Prints the names of a page's blocks of commands, in order. Fails on an sh block that has no name.
+# The line <!-- checked from PAGE: NAME... --> stands for blocks of a page in the same folder, printed as PAGE:NAME.
+/^<!-- checked from [^ ]*: .* -->$/ { for (i = 5; i < NF; i++) print $4 $i; next }
 /^<!-- checked: .* -->$/ { name = $3; next }
 /^```/ {
     if (!inside && $0 == "```sh") {

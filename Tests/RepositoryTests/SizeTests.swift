@@ -1,6 +1,9 @@
 import Testing
 
 /// Limits the length of files, functions and each program's main.swift.
+///
+/// A `switch` without `default` grows with its enum, and splitting it would lose the compiler's check that every case
+/// is handled. Only its longest case therefore counts towards the length of a function.
 @Suite struct SizeTests {
     static let fileLinesMax = 400
     static let functionLinesMax = 70
@@ -28,6 +31,33 @@ import Testing
         }
         #expect(SizeTests.findings(function(lines: 70)).isEmpty)
         #expect(SizeTests.findings(function(lines: 71)) == [Finding("Sources/A/a.swift", line: 2, "71 lines in long")])
+    }
+
+    @Test func `only the longest case of an exhaustive switch counts`() {
+        let cases = String(repeating: "case .a: a()\n", count: 100)
+        func statements(_ count: Int) -> String { String(repeating: "a()\n", count: count) }
+        #expect(messages("switch a {\n\(cases)}\n").isEmpty)
+        #expect(messages("switch a {\n\(cases)}\n" + statements(65)).isEmpty)
+        #expect(messages("switch a {\n\(cases)}\n" + statements(66)) == ["71 lines in long"])
+        #expect(messages("switch a {\n\(cases)case .b:\n\(statements(65))}\n").isEmpty)
+        #expect(messages("switch a {\ncase .b:\n\(statements(66))\(cases)}\n") == ["71 lines in long"])
+        #expect(messages("let b =\nswitch a.map({ $0 }) {\n\(cases)}\nswitch b {\n\(cases)}\n").isEmpty)
+    }
+
+    @Test func `a switch with a default counts in full`() {
+        let cases = String(repeating: "case .a: a()\n", count: 100)
+        #expect(messages("switch a {\n\(cases)default: break\n}\n") == ["105 lines in long"])
+        #expect(messages("switch a {\n\(cases)case _: break\n}\n") == ["105 lines in long"])
+        #expect(messages("switch a {\n\(cases)@unknown default: break\n}\n").isEmpty)
+        #expect(messages("switch a {\n\(cases)case .b: b[0,\ndefault: 0] += 1\n}\n").isEmpty)
+    }
+
+    @Test func `a nested switch is judged by its own cases`() {
+        let cases = String(repeating: "case .a: a()\n", count: 100)
+        #expect(messages("switch a {\n\(cases)case .b:\nswitch b {\ndefault: break\n}\n}\n").isEmpty)
+        #expect(messages("switch a {\ndefault:\nswitch b {\n\(cases)}\n}\n").isEmpty)
+        #expect(messages("switch a {\ncase .b:\nswitch b {\n\(cases)}\n}\n").isEmpty)
+        #expect(messages("switch a {\ncase .b:\nswitch b {\n\(cases)default: break\n}\n}\n") == ["108 lines in long"])
     }
 
     @Test func `function bodies are located and measured`() {
@@ -58,6 +88,10 @@ import Testing
         #expect(found.map(\.line) == [6, 9, 14, 17, 18])
     }
 
+    private func messages(_ body: String) -> [String] {
+        SizeTests.findings(SourceText(path: "Sources/A/a.swift", text: "func long() {\n\(body)}\n")).map(\.message)
+    }
+
     static func findings(_ file: SourceText) -> [Finding] {
         var findings: [Finding] = []
         let count = file.lines.last == "" ? file.lines.count - 1 : file.lines.count
@@ -74,8 +108,11 @@ import Testing
     struct Function {
         var name: String
         var line: Int
+        /// The lines that count towards the limit.
         var lines: Int
     }
+
+    private typealias Token = (line: Int, text: String)
 
     /// Every function, initialiser and subscript that has a body.
     static func functions(_ file: SourceText) -> [Function] {
@@ -86,12 +123,52 @@ import Testing
             guard let body = bodyStart(tokens, from: index), let end = bodyEnd(tokens, from: body) else { return nil }
             let next = index + 1 < tokens.count ? tokens[index + 1].text : ""
             let name = tokens[index].text == "func" ? next : tokens[index].text
-            return Function(name: name, line: tokens[index].line + 1, lines: tokens[end].line - tokens[index].line + 1)
+            let lines = tokens[end].line - tokens[index].line + 1 - exemptLines(tokens, in: body..<end)
+            return Function(name: name, line: tokens[index].line + 1, lines: lines)
         }
     }
 
+    /// Counts the lines of all cases but the longest, in every exhaustive `switch` of `range`.
+    private static func exemptLines(_ tokens: [Token], in range: Range<Int>) -> Int {
+        guard let keyword = range.first(where: { tokens[$0].text == "switch" && tokens[$0 - 1].text != "." }),
+            let body = (keyword..<range.upperBound).first(where: { tokens[$0].text == "{" && isLabel(tokens, $0 + 1) }),
+            let end = bodyEnd(tokens, from: body)
+        else { return 0 }
+        let labels = labelIndices(tokens, in: body + 1..<end)
+        let lengths = zip(labels, labels.dropFirst() + [end]).map { (label: Int, next: Int) -> Int in
+            tokens[next].line - tokens[label].line - exemptLines(tokens, in: label..<next)
+        }
+        let hasDefault = labels.contains { tokens[$0].text == "default" || tokens[$0 + 1].text == "_" }
+        let counted = hasDefault ? lengths.reduce(0, +) : lengths.max() ?? 0
+        let exempt = tokens[end].line - tokens[body + 1].line - counted
+        return exempt + exemptLines(tokens, in: end..<range.upperBound)
+    }
+
+    /// Returns the first token of each case in the body of a `switch`, without those of nested ones.
+    private static func labelIndices(_ tokens: [Token], in range: Range<Int>) -> [Int] {
+        var labels: [Int] = []
+        var depth = 0
+        for index in range {
+            if depth == 0, isLabel(tokens, index) { labels.append(index) }
+            switch tokens[index].text {
+            case "{", "(", "[": depth += 1
+            case "}", ")", "]": depth -= 1
+            default: break
+            }
+        }
+        return labels
+    }
+
+    /// The formatter starts a line with each label, which tells it from `if case` and `for case`.
+    private static func isLabel(_ tokens: [Token], _ index: Int) -> Bool {
+        guard tokens[index].line != tokens[index - 1].line else { return false }
+        let text = tokens[index].text
+        if text == "@" { return tokens[index + 1].text == "unknown" }
+        return text == "default" || text == "case" && ![",", "if", "guard"].contains(tokens[index - 1].text)
+    }
+
     /// Returns the index of the body's opening brace, or `nil` for a protocol requirement.
-    private static func bodyStart(_ tokens: [(line: Int, text: String)], from start: Int) -> Int? {
+    private static func bodyStart(_ tokens: [Token], from start: Int) -> Int? {
         let continuations: Set = ["{", "-", "where", "throws", "async", "rethrows", "(", ")", ":", "&", ","]
         var depth = 0
         for index in tokens.indices[start...].dropFirst() {
@@ -109,7 +186,7 @@ import Testing
         return nil
     }
 
-    private static func bodyEnd(_ tokens: [(line: Int, text: String)], from start: Int) -> Int? {
+    private static func bodyEnd(_ tokens: [Token], from start: Int) -> Int? {
         var depth = 0
         for index in tokens.indices[start...] {
             if tokens[index].text == "{" { depth += 1 }

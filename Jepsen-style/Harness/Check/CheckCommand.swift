@@ -13,7 +13,9 @@ package struct CheckCommand {
         package var error = ""
 
         package init(code: ExitCode, output: String = "", error: String = "") {
-            (self.code, self.output, self.error) = (code, output, error)
+            self.code = code
+            self.output = output
+            self.error = error
         }
     }
 
@@ -43,7 +45,8 @@ package struct CheckCommand {
 
     private func checkOne(_ file: String) -> Outcome {
         let chosen = arguments[JepsenDeclaration.model].flatMap { Model(rawValue: $0) }
-        let (initial, seconds) = (arguments[JepsenDeclaration.initial], arguments[JepsenDeclaration.seconds])
+        let initial = arguments[JepsenDeclaration.initial]
+        let seconds = arguments[JepsenDeclaration.seconds]
         let result: CheckResult
         do throws(CheckError) {
             if let name = arguments[JepsenDeclaration.workload] {

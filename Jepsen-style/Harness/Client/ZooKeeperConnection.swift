@@ -78,7 +78,8 @@ final class ZooKeeperConnection {
     /// - Returns: the body of the reply to the oldest pending request.
     func receive(until deadline: ContinuousClock.Instant) throws(Failure) -> JuteRecord {
         var reply = try packet(until: deadline)
-        let (id, expected) = (try reply.integer(Int32.self), pending.popFirst())
+        let id = try reply.integer(Int32.self)
+        let expected = pending.popFirst()
         guard id == expected else { throw .wrong("a reply had the xid \(id) instead of \(expected ?? 0)") }
         zxid = max(zxid, try reply.integer())
         switch try reply.integer(Int32.self) {
@@ -128,7 +129,10 @@ extension ZooKeeperConnection.Request {
             record.append(path)
             record.append(UInt8(0))
         case .createEphemeral(let path):
-            let (create2, entriesCount, allPermissions, ephemeral): (Int32, Int32, Int32, Int32) = (15, 1, 31, 1)
+            let create2: Int32 = 15
+            let entriesCount: Int32 = 1
+            let allPermissions: Int32 = 31
+            let ephemeral: Int32 = 1
             record.append(create2)
             record.append(path)
             record.append(buffer: [])

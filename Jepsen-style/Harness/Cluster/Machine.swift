@@ -25,7 +25,8 @@ enum Machine {
     @discardableResult
     static func run(_ name: String, _ arguments: [String]) throws -> String {
         guard let path = name.hasPrefix("/") ? name : program(name) else { throw RunError("\(name) is not installed") }
-        let (process, pipe) = (Process(), Pipe())
+        let process = Process()
+        let pipe = Pipe()
         process.executableURL = URL(fileURLWithPath: path)
         process.arguments = arguments
         process.environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("CONCORD_") }

@@ -20,7 +20,8 @@ enum SocketOwner {
 
     /// Returns the inode of the socket that connects port `local` to port `remote`.
     private static func queriedInode(from local: UInt16, to remote: UInt16) -> String? {
-        let (byFamily, inodeOffset): (UInt8, Int) = (20, 84)
+        let byFamily: UInt8 = 20
+        let inodeOffset = 84
         let address: [UInt8] = [127, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
         // A little-endian nlmsghdr, then an inet_diag_req_v2 for TCP over IPv4, in any state and without a cookie.
         var request: [UInt8] = [72, 0, 0, 0, byFamily, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0]

@@ -83,7 +83,8 @@ struct PowerCutNemesis: Nemesis {
     func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
         let cluster = context.cluster
         let targets = cluster.targets(scope, &random)
-        let (isTorn, duration) = (random.oneIn(3), random.duration(0...2))
+        let isTorn = random.oneIn(3)
+        let duration = random.duration(0...2)
         // At a random moment a member has rarely anything to lose, so the power fails during a sync.
         try cluster.begin(.hang, on: targets)
         eventually(within: .seconds(2)) { targets.contains { cluster.disks[$0].hits(.hang) > 0 } }
@@ -110,7 +111,8 @@ struct RotNemesis: Nemesis {
     func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
         let cluster = context.cluster
         let target = cluster.targets(.one, &random)[0]
-        let (file, duration) = (Self.files[random.below(Self.files.count)], random.duration(0...1))
+        let file = Self.files[random.below(Self.files.count)]
+        let duration = random.duration(0...1)
         cluster.hold([target])
         let disk = cluster.disks[target]
         guard let place = try disk.flipBit(inFile: file, &random) ?? disk.flipBit(inFile: "log-", &random) else {

@@ -12,7 +12,8 @@ package enum PartitionShape: String, CaseIterable, Sendable {
 
     /// - Parameter members: the first one is isolated, or serves as the bridge.
     package func cuts(among members: [Int], _ random: inout RunRandom) -> [LinkProxy.Route] {
-        let (count, rest) = (members.count, members.dropFirst())
+        let count = members.count
+        let rest = members.dropFirst()
         switch self {
         case .leaderAlone: return routes(between: members.prefix(1), rest)
         case .halves: return routes(between: members.prefix(count / 2), members.dropFirst(count / 2))

@@ -60,7 +60,9 @@ package struct RunPage {
         let successes = operations.filter { $0.kind == .ok && !$0.isExternal }
             .map { (start: $0.start, end: $0.end ?? $0.start) }.sorted { $0.end < $1.end }
         let rows: [[Markup]] = run.faults.map { fault in
-            var (previous, longestGap, during) = (fault.start, 0.0, 0)
+            var previous = fault.start
+            var longestGap = 0.0
+            var during = 0
             var recovered: Double?
             for success in successes.drop(while: { $0.end < fault.start }) {
                 longestGap = max(longestGap, success.end - previous)

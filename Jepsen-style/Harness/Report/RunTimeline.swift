@@ -134,7 +134,8 @@ struct RunTimeline {
         let step = Self.roundNumber(atLeast: seconds / 7) / 5
         let ticks: [Markup] = stride(from: 0, to: seconds * 0.95, by: step).enumerated().map { index, time in
             let style: String = index % 5 == 0 ? "" : "fine"
-            let (left, text) = ((100 * time / seconds).fixed(3), String(format: "%g s", time))
+            let left = (100 * time / seconds).fixed(3)
+            let text = String(format: "%g s", time)
             return "<small class=\"\(style)\" style=\"left:\(left)%\">\(text)</small>"
         }
         return """

@@ -87,7 +87,8 @@ struct TrialRun {
     }
 
     private func exercise(_ report: inout RunReport) {
-        let (stepsEnd, recovered) = (RunSignal(), RunSignal())
+        let stepsEnd = RunSignal()
+        let recovered = RunSignal()
         report.began = recorder.time
         let clients = startClients(until: stepsEnd, recovered: recovered)
         for (name, error) in runNemeses() {
@@ -129,7 +130,8 @@ struct TrialRun {
     }
 
     private func startClients(until end: RunSignal, recovered: RunSignal) -> RunThreads {
-        let (threads, idle) = (RunThreads(), RunSignal())
+        let threads = RunThreads()
+        let idle = RunSignal()
         let working = Mutex(options.clientsCount)
         for index in 0..<options.clientsCount {
             threads.start("client \(index)") {
@@ -172,7 +174,8 @@ struct TrialRun {
     }
 
     private func check(_ report: inout RunReport) {
-        (report.counts, report.faults) = (recorder.counts, recorder.faults)
+        report.counts = recorder.counts
+        report.faults = recorder.faults
         for name in options.nemeses where !report.faults.contains(where: { $0.name == name && $0.effect != nil }) {
             let what = report.counts.faults[name] == nil ? "never struck" : "showed no effect"
             report.failures.append("the nemesis '\(name)' \(what)")
@@ -185,7 +188,8 @@ struct TrialRun {
             let result = try CheckResult(
                 file: directory + "/history.jsonl", workload: workload, name: options.workload,
                 seconds: options.checkSeconds)
-            (report.verdict, report.history) = (result.verdict, result.history)
+            report.verdict = result.verdict
+            report.history = result.history
             report.summary = result.summary
         } catch {
             report.failures.append("the history could not be read: \(error.message)")

@@ -8,7 +8,8 @@ package struct SuiteCommand {
 
     package func run() -> CheckCommand.Outcome {
         do {
-            let (name, seed) = (arguments[SuiteDeclaration.name], RunCommand.seed(arguments))
+            let name = arguments[SuiteDeclaration.name]
+            let seed = RunCommand.seed(arguments)
             let adapter = try RunCommand.adapter(arguments)
             var runs = try selected(from: SuitePlan.runs(of: name, seed: seed))
             var skipped: Set<String> = []

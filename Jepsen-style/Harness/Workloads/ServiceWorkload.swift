@@ -27,7 +27,9 @@ final class ServiceWorkload: Workload {
                 guard operation.result["refused"] == nil else {
                     return .violation(Violation("the owner of an instance was refused a change", [operation]))
                 }
-                (access.function, access.argument, access.result) = ("write", listed, listed)
+                access.function = "write"
+                access.argument = listed
+                access.result = listed
             } else if operation.function == "stale-deregister", operation.outcome == .ok, operation.result == .null {
                 let before = history.operations.filter {
                     $0.key == operation.key && $0.function == "register" && $0.invoked < operation.invoked
@@ -111,7 +113,9 @@ private final class ServiceActor: WorkloadActor {
                 revoke(former, client)
                 instance?.formerLease = nil
             } else if let lease = client.grantLease(ttl: Self.ttl) {
-                (next.formerLease, next.lease, next.isDraining) = (current.lease, lease.id, false)
+                next.formerLease = current.lease
+                next.lease = lease.id
+                next.isDraining = false
                 register(next, client)
             }
         case 10:

@@ -49,7 +49,8 @@ private final class TreeActor: WorkloadActor {
     }
 
     private func put(_ path: String, if condition: HistoryValue?, _ client: WorkloadClient) {
-        let (value, makesParents) = (nextValue(client), client.random.oneIn(2))
+        let value = nextValue(client)
+        let makesParents = client.random.oneIn(2)
         let header = condition.map { $0.list.map { ("If-Match", "\"\($0[0].json)\"") } ?? ("If-None-Match", "*") }
         let argument = HistoryValue.object(["value": .text(value), "parents": .bool(makesParents), "if": condition])
         client.perform("put", key: path, argument) {

@@ -85,7 +85,8 @@ final class ZooKeeperSession {
                         read = .list(try reply.texts().filter(names.contains).sorted().map { .text($0) })
                         continue
                     }
-                    let (created, stat) = (try reply.text(), try reply.stat())
+                    let created = try reply.text()
+                    let stat = try reply.stat()
                     guard created == path, stat.owner == credentials.id else {
                         throw .wrong("\(path) was created as \(created) with the owner \(stat.owner)")
                     }

@@ -51,7 +51,8 @@ final class CrowdClient: Sendable {
     }
 
     private func hold(_ client: ConcordClient) async throws {
-        let (known, begun) = (table.newest, ContinuousClock.now)
+        let known = table.newest
+        let begun = ContinuousClock.now
         try await client.withLock(Self.path, ttl: Self.ttl) { [table] lock in
             table.enter(lock, known: known, waited: .now - begun)
             defer { table.leave(lock) }

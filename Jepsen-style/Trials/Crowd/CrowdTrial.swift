@@ -26,7 +26,8 @@ struct CrowdTrial {
         let rule = HistoryValue.object(["lock": .text(CrowdClient.path)])
         let before = try member.answer(to: .json("PUT", "/v1/guards\(CrowdClient.path)", rule)).revision ?? 0
 
-        let (table, end) = (HolderTable(), RunSignal())
+        let table = HolderTable()
+        let end = RunSignal()
         let endpoints = cluster.ports.map { "http://127.0.0.1:\($0)" }
         let crowd = (0..<clientsCount).map { CrowdClient(endpoints.rotated(by: $0), table) }
         for client in crowd { Task { await client.run(until: end) } }
@@ -53,7 +54,8 @@ struct CrowdTrial {
         -> Faults
     {
         var random = random
-        let (end, hasEnded) = (RunSignal(), RunSignal())
+        let end = RunSignal()
+        let hasEnded = RunSignal()
         let leaders = Mutex<Result<Int, any Error>>(.success(0))
         let seed = random.next()
         Thread.detachNewThread {

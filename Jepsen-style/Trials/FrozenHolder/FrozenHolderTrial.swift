@@ -53,7 +53,8 @@ struct FrozenHolderTrial {
         let groupsCount = (rounds + Self.together - 1) / Self.together
         // Kill the leader in a random half of the groups, rounded up.
         let killed = Set((0..<groupsCount).shuffled(using: &random).prefix((groupsCount + 1) / 2))
-        var (tally, killedRounds) = (Tally(), 0)
+        var tally = Tally()
+        var killedRounds = 0
         for group in 0..<groupsCount {
             let numbers = group * Self.together..<min(rounds, (group + 1) * Self.together)
             let moment = killed.contains(group) ? KillMoment.allCases.randomElement(using: &random) : nil

@@ -24,7 +24,8 @@ struct LeasesTrial {
             LeaseBatch(
                 number, nodes: Array(nodes[start..<min(leasesCount, start + size)]), ttl: ttl, ports: cluster.ports)
         }
-        let (threads, end) = (RunThreads(), RunSignal())
+        let threads = RunThreads()
+        let end = RunSignal()
         for batch in batches { threads.start("leases") { batch.run(until: end) } }
         defer { end.set() }
         try waitUntil("all leases were granted", within: .seconds(300)) {
@@ -45,7 +46,8 @@ struct LeasesTrial {
 
         let before = try client.revision()
         let observers = cluster.ports.map { EndObserver(Self.root, after: before, port: $0) }
-        let (watching, isOver) = (RunThreads(), RunSignal())
+        let watching = RunThreads()
+        let isOver = RunSignal()
         for observer in observers { watching.start("ends") { observer.run(until: isOver) } }
         end.set()
         threads.join()

@@ -49,7 +49,8 @@ struct DelayMeasurement {
         defer { idler.close() }
         guard try idler.wait(until: { $0.bytes >= Self.fullSocketBytes }) else { return nil }
         if !hasIdler { idler.close() }
-        var (sent, newest) = (ContinuousClock.now, Int64(0))
+        var sent = ContinuousClock.now
+        var newest = Int64(0)
         for node in 0..<Self.writesPerWindow {
             Thread.sleep(forTimeInterval: max(0, (sent + Self.writeInterval - .now) / .seconds(1)))
             sent = .now

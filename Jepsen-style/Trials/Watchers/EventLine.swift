@@ -37,7 +37,8 @@ package enum EventLine {
     private static var microseconds: Int64 { Int64((ContinuousClock.now - origin) / .microseconds(1)) }
 
     private static func number(in line: [UInt8], at start: Int) -> (value: Int64, end: Int)? {
-        var (number, index) = (Int64(0), start)
+        var number = Int64(0)
+        var index = start
         while index < line.count, (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(line[index]), index < start + 18 {
             number = number * 10 + Int64(line[index] - UInt8(ascii: "0"))
             index += 1

@@ -17,14 +17,16 @@ struct WatchersTrial {
         let watchers = (0..<watchersCount).map { number in
             Watcher(Self.root, after: before, ports: cluster.ports.indices.map { cluster.ports[($0 + number) % 3] })
         }
-        let (watching, end) = (RunThreads(), RunSignal())
+        let watching = RunThreads()
+        let end = RunSignal()
         defer {
             end.set()
             watching.join()
         }
         for watcher in watchers { watching.start("watcher") { watcher.run(until: end) } }
 
-        let (writer, writing) = (TreeWriter(Self.root, ports: cluster.ports), RunThreads())
+        let writer = TreeWriter(Self.root, ports: cluster.ports)
+        let writing = RunThreads()
         writer.start(writing, until: writesCount, or: end)
         for kill in 0..<killsCount {
             let due = writesCount * (kill + 1) / (killsCount + 1)
@@ -56,7 +58,8 @@ struct WatchersTrial {
 
         // Add one late watcher per member, which reads the whole history at once.
         let late = cluster.ports.map { Watcher(Self.root, after: before, ports: [$0]) }
-        let (threads, end) = (RunThreads(), RunSignal())
+        let threads = RunThreads()
+        let end = RunSignal()
         for watcher in late { threads.start("late watcher") { watcher.run(until: end) } }
         defer {
             end.set()

@@ -107,7 +107,9 @@ extension WriteResult {
         var node: NodeDocument?
 
         init(_ plain: NodeReader.Document) {
-            (value, deletedCount, node) = (plain.node.text, plain.deletedCount, plain.node)
+            value = plain.node.text
+            deletedCount = plain.deletedCount
+            node = plain.node
         }
 
         init(from decoder: any Decoder) throws {

@@ -67,7 +67,8 @@ package struct SocketAddress: Hashable, Sendable {
     private static func lookup(
         _ host: String, port: UInt16, numericOnly: Bool
     ) throws(SystemError) -> [SocketAddress] {
-        let (slot, capacity) = (128, 16)
+        let slot = 128
+        let capacity = 16
         var buffer = [UInt8](repeating: 0, count: slot * capacity)
         // Safe: the shim writes at most `capacity` slots of 128 bytes, which is what the buffer holds.
         let count = unsafe buffer.withUnsafeMutableBufferPointer {

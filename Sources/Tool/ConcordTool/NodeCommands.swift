@@ -32,12 +32,14 @@ extension Tool {
     }
 
     func put() async throws(ConcordError) -> ExitCode {
-        let (text, creates) = (parsed[ToolDeclaration.value], parsed[ToolDeclaration.create])
+        let text = parsed[ToolDeclaration.value]
+        let creates = parsed[ToolDeclaration.create]
         if creates, matchCondition != .none { return failUsage("'--create' and '--if-match' cannot be combined") }
         if text != nil, parsed[ToolDeclaration.noValue] {
             return failUsage("'--no-value' and VALUE cannot be combined")
         }
-        let (ttl, isContainer) = (parsed[ToolDeclaration.nodeTTL], parsed[ToolDeclaration.container])
+        let ttl = parsed[ToolDeclaration.nodeTTL]
+        let isContainer = parsed[ToolDeclaration.container]
         if parsed[ToolDeclaration.persistent], ttl != nil || isContainer {
             return failUsage("'--persistent' cannot be combined with '--ttl' or '--container'")
         }
@@ -101,7 +103,8 @@ extension Tool {
     }
 
     private func write(_ value: ConcordValue?, if condition: Condition) async throws(ConcordError) -> WriteResult {
-        let (path, parents) = (parsed[ToolDeclaration.path], parsed[ToolDeclaration.parents])
+        let path = parsed[ToolDeclaration.path]
+        let parents = parsed[ToolDeclaration.parents]
         guard let lifetime else { return try await client.put(path, value, if: condition, createsParents: parents) }
         return try await client.put(path, value, lifetime: lifetime, if: condition, createsParents: parents)
     }
@@ -113,7 +116,8 @@ extension Tool {
     }
 
     func remove() async throws(ConcordError) -> ExitCode {
-        let (path, isRecursive) = (parsed[ToolDeclaration.path], parsed[ToolDeclaration.recursive])
+        let path = parsed[ToolDeclaration.path]
+        let isRecursive = parsed[ToolDeclaration.recursive]
         do throws(ConcordError) {
             show(try await client.delete(path, if: matchCondition, recursive: isRecursive), created: nil)
         } catch {

@@ -58,7 +58,8 @@ final class SnapshotFileWriter: Sendable {
                 switch part {
                 case .begins:
                     try file.truncate()
-                    (state.reader, state.bytes) = (BackupReader(.checksums), 0)
+                    state.reader = BackupReader(.checksums)
+                    state.bytes = 0
                 case .bytes(let bytes):
                     try state.reader.take(bytes)
                     try file.append(bytes)

@@ -17,8 +17,10 @@ struct StateUsage: Encodable {
     init?(_ status: MemberStatus) {
         guard let bytes = status.stateBytes, let bytesMax = status.stateBytesMax, let nodesMax = status.stateNodesMax
         else { return nil }
-        (self.bytes, self.bytesMax) = (bytes, bytesMax)
-        (self.nodes, self.nodesMax) = (status.nodesCount, nodesMax)
+        self.bytes = bytes
+        self.bytesMax = bytesMax
+        self.nodes = status.nodesCount
+        self.nodesMax = nodesMax
     }
 
     var line: String { "state: \(share(bytes, of: bytesMax, "bytes")), \(share(nodes, of: nodesMax, "nodes"))\n" }

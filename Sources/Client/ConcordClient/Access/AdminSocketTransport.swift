@@ -47,7 +47,8 @@ package struct AdminSocketTransport: ConcordTransport {
             var head = "\(request.method) \(request.target) HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
             for (name, value) in request.headers { head += "\(name): \(value)\r\n" }
             head += "Content-Length: \(request.body?.count ?? 0)\r\n\r\n"
-            var (input, parser) = (ByteQueue(), HTTPResponseParser(limits: HTTPLimits(bodyBytesMax: 16 << 20)))
+            var input = ByteQueue()
+            var parser = HTTPResponseParser(limits: HTTPLimits(bodyBytesMax: 16 << 20))
             do throws(SystemError) {
                 let stream = try LocalSocketPath(path).connect()
                 let scratch = ScratchBuffer()

@@ -71,7 +71,8 @@ struct LockClaim: Sendable {
     // MARK: One request
 
     private func ask(_ member: Int) async -> Answer {
-        let (known, begun) = (lease.revision, now)
+        let known = lease.revision
+        let begun = now
         let waitMax = Duration.milliseconds(ClientLimits.lockWaitMilliseconds)
         let wait = triesOnce ? .zero : max(.milliseconds(1), min(waitMax, deadline.map { $0 - now } ?? waitMax))
         let request: TransportRequest

@@ -66,7 +66,8 @@ public struct CacheSnapshot: Sendable {
     }
 
     private mutating func set(_ path: String, to entry: Entry?) {
-        let (parent, old) = (Self.parent(of: path), self[path])
+        let parent = Self.parent(of: path)
+        let old = self[path]
         count += (entry == nil ? 0 : 1) - (old == nil ? 0 : 1)
         bytesCount += (entry?.bytesCount ?? 0) - (old?.bytesCount ?? 0)
         directories[parent, default: [:]][[UInt8](path.utf8)] = entry

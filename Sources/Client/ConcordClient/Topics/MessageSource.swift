@@ -45,7 +45,8 @@ struct MessageSource: ElementSource {
                 case .end(let reason): interruption = ConcordError(.timeout, detail: "the stream ended: \(reason)")
                 }
             }
-            (stream, hasOpened) = (nil, false)
+            stream = nil
+            hasOpened = false
             let wereAllAsked = pace.failures + 1 >= executor.ring.count
             if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw interruption }
             try await executor.pause(&pace)
@@ -55,7 +56,9 @@ struct MessageSource: ElementSource {
     private mutating func advance(to offset: UInt64) {
         if hasOpened { pace.reset() }
         cluster = stream?.cluster ?? cluster
-        (position, hasBegun, hasOpened) = (.offset(offset), true, true)
+        position = .offset(offset)
+        hasBegun = true
+        hasOpened = true
     }
 
     /// Continues in a restored cluster, and throws in any other. A restore leaves a gap in a topic's offsets after the

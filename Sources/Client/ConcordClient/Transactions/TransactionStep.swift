@@ -107,7 +107,8 @@ public struct TransactionStep: Hashable, Sendable {
     /// Gives the node of a put or a creation this lifetime, in place of any lease.
     public func lifetime(_ lifetime: ConcordLifetime) -> Self {
         var step = self
-        (step.lifetime, step.lease) = (lifetime, nil)
+        step.lifetime = lifetime
+        step.lease = nil
         return step
     }
 

@@ -95,7 +95,10 @@
                     if state.end != nil { state.head?.body = state.body }
                     return (nil, [], state.end)
                 }
-                defer { (state.body, state.isHeadDelivered) = ([], true) }
+                defer {
+                    state.body = []
+                    state.isHeadDelivered = true
+                }
                 return (state.isHeadDelivered ? nil : state.head, state.body, state.end)
             }
         }

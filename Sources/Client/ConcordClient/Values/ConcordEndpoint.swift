@@ -107,6 +107,8 @@ extension ConcordEndpoint {
     }
 
     private init(securing other: ConcordEndpoint) {
-        (scheme, host, port) = ("https", other.host, other.port)
+        scheme = "https"
+        host = other.host
+        port = other.port
     }
 }

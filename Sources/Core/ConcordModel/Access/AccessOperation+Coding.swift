@@ -44,7 +44,8 @@ extension AccessOperation {
         _ = try Operation.readFlags(&reader, known: 0)
         switch kind {
         case 64:
-            let (id, digest) = (try reader.readName(), try reader.readDigest())
+            let id = try reader.readName()
+            let digest = try reader.readDigest()
             guard let start = Start(rawValue: try reader.readUInt8()) else { throw .invalid }
             self = .initialize(id: id, digest: digest, start)
         case 65: self = .setRole(try AccessRole(decoding: &reader))

@@ -80,7 +80,9 @@ extension RetentionPolicy {
     }
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {
-        let (messages, bytes, age) = (try reader.readUInt64(), try reader.readUInt64(), try reader.readUInt64())
+        let messages = try reader.readUInt64()
+        let bytes = try reader.readUInt64()
+        let age = try reader.readUInt64()
         self.init(messages: messages, bytes: bytes, ageMilliseconds: age == 0 ? nil : age)
     }
 }

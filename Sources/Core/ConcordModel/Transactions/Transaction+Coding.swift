@@ -118,7 +118,8 @@ extension Transaction.Step {
         case 6:
             let key = try reader.readKey()
             guard let scope = ListQuery.Scope(rawValue: try reader.readUInt8()) else { throw .invalid }
-            let (withValues, limit) = (try reader.readBool(), Int(try reader.readUInt32()))
+            let withValues = try reader.readBool()
+            let limit = Int(try reader.readUInt32())
             guard Self.limits.contains(limit) else { throw .invalid }
             self = .list(Transaction.Listing(key: key, scope: scope, withValues: withValues, limit: limit))
         default: throw .invalid

@@ -18,7 +18,8 @@ package struct NodeLifetime: Hashable, Sendable {
         guard milliseconds <= ModelLimits.nodeTTLMillisecondsMax, milliseconds > 0 || kind == .container else {
             return nil
         }
-        (self.kind, self.milliseconds) = (kind, milliseconds)
+        self.kind = kind
+        self.milliseconds = milliseconds
     }
 
     package var nodeKind: NodeKind { kind == .container ? .container : .ttl }

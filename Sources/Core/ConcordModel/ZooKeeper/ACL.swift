@@ -31,7 +31,8 @@ package struct ACLIdentity: Hashable, Sendable {
     package var id: [UInt8]
 
     package init(_ scheme: Scheme, _ id: [UInt8]) {
-        (self.scheme, self.id) = (scheme, id)
+        self.scheme = scheme
+        self.id = id
     }
 
     package static let anyone = ACLIdentity(.world, Array("anyone".utf8))
@@ -81,7 +82,8 @@ package struct ACL: Hashable, Sendable {
         package var identity: ACLIdentity
 
         package init(_ permissions: Permissions, _ identity: ACLIdentity) {
-            (self.permissions, self.identity) = (permissions, identity)
+            self.permissions = permissions
+            self.identity = identity
         }
     }
 
@@ -149,7 +151,8 @@ private struct IPv4Network {
     private var mask = UInt32.max
 
     init?(_ text: ArraySlice<UInt8>) {
-        var (numbers, number): (Int, UInt32?) = (0, nil)
+        var numbers = 0
+        var number: UInt32?
         for byte in text {
             if (0x30...0x39).contains(byte) {
                 number = min((number ?? 0) * 10 + UInt32(byte - 0x30), 256)

@@ -47,7 +47,9 @@ package struct ZNode: Equatable, Sendable {
     package var acl: ACL
 
     package init(value: ArraySlice<UInt8>?, stat: ZNodeStat, acl: ACL) {
-        (self.value, self.stat, self.acl) = (value, stat, acl)
+        self.value = value
+        self.stat = stat
+        self.acl = acl
     }
 }
 
@@ -59,7 +61,8 @@ package enum ZNodeResult: Equatable, Sendable {
         package var stat: ZNodeStat
 
         package init(key: Key, stat: ZNodeStat) {
-            (self.key, self.stat) = (key, stat)
+            self.key = key
+            self.stat = stat
         }
     }
 

@@ -36,9 +36,8 @@ extension ZooKeeperOperation {
         _ = try Operation.readFlags(&reader, known: 0)
         switch kind {
         case 49, 50:
-            let (number, digest) = (
-                try reader.readUInt64(), try reader.readBytes(count: ZNodeLimits.passwordDigestBytes)
-            )
+            let number = try reader.readUInt64()
+            let digest = try reader.readBytes(count: ZNodeLimits.passwordDigestBytes)
             self =
                 kind == 49
                 ? .openSession(ttlMilliseconds: number, passwordDigest: digest)
@@ -141,10 +140,12 @@ extension ZNodeStep {
                     lifetime: try NodeLifetime.decode(&reader)))
         case 2: self = .delete(try reader.readKey(), version: try reader.readInt32())
         case 3:
-            let (key, version) = (try reader.readKey(), try reader.readInt32())
+            let key = try reader.readKey()
+            let version = try reader.readInt32()
             self = .setValue(key, try reader.readOptionalValue(), version: version)
         case 4:
-            let (key, version) = (try reader.readKey(), try reader.readInt32())
+            let key = try reader.readKey()
+            let version = try reader.readInt32()
             self = .setACL(key, try ACL(decoding: &reader), version: version)
         case 5: self = .check(try reader.readKey(), version: try reader.readInt32())
         case 6:
@@ -172,9 +173,13 @@ extension ImportedNode {
 
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init(key: try reader.readKey(), value: try reader.readOptionalValue())
-        (acl, lifetime) = (try ACL(decoding: &reader), try NodeLifetime.decode(&reader))
-        (createdAt, modifiedAt) = (try reader.readUInt64(), try reader.readUInt64())
-        (version, aclVersion, nextSequence) = (try reader.readInt32(), try reader.readInt32(), try reader.readUInt64())
+        acl = try ACL(decoding: &reader)
+        lifetime = try NodeLifetime.decode(&reader)
+        createdAt = try reader.readUInt64()
+        modifiedAt = try reader.readUInt64()
+        version = try reader.readInt32()
+        aclVersion = try reader.readInt32()
+        nextSequence = try reader.readUInt64()
         guard nextSequence <= ZNodeLimits.importedSequenceMax else { throw .invalid }
     }
 }

@@ -39,7 +39,8 @@ package struct SessionAttachment: Hashable, Sendable {
     package var number: UInt64
 
     package init(session: LeaseID, number: UInt64) {
-        (self.session, self.number) = (session, number)
+        self.session = session
+        self.number = number
     }
 }
 
@@ -52,7 +53,9 @@ package struct SessionWrite: Equatable, Sendable {
     package var requests: [[ZNodeStep]]
 
     package init(attachment: SessionAttachment, identities: [ACLIdentity], requests: [[ZNodeStep]]) {
-        (self.attachment, self.identities, self.requests) = (attachment, identities, requests)
+        self.attachment = attachment
+        self.identities = identities
+        self.requests = requests
     }
 }
 
@@ -106,8 +109,12 @@ package struct ZNodeCreation: Equatable, Sendable {
         key: Key, value: [UInt8]?, acl: ACL = .open, isSequential: Bool = false, isEphemeral: Bool = false,
         lifetime: NodeLifetime? = nil
     ) {
-        (self.key, self.value, self.acl) = (key, value, acl)
-        (self.isSequential, self.isEphemeral, self.lifetime) = (isSequential, isEphemeral, lifetime)
+        self.key = key
+        self.value = value
+        self.acl = acl
+        self.isSequential = isSequential
+        self.isEphemeral = isEphemeral
+        self.lifetime = lifetime
     }
 }
 
@@ -127,6 +134,7 @@ package struct ImportedNode: Equatable, Sendable {
     package var nextSequence: UInt64 = 0
 
     package init(key: Key, value: [UInt8]?) {
-        (self.key, self.value) = (key, value)
+        self.key = key
+        self.value = value
     }
 }

@@ -42,7 +42,8 @@ struct CatchUp: Sendable {
         if now < beganAt + timeout {
             isDone = true
         } else {
-            (target, beganAt) = (last, now)
+            target = last
+            beganAt = now
         }
     }
 }

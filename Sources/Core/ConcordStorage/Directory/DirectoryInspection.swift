@@ -159,7 +159,9 @@ package struct DirectoryInspection: Sendable {
                 remark(file, offset, "\(what); a later record or a snapshot covers it, so nothing is lost")
             }
             let found = try ReconciledLog(scan, snapshot: snapshot)
-            (released, entries, isLogReadable) = (found.released, found.entries, true)
+            released = found.released
+            entries = found.entries
+            isLogReadable = true
             reportLoss(scan, isLost: LogLoss(scan, found) != nil)
             reportPossibleLogLoss()
             if found.isSuperseded, let snapshot {

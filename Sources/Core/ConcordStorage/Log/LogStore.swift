@@ -72,7 +72,8 @@ package struct LogStore<Storage: Disk> {
             if let newer = write.hardState { hardState = newer }
             if let newer = write.base {
                 precondition(newer.index > base?.index ?? floor, "a new base must be after the compacted prefix")
-                (base, pending) = (newer, [])
+                base = newer
+                pending = []
             }
             append(write.entries, to: &pending, behind: base)
         }

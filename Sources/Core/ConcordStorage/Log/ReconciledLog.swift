@@ -16,7 +16,9 @@ struct ReconciledLog: Equatable, Sendable {
         entries = log.entries
         guard let snapshot else { return }
         guard !scan.isAllReleased, log.lastIndex >= snapshot.index, try ReconciledLog.contains(snapshot, log) else {
-            (released, entries, isSuperseded) = (snapshot, [], true)
+            released = snapshot
+            entries = []
+            isSuperseded = true
             return
         }
         guard log.predecessor == nil else { return }

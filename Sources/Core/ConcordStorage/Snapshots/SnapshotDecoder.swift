@@ -92,7 +92,9 @@ package struct SnapshotDecoder: Sendable {
             throw .damaged(offset: 0, what: "its header has invalid fields")
         }
         advance(length)
-        (self.header, checksum, stage) = (header, found, .pieces)
+        self.header = header
+        checksum = found
+        stage = .pieces
         return .header(header)
     }
 
@@ -129,7 +131,8 @@ package struct SnapshotDecoder: Sendable {
             throw .damaged(offset: offset, what: "its trailer does not match its content")
         }
         advance(end)
-        (checksum, stage) = (expected.checksum, .ended)
+        checksum = expected.checksum
+        stage = .ended
         return .end(
             SnapshotIdentity(index: position.index, term: position.term, bytes: offset, checksum: checksum))
     }

@@ -8,7 +8,9 @@ package struct RightDocument: Codable, Equatable, Sendable {
     package var prefix: String?
 
     package init(scope: String, level: String, prefix: String?) {
-        (self.scope, self.level, self.prefix) = (scope, level, prefix)
+        self.scope = scope
+        self.level = level
+        self.prefix = prefix
     }
 
     package init(_ right: Right) {
@@ -88,7 +90,8 @@ package struct RoleListDocument: Codable, Sendable {
     package var next: String?
 
     package init(roles: [RoleDocument], hasMore: Bool) {
-        (self.roles, next) = (roles, hasMore ? roles.last?.name : nil)
+        self.roles = roles
+        next = hasMore ? roles.last?.name : nil
     }
 }
 
@@ -105,7 +108,9 @@ package struct TokenRequest: RequestDocument, Sendable {
     package static var members: [String] { ["roles", "ttl", "requests_per_second", "certificate", "secret"] }
 
     package init(roles: [String]?, ttl: String?, requestsPerSecond: UInt64?) {
-        (self.roles, self.ttl, self.requestsPerSecond) = (roles, ttl, requestsPerSecond)
+        self.roles = roles
+        self.ttl = ttl
+        self.requestsPerSecond = requestsPerSecond
     }
 
     private enum CodingKeys: String, CodingKey {
@@ -122,7 +127,8 @@ package struct RotationRequest: RequestDocument, Sendable {
     package static var members: [String] { ["overlap", "secret"] }
 
     package init(overlap: String?, secret: String?) {
-        (self.overlap, self.secret) = (overlap, secret)
+        self.overlap = overlap
+        self.secret = secret
     }
 }
 
@@ -136,7 +142,10 @@ package struct AccessInitRequest: RequestDocument, Sendable {
     package static var members: [String] { ["id", "keep_anonymous", "reset", "secret"] }
 
     package init(id: String? = nil, keepAnonymous: Bool? = nil, reset: Bool? = nil, secret: String?) {
-        (self.id, self.keepAnonymous, self.reset, self.secret) = (id, keepAnonymous, reset, secret)
+        self.id = id
+        self.keepAnonymous = keepAnonymous
+        self.reset = reset
+        self.secret = secret
     }
 
     private enum CodingKeys: String, CodingKey {
@@ -154,7 +163,9 @@ package struct AccessChangeDocument: Codable, Sendable {
     package var revision: UInt64
 
     package init(id: String, token: String?, revision: UInt64) {
-        (self.id, self.token, self.revision) = (id, token, revision)
+        self.id = id
+        self.token = token
+        self.revision = revision
     }
 }
 
@@ -189,7 +200,8 @@ package struct TokenListDocument: Codable, Sendable {
     package var next: String?
 
     package init(tokens: [TokenDocument], hasMore: Bool) {
-        (self.tokens, next) = (tokens, hasMore ? tokens.last?.id : nil)
+        self.tokens = tokens
+        next = hasMore ? tokens.last?.id : nil
     }
 }
 
@@ -203,9 +215,12 @@ package struct IdentityDocument: Codable, Sendable {
     package var expiresInMilliseconds: UInt64?
 
     package init(enabled: Bool, kind: Principal.Kind, token: TokenDocument?, roles: [RoleDocument]) {
-        (self.enabled, self.kind) = (enabled, "\(kind)")
-        (id, expiresInMilliseconds) = (token?.id, token?.expiresInMilliseconds)
-        (self.roles, rights) = (roles.map(\.name), roles.flatMap(\.rights))
+        self.enabled = enabled
+        self.kind = "\(kind)"
+        id = token?.id
+        expiresInMilliseconds = token?.expiresInMilliseconds
+        self.roles = roles.map(\.name)
+        rights = roles.flatMap(\.rights)
     }
 
     private enum CodingKeys: String, CodingKey {

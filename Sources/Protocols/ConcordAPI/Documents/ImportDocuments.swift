@@ -41,7 +41,8 @@ package struct ImportDocument: Codable, Equatable, Sendable {
     package var importedCount: UInt64
 
     package init(revision: UInt64, importedCount: UInt64) {
-        (self.revision, self.importedCount) = (revision, importedCount)
+        self.revision = revision
+        self.importedCount = importedCount
     }
 
     private enum CodingKeys: String, CodingKey {
@@ -85,7 +86,8 @@ extension JSONCursor {
     }
 
     fileprivate mutating func importedNode() throws(Problem) -> ImportedNode {
-        var (node, lifetime) = (ImportedNode(key: .root, value: nil), LifetimeOptions())
+        var node = ImportedNode(key: .root, value: nil)
+        var lifetime = LifetimeOptions()
         let present = try object(NodeMember.self) { member, cursor throws(Problem) in
             switch member {
             case .path: node.key = try cursor.key()

@@ -70,7 +70,8 @@ struct JSONCursor {
             try scan.scan()
             let text = bytes[position + 1..<scan.position - 1]
             guard text.contains(UInt8(ascii: "\\")) else { return Array(text) }
-            (scan.position, scan.decoded) = (position, [])
+            scan.position = position
+            scan.decoded = []
             try scan.scan()
             return scan.decoded ?? []
         } catch {

@@ -217,7 +217,9 @@ extension JSONCursor {
     }
 
     fileprivate mutating func comparison() throws(Problem) -> Transaction.Comparison {
-        var (keys, operands, relation) = ([Key](), [Transaction.Operand](), Transaction.Relation.equal)
+        var keys = [Key]()
+        var operands = [Transaction.Operand]()
+        var relation = Transaction.Relation.equal
         let present = try object(ComparisonMember.self) { member, cursor throws(Problem) in
             switch member {
             case .path, .lock: keys.append(try cursor.key())

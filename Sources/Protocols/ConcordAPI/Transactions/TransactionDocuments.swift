@@ -49,7 +49,8 @@ package struct TransactionElement: Hashable, Sendable {
     }
 
     private func appending(_ writeMember: (inout ByteWriter) -> Void) -> Self {
-        var (writer, element) = (ByteWriter(capacity: members.count + 64), self)
+        var writer = ByteWriter(capacity: members.count + 64)
+        var element = self
         writer.writeRaw(members)
         writer.writeRaw(",")
         writeMember(&writer)

@@ -77,7 +77,8 @@ package struct TLSIdentity: Equatable, Sendable {
 
     /// Parses both files, and checks that they belong together and are valid at `now`.
     func parse(now: Int64) throws(SystemError) -> (chain: CertificateList, key: PrivateKey) {
-        let (chain, parsedKey) = (try CertificateList(certificate), try PrivateKey(key))
+        let chain = try CertificateList(certificate)
+        let parsedKey = try PrivateKey(key)
         guard unsafe concord_certificates_match_key(chain.handle, parsedKey.handle) != 0 else {
             throw key.failure("the key does not belong to the first certificate in \(certificate.path)")
         }

@@ -50,7 +50,8 @@ internal import CConcordLinux
     private func identify(as identity: TLSIdentity, for purpose: Purpose, now: Int64) throws(SystemError) {
         let (chain, key) = try identity.parse(now: now)
         defer { withExtendedLifetime((chain, key)) {} }
-        let (file, certificates) = (identity.certificate, chain.certificates)
+        let file = identity.certificate
+        let certificates = chain.certificates
         guard unsafe concord_tls_context_identify(handle, chain.handle, key.handle) == 0 else {
             throw file.failure(OpenSSL.lastError)
         }

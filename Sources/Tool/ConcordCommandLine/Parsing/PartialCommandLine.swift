@@ -77,8 +77,10 @@ package struct PartialCommandLine: Sendable {
 
     /// Removes quotes and backslashes, and expands nothing. The last word is empty if the line ends in a space.
     private static func split(_ line: String) -> [String] {
-        var (words, word) = ([String](), String?.none)
-        var (quote, isEscaped) = (Character?.none, false)
+        var words = [String]()
+        var word: String?
+        var quote: Character?
+        var isEscaped = false
         for character in line {
             if !isEscaped, quote == nil, character == " " || character == "\t" {
                 if let finished = word.take() { words.append(finished) }

@@ -93,6 +93,9 @@ private struct InstanceOutput: Encodable {
     var zone: String?
 
     init(_ instance: ServiceInstance) {
-        (id, address, port, zone) = (instance.id, instance.address, instance.port, instance.zone)
+        id = instance.id
+        address = instance.address
+        port = instance.port
+        zone = instance.zone
     }
 }

@@ -66,7 +66,8 @@ extension Tool {
         guard parsed[ToolDeclaration.optionalCommand] == nil, parsed[ToolDeclaration.candidate] == nil else {
             return failUsage("--show and --follow do not campaign, so they take neither a command nor --as")
         }
-        let (path, follows) = (parsed[ToolDeclaration.lockPath], parsed[ToolDeclaration.followElection])
+        let path = parsed[ToolDeclaration.lockPath]
+        let follows = parsed[ToolDeclaration.followElection]
         for try await holder in client.holders(of: path) {
             guard holder != nil || follows else { throw ConcordError(.notFound, detail: "\(path) has no leader") }
             let leader = holder.map { $0.value?.description ?? "(unnamed)" }

@@ -34,7 +34,8 @@ extension ToolDeclaration {
 
 extension Tool {
     func history() async throws(ConcordError) -> ExitCode {
-        var (revision, remaining) = (atRevision, parsed[ToolDeclaration.changesCount] ?? .max)
+        var revision = atRevision
+        var remaining = parsed[ToolDeclaration.changesCount] ?? .max
         repeat {
             let page = try await client.history(
                 of: parsed[ToolDeclaration.path], at: revision, limit: min(remaining, 1000), consistency: consistency)

@@ -42,7 +42,8 @@
             self.tool = tool
             output = Output(isDryRun: tool.parsed[ToolDeclaration.dryRun])
             verb = output.isDryRun ? "would import" : "imported"
-            (printsLines, every) = (style == "lines", tool.parsed[ToolDeclaration.progressEvery])
+            printsLines = style == "lines"
+            every = tool.parsed[ToolDeclaration.progressEvery]
             line = ProgressLine(isShown: style == "line" || style == "auto" && tool.console.errorIsTerminal)
         }
 

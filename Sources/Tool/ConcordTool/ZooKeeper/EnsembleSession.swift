@@ -36,7 +36,9 @@
         private var lastZxid: Int64 = 0
 
         init(servers: [HostAndPort], tls: TLSContext?, credentials: [[UInt8]], timeoutMilliseconds: UInt64) {
-            (self.servers, self.tls, self.credentials) = (servers, tls, credentials)
+            self.servers = servers
+            self.tls = tls
+            self.credentials = credentials
             self.timeoutMilliseconds = timeoutMilliseconds
         }
 
@@ -49,7 +51,8 @@
                 let server = servers[turn % servers.count]
                 do throws(Failure) {
                     let connection = if let connection { connection } else { try connect(to: server) }
-                    (self.connection, hasConnected) = (connection, true)
+                    self.connection = connection
+                    hasConnected = true
                     let replies = try connection.exchange(requests, within: replyMilliseconds)
                     lastZxid = replies.reduce(lastZxid) { max($0, $1.zxid) }
                     return replies
@@ -141,7 +144,9 @@
             }
 
             func exchange(_ requests: [Request], within milliseconds: UInt64) throws(Failure) -> [Reply] {
-                var (writer, xids, replies) = (ByteWriter(), [Int32](), [Reply]())
+                var writer = ByteWriter()
+                var xids = [Int32]()
+                var replies = [Reply]()
                 for request in requests {
                     lastXid = lastXid % .max + 1
                     let xid = request.code == .ping ? Self.pingXid : lastXid

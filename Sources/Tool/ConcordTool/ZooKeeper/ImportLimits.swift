@@ -31,9 +31,9 @@
 
         init(_ value: (Setting) -> UInt64) {
             batchNodesMax = max(1, min(ParsedImport.nodesMax, Int(clamping: value(.nodesChangedMax))))
-            (valueBytesMax, pathBytesMax, levelsMax) = (
-                value(.valueBytesMax), value(.keyBytesMax), value(.keyLevelsMax)
-            )
+            valueBytesMax = value(.valueBytesMax)
+            pathBytesMax = value(.keyBytesMax)
+            levelsMax = value(.keyLevelsMax)
         }
 
         func check(_ node: ImportedNode) throws(SkipReason) {

@@ -92,7 +92,8 @@ extension Tool {
         }
 
         private func digestCredentials() throws(ConcordError) -> [[UInt8]] {
-            let (variable, file) = ("CONCORD_ZOOKEEPER_DIGEST", parsed[ToolDeclaration.digestFile])
+            let variable = "CONCORD_ZOOKEEPER_DIGEST"
+            let file = parsed[ToolDeclaration.digestFile]
             var bytes = [UInt8]((environment[variable] ?? "").utf8)
             if let file {
                 do {

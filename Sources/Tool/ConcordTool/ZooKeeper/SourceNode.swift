@@ -33,8 +33,11 @@
 
             init(_ reader: inout JuteReader) throws(ByteError) {
                 _ = (try reader.readLong(), try reader.readLong())
-                (createdAt, modifiedAt) = (try reader.readLong(), try reader.readLong())
-                (version, childVersion, aclVersion) = (try reader.readInt(), try reader.readInt(), try reader.readInt())
+                createdAt = try reader.readLong()
+                modifiedAt = try reader.readLong()
+                version = try reader.readInt()
+                childVersion = try reader.readInt()
+                aclVersion = try reader.readInt()
                 owner = try reader.readLong()
                 _ = try reader.readInt()
                 childrenCount = try reader.readInt()
@@ -86,8 +89,10 @@
             guard times.contains(valueStat.createdAt), times.contains(valueStat.modifiedAt) else {
                 throw SkipReason("its ctime or mtime is out of range")
             }
-            (node.createdAt, node.modifiedAt) = (UInt64(valueStat.createdAt), UInt64(valueStat.modifiedAt))
-            (node.version, node.aclVersion) = (valueStat.version, aclVersion)
+            node.createdAt = UInt64(valueStat.createdAt)
+            node.modifiedAt = UInt64(valueStat.modifiedAt)
+            node.version = valueStat.version
+            node.aclVersion = aclVersion
             // ZooKeeper shows twice the number of creations minus the number of children, which overflows from 2³⁰ on.
             node.nextSequence = UInt64(UInt32(bitPattern: childrenStat.childVersion &+ childrenStat.childrenCount) / 2)
             return node

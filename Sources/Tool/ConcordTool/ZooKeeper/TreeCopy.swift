@@ -45,8 +45,12 @@
         private var batchNodes: Int
 
         init(of top: Key, from source: Ensemble, limits: ImportLimits, _ tool: Tool) {
-            (self.top, self.source, self.limits, self.tool) = (top, source, limits, tool)
-            (report, batchNodes) = (CopyReport(tool), limits.batchNodesMax)
+            self.top = top
+            self.source = source
+            self.limits = limits
+            self.tool = tool
+            report = CopyReport(tool)
+            batchNodes = limits.batchNodesMax
         }
 
         mutating func run() async throws(ConcordError) -> ExitCode {
@@ -77,7 +81,9 @@
         }
 
         private mutating func nextVisits() -> [Visit] {
-            var (visits, bytes, window) = ([Visit](), 0, tool.parsed[ToolDeclaration.readWindow])
+            var visits = [Visit]()
+            var bytes = 0
+            let window = tool.parsed[ToolDeclaration.readWindow]
             while visits.count < window, bytes < ImportLimits.requestBytesMax, let parent = parents.last?.key {
                 if let name = parents[parents.count - 1].names.popLast() {
                     guard let key = key(of: name, in: parent) else { continue }
@@ -156,7 +162,8 @@
         private func write(of source: SourceNode, at key: Key) throws(SkipReason) -> Write {
             let node = try source.imported(as: key)
             try limits.check(node)
-            let (json, valueCount) = (TransactionElement(importing: node).json, node.value?.count ?? 0)
+            let json = TransactionElement(importing: node).json
+            let valueCount = node.value?.count ?? 0
             guard json.count <= ImportLimits.nodeBytesMax else {
                 throw SkipReason("its value of \(valueCount) bytes is too large for a request")
             }

@@ -5,26 +5,6 @@ import ConcordBytes
 ///
 /// Splits and merges are local, so insertion and removal take O(log n) time in the worst case.
 package struct OrderedIndex<Record: IndexedRecord>: Sendable {
-    /// An inner node. Child `i` holds the keys in `separators[i - 1]..<separators[i]`.
-    struct Branch: Blankable {
-        var separators = SortedRun<Separator>()
-        var children: [UInt32] = []
-
-        static var blank: Branch { Branch() }
-
-        /// Returns the position of the child whose range contains the key.
-        @inline(__always)
-        borrowing func position(of bytes: [UInt8], _ count: Int) -> Int {
-            let (position, found) = separators.search(bytes, count)
-            return found ? position + 1 : position
-        }
-    }
-
-    struct Separator: IndexedRecord {
-        let keyBytes: [UInt8]
-        var keyCount: Int { keyBytes.count }
-    }
-
     /// The location of a record, valid until the next insertion or removal.
     package struct Location: Hashable {
         var leaf: UInt32
@@ -41,35 +21,21 @@ package struct OrderedIndex<Record: IndexedRecord>: Sendable {
 
     static var leafMax: Int { 64 }
     static var leafMin: Int { 16 }
-    static var branchMax: Int { 64 }
-    static var branchMin: Int { 16 }
 
     var leaves = PagedArray<SortedRun<Record>>()
-    var branches = PagedArray<Branch>()
-    var root: UInt32
-    /// The number of branch levels above the leaves.
-    var height = 0
+    var branches: IndexBranches
     package internal(set) var count: UInt64 = 0
 
     package init() {
-        root = leaves.insert(SortedRun())
+        branches = IndexBranches(leaf: leaves.insert(SortedRun()))
     }
 }
 
 // MARK: - Lookup
 
 extension OrderedIndex {
-    @inline(__always)
-    borrowing func leaf(of bytes: [UInt8], _ count: Int) -> UInt32 {
-        var slot = root
-        for _ in 0..<height {
-            slot = branches.read(slot) { $0.children[$0.position(of: bytes, count)] }
-        }
-        return slot
-    }
-
     package borrowing func find(_ bytes: [UInt8], _ count: Int) -> Location? {
-        let leaf = leaf(of: bytes, count)
+        let leaf = branches.leaf(of: bytes, count)
         let (position, found) = leaves.read(leaf) { $0.search(bytes, count) }
         return found ? Location(leaf: leaf, position: position) : nil
     }
@@ -99,15 +65,7 @@ extension OrderedIndex {
 extension OrderedIndex {
     /// Returns a cursor at the first record whose key is greater than or equal to `bytes`.
     package func seek(_ bytes: [UInt8]) -> Cursor {
-        var slot = root
-        var upper: [UInt8]?
-        for _ in 0..<height {
-            slot = branches.read(slot) { branch in
-                let position = branch.position(of: bytes, bytes.count)
-                if position < branch.separators.count { upper = branch.separators[position].keyBytes }
-                return branch.children[position]
-            }
-        }
+        let (slot, upper) = branches.leaf(from: bytes)
         let position = leaves.read(slot) { $0.search(bytes, bytes.count).position }
         var cursor = Cursor(leaf: slot, position: position, upper: upper)
         settle(&cursor)
@@ -140,16 +98,7 @@ extension OrderedIndex {
     package func last(before bytes: [UInt8]) -> Record? {
         var bound = bytes
         while true {
-            var slot = root
-            var lower: [UInt8]?
-            for _ in 0..<height {
-                slot = branches.read(slot) { branch in
-                    // Skip a child that starts exactly at the bound, since it has no smaller key.
-                    let position = branch.separators.search(bound, bound.count).position
-                    if position > 0 { lower = branch.separators[position - 1].keyBytes }
-                    return branch.children[position]
-                }
-            }
+            let (slot, lower) = branches.leaf(before: bound)
             let position = leaves.read(slot) { $0.search(bound, bound.count).position }
             if position > 0 { return leaves.read(slot) { $0[position - 1] } }
             guard let lower else { return nil }
@@ -161,35 +110,14 @@ extension OrderedIndex {
     package func count(from lower: [UInt8], before upper: [UInt8], limit: UInt64 = .max) -> UInt64 {
         guard ByteOrder.compare(lower, lower.count, upper, upper.count) < 0 else { return 0 }
         var total: UInt64 = 0
-        count(&total, below: root, height, from: lower, before: upper, limit)
-        return total
-    }
-
-    /// - Parameter height: the subtree's number of branch levels, which bounds the recursion depth.
-    /// - Parameter lower: `nil` if the whole subtree is within the lower bound.
-    /// - Parameter upper: `nil` if the whole subtree is within the upper bound.
-    private func count(
-        _ total: inout UInt64, below slot: UInt32, _ height: Int, from lower: [UInt8]?, before upper: [UInt8]?,
-        _ limit: UInt64
-    ) {
-        guard height > 0 else {
+        branches.visitLeaves(from: lower, before: upper) { slot, lower, upper in
             total += leaves.read(slot) { leaf in
                 let first = lower.map { leaf.search($0, $0.count).position } ?? 0
                 let end = upper.map { leaf.search($0, $0.count).position } ?? leaf.count
                 return UInt64(Swift.max(0, end - first))
             }
-            return
+            return total < limit
         }
-        let (first, last, children) = branches.read(slot) { branch in
-            (
-                lower.map { branch.position(of: $0, $0.count) } ?? 0,
-                upper.map { branch.position(of: $0, $0.count) } ?? branch.children.count - 1, branch.children
-            )
-        }
-        for position in first...last where total < limit {
-            count(
-                &total, below: children[position], height - 1, from: position == first ? lower : nil,
-                before: position == last ? upper : nil, limit)
-        }
+        return total
     }
 }

@@ -59,14 +59,12 @@ package protocol Blankable: Sendable {
 package struct PagedArray<Element: Blankable>: Sendable {
     private var table = PageTable<Element>()
     private var slotsUsed: UInt32 = 0
-    private var freeSlots = PageTable<UInt32>()
-    private var freeCount: UInt32 = 0
-    private var freeSlotsUsed: UInt32 = 0
+    private var freeSlots = SlotStack()
 
     package init() {}
 
     /// The number of occupied slots.
-    package var count: Int { Int(slotsUsed - freeCount) }
+    package var count: Int { Int(slotsUsed - freeSlots.count) }
 
     @inline(__always)
     package subscript(slot: UInt32) -> Element { table[slot] }
@@ -81,27 +79,50 @@ package struct PagedArray<Element: Blankable>: Sendable {
         table.update(slot, body)
     }
 
+    @inline(never)
+    mutating func replace(_ slot: UInt32, with element: Element) {
+        table.update(slot) { $0 = element }
+    }
+
+    @inline(never)
     package mutating func insert(_ element: Element) -> UInt32 {
-        guard freeCount > 0 else {
+        guard let slot = freeSlots.pop() else {
             table.append(element, at: slotsUsed)
             slotsUsed += 1
             return slotsUsed - 1
         }
-        freeCount -= 1
-        let slot = freeSlots[freeCount]
-        table.update(slot) { $0 = element }
+        replace(slot, with: element)
         return slot
     }
 
     package mutating func remove(_ slot: UInt32) {
-        table.update(slot) { $0 = Element.blank }
-        if freeCount < freeSlotsUsed {
-            freeSlots.update(freeCount) { $0 = slot }
+        replace(slot, with: Element.blank)
+        freeSlots.push(slot)
+    }
+}
+
+/// The free slots of a `PagedArray`. This type is not generic, so its code exists only once.
+private struct SlotStack: Sendable {
+    private var table = PageTable<UInt32>()
+    private var slotsUsed: UInt32 = 0
+    private(set) var count: UInt32 = 0
+
+    @inline(never)
+    mutating func push(_ slot: UInt32) {
+        if count < slotsUsed {
+            table.update(count) { $0 = slot }
         } else {
-            freeSlots.append(slot, at: freeCount)
-            freeSlotsUsed += 1
+            table.append(slot, at: count)
+            slotsUsed += 1
         }
-        freeCount += 1
+        count += 1
+    }
+
+    @inline(never)
+    mutating func pop() -> UInt32? {
+        guard count > 0 else { return nil }
+        count -= 1
+        return table[count]
     }
 }
 

@@ -106,4 +106,26 @@ import Testing
         _ = machine.damageFirstOutcome()
         #expect(!isSound(machine))
     }
+
+    @Test func `the scrub and the image writer both detect a wrong count of records`() {
+        var machine = machine()
+        machine.damageNodesCount()
+        #expect(!scrub(machine).0)
+        var writer = StateImageWriter(machine)
+        var pieces: [[UInt8]] = []
+        while let piece = writer.next(bytes: 500) { pieces.append(piece) }
+        #expect(!writer.isSound)
+        #expect(throws: StateImageError.inconsistent("records are missing")) { try StateMachine.read(pieces) }
+    }
+
+    @Test func `a pass releases its own copy of the records, and leaves the state and other passes intact`() {
+        let machine = machine()
+        let image = machine.image(pieceBytes: 500)
+        var first = StateScrub(machine)
+        #expect(first.advance(records: 400, bytes: .max) == nil)
+        var second = first
+        #expect(first.advance(records: .max, bytes: .max) == true)
+        #expect(second.advance(records: .max, bytes: .max) == true)
+        #expect(machine.image(pieceBytes: 500) == image)
+    }
 }

@@ -126,43 +126,39 @@ package enum Identity: Equatable, Sendable {
     }
 }
 
-struct RoleRecord: IndexedRecord {
+struct RoleRecord: AccessRecord {
     let role: AccessRole
     private(set) var digest: UInt128 = 0
 
     init(_ role: AccessRole) {
         self.role = role
-        digest = SipHash128.hash(imageBytes)
+        digest = rehashed.digest
     }
 
     var keyBytes: [UInt8] { role.name }
     var keyCount: Int { role.name.count }
 
-    var imageBytes: [UInt8] {
-        var writer = ByteWriter()
+    func encode(into writer: inout ByteWriter) {
         writer.write(StateImage.Kind.role.rawValue)
         role.encode(into: &writer)
-        return writer.bytes
     }
 }
 
-struct TokenRecord: IndexedRecord {
+struct TokenRecord: AccessRecord {
     let token: AccessToken
     private(set) var digest: UInt128 = 0
 
     init(_ token: AccessToken) {
         self.token = token
-        digest = SipHash128.hash(imageBytes)
+        digest = rehashed.digest
     }
 
     var keyBytes: [UInt8] { token.id }
     var keyCount: Int { token.id.count }
 
-    var imageBytes: [UInt8] {
-        var writer = ByteWriter()
+    func encode(into writer: inout ByteWriter) {
         writer.write(StateImage.Kind.token.rawValue)
         token.encode(into: &writer)
-        return writer.bytes
     }
 
     fileprivate var expiryKey: [UInt8]? {
@@ -171,30 +167,13 @@ struct TokenRecord: IndexedRecord {
     }
 }
 
-/// Visits all roles and then all tokens, for images and for recomputing the state hash.
-struct AccessCursor: Sendable {
-    private let table: AccessTable
-    private var role: OrderedIndex<RoleRecord>.Cursor
-    private var token: OrderedIndex<TokenRecord>.Cursor
+/// A record whose digest is the hash of its encoding.
+protocol AccessRecord: IndexedRecord, StateRecord {}
 
-    init(_ table: AccessTable) {
-        self.table = table
-        role = table.roles.start
-        token = table.tokens.start
-    }
-
-    /// Returns the next record's encoding and its recomputed digest.
-    mutating func next() -> (bytes: [UInt8], digest: UInt128)? {
-        let bytes: [UInt8]
-        if let record = table.roles.record(at: role) {
-            table.roles.advance(&role)
-            bytes = record.imageBytes
-        } else if let record = table.tokens.record(at: token) {
-            table.tokens.advance(&token)
-            bytes = record.imageBytes
-        } else {
-            return nil
-        }
-        return (bytes, SipHash128.hash(bytes))
+extension AccessRecord {
+    var rehashed: RehashedRecord {
+        var writer = ByteWriter()
+        encode(into: &writer)
+        return (SipHash128.hash(writer.bytes), writer.bytes.count)
     }
 }

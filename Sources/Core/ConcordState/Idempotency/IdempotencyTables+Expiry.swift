@@ -105,26 +105,6 @@ extension IdempotencyTables {
         digest &-= record.digest
         if name.first != KeyPrefix.origin { bytes -= record.outcome.stepResultsBytes }
     }
-
-    func recomputedDigest() -> UInt128 {
-        var sum: UInt128 = 0
-        var outcome = outcomes.start
-        while let record = outcomes.record(at: outcome) {
-            sum &+= StateHash.digest(of: record)
-            outcomes.advance(&outcome)
-        }
-        var origin = origins.start
-        while let record = origins.record(at: origin) {
-            sum &+= StateHash.digest(of: record)
-            origins.advance(&origin)
-        }
-        var client = clients.start
-        while let record = clients.record(at: client) {
-            sum &+= StateHash.digest(of: record)
-            clients.advance(&client)
-        }
-        return sum
-    }
 }
 
 // MARK: - Key encoding

@@ -179,6 +179,11 @@ package struct PagedQueue<Element: Blankable>: Sendable {
         first += 1
     }
 
+    /// Like `removeFirst`, but releases elements only a page at a time, so that it never copies a shared page.
+    mutating func skipFirst() {
+        if PagedQueue.slot(first) & 63 == 63 { removeFirst() } else { first += 1 }
+    }
+
     private static func slot(_ number: UInt64) -> UInt32 {
         UInt32(truncatingIfNeeded: number - 1) & (PageTable<Element>.capacity - 1)
     }

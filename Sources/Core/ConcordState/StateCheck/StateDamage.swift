@@ -15,6 +15,11 @@ extension StateMachine {
         return true
     }
 
+    /// Adds one to the counter of nodes, which an image declares but the state hash does not cover.
+    package mutating func damageNodesCount() {
+        tree.nodes.count += 1
+    }
+
     /// The number of events in the history.
     package var retainedEventsCount: UInt64 { tree.history.events.count }
 

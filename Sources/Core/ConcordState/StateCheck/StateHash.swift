@@ -232,33 +232,10 @@ extension StateMachine {
     /// Recomputes the state hash from every record. A result that differs from `stateHash` indicates memory corruption.
     /// `StateScrub` does the same in small steps.
     package func recomputedHash() -> UInt128 {
-        var sum = recomputedRemainder
-        var node = tree.nodes.start
-        while let record = tree.nodes.record(at: node) {
-            sum &+= StateHash.digest(of: record)
-            tree.nodes.advance(&node)
-        }
-        var directory = tree.directories.start
-        while let record = tree.directories.record(at: directory) {
-            if record.nodeExists { sum &+= StateHash.digest(of: record) }
-            tree.directories.advance(&directory)
-        }
-        for number in tree.history.events.first..<tree.history.events.next {
-            sum &+= StateHash.recomputed(tree.history.events[number])
-        }
-        var accessCursor = AccessCursor(access)
-        while let record = accessCursor.next() { sum &+= record.digest }
-        return sum &+ idempotency.recomputedDigest() &+ recomputedCoordinationDigest()
-            &+ tree.deadlines.records.sum(StateHash.digest)
-    }
-
-    private func recomputedCoordinationDigest() -> UInt128 {
-        tree.leases.records.sum(StateHash.digest) &+ locks.locks.sum(StateHash.digest)
-            &+ locks.waiters.sum(StateHash.digest) &+ guards.records.sum(StateHash.digest) &+ recomputedTopicsDigest()
-    }
-
-    private func recomputedTopicsDigest() -> UInt128 {
-        topics.records.sum(StateHash.digest) &+ topics.messages.sum(StateHash.digest)
+        var cursor = StateRecordCursor(self)
+        var noWriter: ByteWriter?
+        while cursor.next(into: &noWriter) != nil {}
+        return cursor.hash
     }
 
     /// The recomputed digest of the state outside the tables: the globals and the membership.
@@ -278,17 +255,5 @@ extension StateMachine {
             stream.add(settings[setting])
         }
         return stream.finish()
-    }
-}
-
-extension OrderedIndex {
-    fileprivate func sum(_ digest: (Record) -> UInt128) -> UInt128 {
-        var sum: UInt128 = 0
-        var cursor = start
-        while let record = record(at: cursor) {
-            sum &+= digest(record)
-            advance(&cursor)
-        }
-        return sum
     }
 }

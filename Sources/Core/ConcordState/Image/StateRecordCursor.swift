@@ -1,0 +1,126 @@
+import ConcordBytes
+
+/// Visits every record of a state in image order, and recomputes the state hash on the way.
+///
+/// The cursor holds copy-on-write copies of the tables, so the state can keep changing. It releases each leaf that it
+/// has passed. Otherwise its last step would free everything that the state has replaced in the meantime.
+struct StateRecordCursor: Sendable {
+    /// The unfinished tables, with the current one last.
+    private var walks: [any TableWalk]
+    private let expectedHash: UInt128
+    private var visitedCount: UInt64 = 0
+    /// The number of records according to the tables' counters, which an image declares.
+    let recordsCount: UInt64
+    /// The sum of the digests of the globals and of the records visited so far.
+    private(set) var hash: UInt128
+
+    init(_ state: StateMachine) {
+        // Every replicated table, in the order of `StateImage.Kind`.
+        walks = [
+            IndexWalk(state.tree.nodes),
+            IndexWalk(state.tree.directories),
+            HistoryWalk(events: state.tree.history.events),
+            IndexWalk(state.idempotency.origins),
+            IndexWalk(state.idempotency.clients),
+            IndexWalk(state.idempotency.outcomes),
+            IndexWalk(state.tree.leases.records),
+            IndexWalk(state.locks.locks),
+            IndexWalk(state.locks.waiters),
+            IndexWalk(state.guards.records),
+            IndexWalk(state.topics.records),
+            IndexWalk(state.topics.messages),
+            IndexWalk(state.tree.deadlines.records),
+            IndexWalk(state.access.roles),
+            IndexWalk(state.access.tokens),
+        ]
+        walks.reverse()
+        recordsCount = walks.reduce(0) { $0 &+ $1.count }
+        expectedHash = state.stateHash
+        hash = state.recomputedRemainder
+    }
+
+    var isAtEnd: Bool { walks.isEmpty }
+
+    /// Whether the visited records match the state hash and the counters. If not, memory is corrupt.
+    var isSound: Bool {
+        precondition(isAtEnd, "a state was checked before all its records were visited")
+        return hash == expectedHash && visitedCount == recordsCount
+    }
+
+    /// Rehashes the next record, and encodes it if there is a writer.
+    /// - Returns: the record's approximate size, or `nil` after the last record.
+    mutating func next(into writer: inout ByteWriter?) -> Int? {
+        while !isAtEnd {
+            if let (digest, bytes) = walks[walks.count - 1].next(into: &writer) {
+                hash &+= digest
+                visitedCount += 1
+                return bytes
+            }
+            walks.removeLast()
+        }
+        return nil
+    }
+}
+
+private protocol TableWalk: Sendable {
+    /// The table's own count of its records; valid until the first call of `next`.
+    var count: UInt64 { get }
+    mutating func next(into writer: inout ByteWriter?) -> RehashedRecord?
+}
+
+private struct IndexWalk<Record: IndexedRecord & StateRecord>: TableWalk {
+    private var index: OrderedIndex<Record>
+    private var leaf: [Record] = []
+    private var position = 0
+    /// The lower bound of the next leaf; `nil` in the last leaf.
+    private var upper: [UInt8]? = []
+    /// This bound ends the walk even if corrupt branches lead in a circle.
+    private var leavesLeft: Int
+
+    init(_ index: OrderedIndex<Record>) {
+        self.index = index
+        leavesLeft = index.count == 0 ? 0 : index.leaves.count
+    }
+
+    var count: UInt64 { index.count }
+
+    mutating func next(into writer: inout ByteWriter?) -> RehashedRecord? {
+        while position == leaf.count {
+            guard leavesLeft > 0, let lower = upper else { return nil }
+            let slot: UInt32
+            (slot, upper) = index.branches.leaf(from: lower)
+            leaf = index.leaves[slot].records
+            position = 0
+            leavesLeft -= 1
+            if upper != nil { index.leaves.replace(slot, with: SortedRun()) }
+        }
+        position += 1
+        return leaf[position - 1].visit(&writer)
+    }
+}
+
+private struct HistoryWalk: TableWalk {
+    var events: PagedQueue<HistoryEvent>
+
+    var count: UInt64 { events.count }
+
+    mutating func next(into writer: inout ByteWriter?) -> RehashedRecord? {
+        guard !events.isEmpty else { return nil }
+        let event = events[events.first]
+        events.skipFirst()
+        return event.visit(&writer)
+    }
+}
+
+extension StateRecord {
+    fileprivate func visit(_ writer: inout ByteWriter?) -> RehashedRecord {
+        writer?.write(record: self)
+        return rehashed
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func write(record: some StateRecord) {
+        if record.isInImage { record.encode(into: &self) }
+    }
+}

@@ -20,9 +20,6 @@ package struct BackupReader: Sendable {
         self.depth = depth
     }
 
-    /// The number of bytes verified so far.
-    package var verifiedBytes: UInt64 { decoder.offset }
-
     /// Consumes the next bytes of the file.
     package mutating func take(_ bytes: [UInt8]) throws(BackupError) {
         decoder.append(bytes)

@@ -10,8 +10,6 @@ extension StreamSocket {
     /// Whether nothing can be sent yet. Calling `receive` whenever the socket is readable advances the handshake.
     package var isHandshaking: Bool { tls?.stage == .handshaking }
 
-    package var isEncrypted: Bool { tls?.canEncrypt ?? false }
-
     /// Starts the client's side of a handshake on a connected socket.
     package mutating func startTLS(_ context: TLSContext, host: String?) throws(SystemError) {
         let session = TLSSession(connecting: context, host: host)

@@ -83,7 +83,6 @@ package struct TerminalStyle: Sendable {
     package func bold(_ text: String) -> String { wrap(text, "1") }
     package func red(_ text: String) -> String { wrap(text, "31") }
     package func green(_ text: String) -> String { wrap(text, "32") }
-    package func dim(_ text: String) -> String { wrap(text, "2") }
 
     private func wrap(_ text: String, _ code: String) -> String {
         isOn ? "\u{1B}[\(code)m\(text)\u{1B}[0m" : text

@@ -64,16 +64,16 @@ extension LockTable {
         }
         digest = digest &- old.digest &+ new
         deadlines.remove(UInt64.recordKey(old.deadline) + old.key)
-        deadlines.insert(WaitDeadlineRecord(key: UInt64.recordKey(deadline) + old.key))
+        deadlines.insert(ExpiryRecord(key: UInt64.recordKey(deadline) + old.key))
     }
 
     /// Returns the waits that have timed out, earliest deadline first.
     func overdueWaits(clock: UInt64, limit: Int) -> [LockWait] {
         var found: [LockWait] = []
         var cursor = deadlines.start
-        while found.count < limit, let record = deadlines.record(at: cursor), record.deadline <= clock {
+        while found.count < limit, let record = deadlines.record(at: cursor), record.clock <= clock {
             deadlines.advance(&cursor)
-            guard let waiter = waiters.record(Array(record.key[8...])) else {
+            guard let waiter = waiters.record(record.name) else {
                 preconditionFailure("a wait deadline has no matching waiter")
             }
             found.append(LockWait(lock: waiter.lock, lease: waiter.lease, deadline: waiter.deadline))
@@ -82,7 +82,7 @@ extension LockTable {
     }
 
     /// The earliest wait deadline on the cluster clock; `nil` if there are no waiters.
-    var nextDeadline: UInt64? { deadlines.record(at: deadlines.start)?.deadline }
+    var nextDeadline: UInt64? { deadlines.record(at: deadlines.start)?.clock }
 
     mutating func update(_ location: OrderedIndex<LockRecord>.Location, _ change: (inout LockRecord) -> Void) {
         changedLocks.append(Key(locks[location].key))
@@ -110,7 +110,7 @@ extension LockTable {
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
         bytes += record.countedBytes
-        deadlines.insert(WaitDeadlineRecord(key: UInt64.recordKey(record.deadline) + record.key))
+        deadlines.insert(ExpiryRecord(key: UInt64.recordKey(record.deadline) + record.key))
         if let location = locks.find(record.lock.bytes) { locks.update(location) { $0.waitersCount += 1 } }
         waiters.insert(record)
     }

@@ -38,22 +38,13 @@ struct LockWaiterRecord: IndexedRecord {
     var position: UInt64 { key.suffix(8).reduce(0) { $0 << 8 | UInt64($1) } }
 }
 
-/// An index entry that orders waiters by deadline. Derived, so neither hashed nor serialized.
-struct WaitDeadlineRecord: IndexedRecord {
-    /// The deadline followed by the waiter's key.
-    let key: [UInt8]
-
-    var keyBytes: [UInt8] { key }
-    var keyCount: Int { key.count }
-    var deadline: UInt64 { key.prefix(8).reduce(0) { $0 << 8 | UInt64($1) } }
-}
-
 /// The held locks and their FIFO wait queues. Removing a holder grants the lock to the next waiter in the same
 /// revision, and that revision becomes the new fencing token.
 struct LockTable: Sendable {
     var locks = OrderedIndex<LockRecord>()
     var waiters = OrderedIndex<LockWaiterRecord>()
-    var deadlines = OrderedIndex<WaitDeadlineRecord>()
+    /// The keys of the waiters by deadline. Derived, so neither hashed nor serialized.
+    var deadlines = OrderedIndex<ExpiryRecord>()
     var digest: UInt128 = 0
     /// The bytes this table counts towards `stateBytesMax`.
     var bytes: UInt64 = 0

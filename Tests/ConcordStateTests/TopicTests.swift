@@ -17,6 +17,18 @@ import Testing
         #expect(machine.read(.oldest) == ">8" && machine.read(.oldest, of: "/t2") == "1>2")
     }
 
+    @Test func `removing many messages at once spares the topics with neighbouring names`() throws {
+        var machine = StateMachine.withLeases
+        for _ in 0..<500 {
+            for topic in ["/s", "/t", "/t/a"] { machine.publish(to: topic) }
+        }
+        machine.retain(RetentionPolicy(messages: 200))
+        #expect(try machine.checkedCopy().views.map(\.messagesCount) == [500, 200, 500])
+        #expect(machine.read(.offset(300)) == "compacted 301")
+        _ = machine.perform(.topic(.delete(Key(text: "/t"))))
+        #expect(try machine.checkedCopy().views.map(\.messagesCount) == [500, 500])
+    }
+
     @Test func `messages expire on the cluster clock, never early and a bounded number at a time`() throws {
         var machine = StateMachine.withLeases
         for _ in 0...StateLimits.messagesPerExpiryMax { machine.publish() }

@@ -28,7 +28,11 @@ struct TopicRecord: IndexedRecord {
     var exists: Bool { retention != nil }
     var countedBytes: UInt64 { UInt64(key.count) + StateLimits.topicBytes }
     /// The sum of `countedBytes` over the topic's messages.
-    var messageBytes: UInt64 { valueBytes + messagesCount * (UInt64(key.count) + StateLimits.messageBytes) }
+    var messageBytes: UInt64 { countedBytes(ofMessages: messagesCount, valueBytes: valueBytes) }
+
+    func countedBytes(ofMessages count: UInt64, valueBytes: UInt64) -> UInt64 {
+        valueBytes + count * (UInt64(key.count) + StateLimits.messageBytes)
+    }
 }
 
 struct MessageRecord: IndexedRecord {

@@ -51,8 +51,9 @@ struct TopicTable: Sendable {
             key: MessageRecord.key(topic.key, topic.nextOffset), revision: change.revision, clock: clock, value: value)
         let evicted = excess(of: topic, adding: message)
         addedBytes += message.countedBytes
-        try change.checkStateSize(added: addedBytes, removed: evicted.reduce(0) { $0 + $1.countedBytes }, settings)
-        for old in evicted { remove(old, from: &topic) }
+        let evictedBytes = topic.countedBytes(ofMessages: evicted.count, valueBytes: evicted.valueBytes)
+        try change.checkStateSize(added: addedBytes, removed: evictedBytes, settings)
+        removeMessages(of: &topic, through: evicted.lastKey)
         insert(message, into: &topic)
         topic.nextOffset += 1
         store(topic)
@@ -68,15 +69,14 @@ struct TopicTable: Sendable {
         var (topic, addedBytes) = try open(key, change)
         try change.checkStateSize(added: addedBytes, settings)
         topic.retention = retention
-        for old in excess(of: topic, adding: nil) { remove(old, from: &topic) }
+        removeMessages(of: &topic, through: excess(of: topic, adding: nil).lastKey)
         store(topic)
     }
 
     mutating func delete(_ key: Key, _ change: ChangeContext) throws(RefusalError) {
         var topic = record(key.bytes)
         guard topic.exists else { throw RefusalError(.notFound) }
-        topic.retention = nil
-        for old in excess(of: topic, adding: nil) { remove(old, from: &topic) }
+        removeMessages(of: &topic, through: MessageRecord.key(topic.key, .max))
         if let removed = records.remove(key.bytes) { unlink(removed) }
         let hasRoom = records.count - topicsCount < StateLimits.topicTombstonesMax
         // No reader of the deleted topic has reached this offset, so all of them learn of the deletion.
@@ -129,16 +129,26 @@ struct TopicTable: Sendable {
 
     // MARK: Retention
 
+    /// The oldest messages of a topic.
+    private struct Excess {
+        var count: UInt64 = 0
+        var valueBytes: UInt64 = 0
+        /// The key of the newest of them; `nil` if there are none.
+        var lastKey: [UInt8]?
+    }
+
     /// Returns the oldest messages, as many as must go for the topic to be within its count and size limits.
-    private func excess(of topic: TopicRecord, adding new: MessageRecord?) -> [MessageRecord] {
+    private func excess(of topic: TopicRecord, adding new: MessageRecord?) -> Excess {
         var count = topic.messagesCount + (new == nil ? 0 : 1)
         var bytes = topic.valueBytes + UInt64(new?.value.count ?? 0)
-        let retention = topic.retention ?? RetentionPolicy(messages: 0, bytes: 0)
-        var found: [MessageRecord] = []
+        let retention = topic.retention ?? RetentionPolicy()
+        var found = Excess()
         var cursor = messages.seek(MessageRecord.key(topic.key, 0))
         while count > retention.messages || bytes > retention.bytes, let message = messages.record(at: cursor) {
             messages.advance(&cursor)
-            found.append(message)
+            found.count += 1
+            found.valueBytes += UInt64(message.value.count)
+            found.lastKey = message.key
             count -= 1
             bytes -= UInt64(message.value.count)
         }
@@ -160,7 +170,7 @@ struct TopicTable: Sendable {
     private mutating func removeOldest(of key: [UInt8]) {
         var topic = record(key)
         guard let oldest = message(of: topic) else { preconditionFailure("an empty topic was chosen for eviction") }
-        remove(oldest, from: &topic)
+        removeMessages(of: &topic, through: oldest.key)
         store(topic)
     }
 
@@ -194,11 +204,16 @@ struct TopicTable: Sendable {
         topic.valueBytes += UInt64(message.value.count)
     }
 
-    private mutating func remove(_ message: MessageRecord, from topic: inout TopicRecord) {
-        digest &-= message.digest
-        messages.remove(message.key)
-        topic.messagesCount -= 1
-        topic.valueBytes -= UInt64(message.value.count)
+    /// Removes a topic's oldest messages a leaf at a time, because one command can remove 100,000 of them.
+    private mutating func removeMessages(of topic: inout TopicRecord, through lastKey: [UInt8]?) {
+        guard let lastKey else { return }
+        var removed: UInt128 = 0
+        messages.remove(from: topic.key + [0], through: lastKey) { message in
+            removed &+= message.digest
+            topic.messagesCount -= 1
+            topic.valueBytes -= UInt64(message.value.count)
+        }
+        digest &-= removed
     }
 
     /// Inserts or replaces a record, and updates the totals and indexes.

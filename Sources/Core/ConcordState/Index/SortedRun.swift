@@ -16,6 +16,8 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
     private var hints: [UInt64] = []
     /// Every key begins with these bytes.
     private var prefix: [UInt8] = []
+    /// Equal to `records.count`. It is stored so that counting a range of leaves costs no cache miss for each.
+    package private(set) var count = 0
 
     package init() {}
 
@@ -26,11 +28,13 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
         rebuildHints()
     }
 
-    package var count: Int { records.count }
-
     package subscript(position: Int) -> Record { records[position] }
 
     /// Returns the position of the first record at or after the key, and whether it is an exact match.
+    ///
+    /// The attribute states that a search frees nothing, which the compiler cannot see through `ByteOrder`. Without
+    /// it, every lookup retains and releases all arrays of each node on its path.
+    @_effects(releasenone)
     borrowing func search(_ bytes: [UInt8], _ count: Int) -> (position: Int, found: Bool) {
         let shared = Swift.min(prefix.count, count)
         let order = ByteOrder.compare(bytes, shared, prefix, prefix.count)
@@ -61,6 +65,7 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
         }
         let (bytes, count) = (record.keyBytes, record.keyCount)
         records.insert(record, at: position)
+        self.count += 1
         if records.count > 1, ByteOrder.commonPrefix(bytes, count, prefix, prefix.count) == prefix.count {
             hints.insert(ByteOrder.word(bytes, from: prefix.count, count: count), at: position)
         } else {
@@ -74,11 +79,13 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
     }
 
     mutating func remove(at position: Int) -> Record {
+        count -= 1
         hints.remove(at: position)
         return records.remove(at: position)
     }
 
     mutating func remove(_ range: Range<Int>) {
+        count -= range.count
         hints.removeSubrange(range)
         records.removeSubrange(range)
     }
@@ -96,8 +103,9 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
         rebuildHints()
     }
 
-    /// Recomputes `prefix` and `hints`. The keys are sorted, so the first and last determine the common prefix.
+    /// Recomputes the derived fields. The keys are sorted, so the first and last determine the common prefix.
     private mutating func rebuildHints() {
+        count = records.count
         hints.removeAll(keepingCapacity: true)
         hints.reserveCapacity(records.count)
         guard let first = records.first, let last = records.last else {

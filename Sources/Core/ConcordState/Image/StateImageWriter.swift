@@ -15,11 +15,11 @@ package struct StateImageWriter: Sendable {
     /// Returns the next piece, or `nil` at the end. A piece holds whole records and may exceed `bytes` by one record.
     package mutating func next(bytes: Int) -> [UInt8]? {
         guard !cursor.isAtEnd else { return nil }
-        var first = ByteWriter(capacity: Swift.min(bytes, 1 << 20))
-        globals.take()?.encode(into: &first)
-        var writer: ByteWriter? = consume first
-        while writer?.bytes.count ?? 0 < bytes, cursor.next(into: &writer) != nil {}
-        return writer?.bytes.isEmpty == true ? nil : writer?.bytes
+        var writer = ByteWriter(capacity: Swift.min(bytes, 1 << 20))
+        globals.take()?.encode(into: &writer)
+        var step = StateRecordCursor.Step(bytesMax: bytes, writer: consume writer)
+        cursor.advance(&step)
+        return step.writer?.bytes.isEmpty == true ? nil : step.writer?.bytes
     }
 
     /// Whether the written records match the state hash and the declared counts. If not, memory is corrupt and the

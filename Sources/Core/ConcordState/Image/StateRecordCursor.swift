@@ -47,25 +47,44 @@ struct StateRecordCursor: Sendable {
         return hash == expectedHash && visitedCount == recordsCount
     }
 
-    /// Rehashes the next record, and encodes it if there is a writer.
-    /// - Returns: the record's approximate size, or `nil` after the last record.
-    mutating func next(into writer: inout ByteWriter?) -> Int? {
-        while !isAtEnd {
-            if let (digest, bytes) = walks[walks.count - 1].next(into: &writer) {
-                hash &+= digest
-                visitedCount += 1
-                return bytes
-            }
-            walks.removeLast()
+    /// Visits records until a limit of the step is reached or none is left.
+    mutating func advance(_ step: inout Step) {
+        while step.hasRoom, !isAtEnd {
+            if walks[walks.count - 1].advance(&step) { walks.removeLast() }
         }
-        return nil
+        hash &+= step.digest
+        visitedCount += UInt64(step.recordsCount)
+    }
+}
+
+extension StateRecordCursor {
+    /// The limits and results of one call of `advance`. The last record may overshoot `bytesMax`.
+    struct Step {
+        var recordsMax = Int.max
+        var bytesMax = Int.max
+        /// Receives the records' encodings. With a writer, `bytesMax` limits its contents instead of the hashed bytes.
+        var writer: ByteWriter?
+        fileprivate(set) var recordsCount = 0
+        fileprivate(set) var hashedBytes = 0
+        fileprivate(set) var digest: UInt128 = 0
+
+        fileprivate var hasRoom: Bool { recordsCount < recordsMax && writer?.bytes.count ?? hashedBytes < bytesMax }
+
+        fileprivate mutating func visit(_ record: some StateRecord) {
+            let rehashed = record.rehashed
+            recordsCount += 1
+            hashedBytes += rehashed.bytes
+            digest &+= rehashed.digest
+            writer?.write(record: record)
+        }
     }
 }
 
 private protocol TableWalk: Sendable {
-    /// The table's own count of its records; valid until the first call of `next`.
+    /// The table's own count of its records; valid until the first call of `advance`.
     var count: UInt64 { get }
-    mutating func next(into writer: inout ByteWriter?) -> RehashedRecord?
+    /// Returns true if it has found the end of the table.
+    mutating func advance(_ step: inout StateRecordCursor.Step) -> Bool
 }
 
 private struct IndexWalk<Record: IndexedRecord & StateRecord>: TableWalk {
@@ -84,9 +103,14 @@ private struct IndexWalk<Record: IndexedRecord & StateRecord>: TableWalk {
 
     var count: UInt64 { index.count }
 
-    mutating func next(into writer: inout ByteWriter?) -> RehashedRecord? {
-        while position == leaf.count {
-            guard leavesLeft > 0, let lower = upper else { return nil }
+    mutating func advance(_ step: inout StateRecordCursor.Step) -> Bool {
+        while step.hasRoom {
+            if position < leaf.count {
+                step.visit(leaf[position])
+                position += 1
+                continue
+            }
+            guard leavesLeft > 0, let lower = upper else { return true }
             let slot: UInt32
             (slot, upper) = index.branches.leaf(from: lower)
             leaf = index.leaves[slot].records
@@ -94,8 +118,7 @@ private struct IndexWalk<Record: IndexedRecord & StateRecord>: TableWalk {
             leavesLeft -= 1
             if upper != nil { index.leaves.replace(slot, with: SortedRun()) }
         }
-        position += 1
-        return leaf[position - 1].visit(&writer)
+        return false
     }
 }
 
@@ -104,18 +127,13 @@ private struct HistoryWalk: TableWalk {
 
     var count: UInt64 { events.count }
 
-    mutating func next(into writer: inout ByteWriter?) -> RehashedRecord? {
-        guard !events.isEmpty else { return nil }
-        let event = events[events.first]
-        events.skipFirst()
-        return event.visit(&writer)
-    }
-}
-
-extension StateRecord {
-    fileprivate func visit(_ writer: inout ByteWriter?) -> RehashedRecord {
-        writer?.write(record: self)
-        return rehashed
+    mutating func advance(_ step: inout StateRecordCursor.Step) -> Bool {
+        while step.hasRoom {
+            guard !events.isEmpty else { return true }
+            step.visit(events[events.first])
+            events.skipFirst()
+        }
+        return false
     }
 }
 

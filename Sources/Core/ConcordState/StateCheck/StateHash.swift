@@ -233,8 +233,8 @@ extension StateMachine {
     /// `StateScrub` does the same in small steps.
     package func recomputedHash() -> UInt128 {
         var cursor = StateRecordCursor(self)
-        var noWriter: ByteWriter?
-        while cursor.next(into: &noWriter) != nil {}
+        var step = StateRecordCursor.Step()
+        cursor.advance(&step)
         return cursor.hash
     }
 

@@ -1,5 +1,3 @@
-import ConcordBytes
-
 /// Detects memory corruption by rehashing all records, a few at a time, and comparing the sum with the state hash.
 ///
 /// A pass works on a copy-on-write copy of the state. Records written during the pass are checked by the next one.
@@ -16,13 +14,8 @@ package struct StateScrub: Sendable {
     /// Checks records until either limit is reached. The last record may overshoot `bytes`.
     /// - Returns: `nil` if the pass is unfinished, and otherwise whether the state is intact.
     package mutating func advance(records: Int, bytes: Int) -> Bool? {
-        var (recordsLeft, bytesLeft) = (records, bytes)
-        var noWriter: ByteWriter?
-        while recordsLeft > 0, bytesLeft > 0 {
-            guard let size = cursor.next(into: &noWriter) else { return cursor.isSound }
-            recordsLeft -= 1
-            bytesLeft -= size
-        }
-        return nil
+        var step = StateRecordCursor.Step(recordsMax: records, bytesMax: bytes)
+        cursor.advance(&step)
+        return cursor.isAtEnd ? cursor.isSound : nil
     }
 }

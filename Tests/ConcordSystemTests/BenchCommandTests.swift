@@ -185,6 +185,17 @@ import Testing
         #expect(run.number("expiry_seconds") > 0)
     }
 
+    @Test func `every scenario at the limits gets the right answers, and a missed goal fails the command`() throws {
+        let run = try run(["limits", "--percent", "1"])
+        let scenarios = run.list("scenarios")
+        #expect(scenarios.map { $0["name"] as? String } == ["instances", "zookeeper-watches", "nodes", "leases"])
+        #expect(scenarios.flatMap { $0["failures"] as? [String] ?? ["no list of failures"] } == [])
+        #expect(run.figures.count == 8 && !run.figures.contains(nil), "\(run.figures)")
+        // An overloaded machine can cause elections and long turns.
+        let isMet = run.list("goals").allSatisfy { $0["met"] as? Bool == true }
+        #expect(run.ending == .exited(code: isMet ? 0 : 1), "\(run.errorOutput)")
+    }
+
     @Test func `compare-members measures both clusters`() throws {
         let run = try measure("compare-members --members 5 --clients 2 --keys 10 --rounds 1 --seconds 1", goals: 1)
         let entries = run.list("contests").first?["entries"] as? [[String: Any]] ?? []

@@ -45,6 +45,7 @@ package struct Bench {
         case "leases": try await leases()
         case "lease-expiry": try await leaseExpiry()
         case "nodes": try await nodes()
+        case "limits": try await limits()
         case "overload": try await overload()
         case "failover": try await failover()
         case "durability": try await durability()

@@ -99,7 +99,8 @@ package enum BenchDeclaration {
         ],
         subcommands: [
             put, get, transactions, latency, call, locks, watches, idleWatches, stalledWatcher, leases, leaseExpiry,
-            nodes, overload, compare, compareBuilds, compareTLS, compareMembers, failover, durability, frozenLeader,
+            nodes, limits, overload, compare, compareBuilds, compareTLS, compareMembers, failover, durability,
+            frozenLeader,
             rollingUpgrade, disk, snapshot, followerCatchUp,
         ])
 

@@ -20,6 +20,13 @@ final class HTTPConnection {
         return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: localhost\r\n\(bearer)\(length)\r\n\(body ?? "")".utf8)
     }
 
+    /// Describes an unexpected response, or the lack of one.
+    static func failure(of request: [UInt8], _ response: HTTPResponse?) -> TestCluster.Failure {
+        let line = String(decoding: request.prefix { $0 != UInt8(ascii: "\r") }, as: UTF8.self)
+        let answer = response.map { "\($0.status) \(String(decoding: $0.body, as: UTF8.self))" }
+        return TestCluster.Failure(description: "\(line): \(answer ?? "the connection was closed")")
+    }
+
     func send(_ request: [UInt8]) throws(SystemError) {
         try stream.sendAll(request, deadline: SystemClock.monotonicMilliseconds() + 5000)
     }
@@ -91,9 +98,7 @@ final class HTTPConnections {
         return try zip(all, requests).map { connection, request in
             let response = try connection.response(scratch, deadline: deadline)
             guard let response, (200...299).contains(response.status) else {
-                let line = String(decoding: request.prefix { $0 != UInt8(ascii: "\r") }, as: UTF8.self)
-                let answer = response.map { "\($0.status) \(String(decoding: $0.body, as: UTF8.self))" }
-                throw TestCluster.Failure(description: "\(line): \(answer ?? "the connection was closed")")
+                throw HTTPConnection.failure(of: request, response)
             }
             return response.body
         }

@@ -119,7 +119,8 @@ extension Bench {
             errors: before.refused + before.failed + during.refused + during.failed, probes: probes)
     }
 
-    private static func waitUntilNoLease(at endpoint: HostAndPort) throws -> UInt64 {
+    @discardableResult
+    static func waitUntilNoLease(at endpoint: HostAndPort) throws -> UInt64 {
         let connection = try HTTPConnections(1, to: [endpoint])
         let list = HTTPConnection.request("GET", "/v1/leases?limit=1")
         return try Polling.wait(for: "the leases to end", seconds: expirySecondsMax) {

@@ -1,6 +1,6 @@
 import ConcordCommandLine
 
-/// A measured figure and the bound that the project aims at. A missed goal does not change the exit code.
+/// A measured figure and the bound that the project aims at. Most commands exit with 0 even if it is missed.
 package struct Goal: Encodable, Sendable {
     package let name: String
     /// `nil` if the run produced no such figure.

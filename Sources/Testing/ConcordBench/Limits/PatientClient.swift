@@ -1,0 +1,175 @@
+import ConcordHTTP
+import ConcordLinux
+import Foundation
+import Synchronization
+
+/// Sends HTTP requests to one member, and outlasts elections and overload.
+struct PatientClient: Sendable {
+    /// How long any answer may take.
+    static let seconds: UInt64 = 90
+    private static let connectionsMax = 200
+
+    static var deadline: UInt64 { SystemClock.monotonicMilliseconds() + seconds * 1000 }
+
+    let endpoint: HostAndPort
+
+    /// Returns a request with the longest timeout, within which the member itself waits for a new leader.
+    static func request(_ method: String, _ target: String, _ body: String? = nil) -> [UInt8] {
+        HTTPConnection.request(method, target + (target.contains("?") ? "&" : "?") + "timeout=60s", body: body)
+    }
+
+    @discardableResult
+    func ask(_ method: String, _ target: String, _ body: String? = nil, status: Int? = nil) throws -> Data {
+        try ask([Self.request(method, target, body)], status: status)[0]
+    }
+
+    /// Sends the requests concurrently, repeats those that were refused without effect, and returns the bodies.
+    /// - Parameters:
+    ///   - status: the status of every response. Defaults to any success.
+    ///   - meanwhile: runs once the first requests are sent.
+    @discardableResult
+    func ask(_ requests: [[UInt8]], status: Int? = nil, meanwhile: () throws -> Void = {}) throws -> [Data] {
+        let connections = try HTTPConnections(min(requests.count, Self.connectionsMax), to: [endpoint]).all
+        let scratch = ScratchBuffer()
+        var bodies: [Data] = []
+        for first in stride(from: 0, to: requests.count, by: Self.connectionsMax) {
+            let batch = zip(connections, requests[first...])
+            for (connection, request) in batch { try connection.send(request) }
+            if first == 0 { try meanwhile() }
+            for (connection, request) in batch {
+                let deadline = Self.deadline
+                var response = try connection.response(scratch, deadline: deadline)
+                while response.map(Self.isRefusal) == true, SystemClock.monotonicMilliseconds() < deadline {
+                    _ = try Wakeup().wait(milliseconds: 10)
+                    try connection.send(request)
+                    response = try connection.response(scratch, deadline: deadline)
+                }
+                guard let response, status.map({ $0 == response.status }) ?? (response.status / 100 == 2) else {
+                    throw HTTPConnection.failure(of: request, response)
+                }
+                bodies.append(Data(response.body))
+            }
+        }
+        return bodies
+    }
+
+    private static func isRefusal(_ response: HTTPResponse) -> Bool {
+        response.status == 503 || response.status == 429 && Data(response.body).values(of: "code") == ["overloaded"]
+    }
+
+    func set(_ setting: String, to value: Int) throws {
+        try ask("PUT", "/v1/cluster/settings", #"{"settings":{"\#(setting)":\#(value)}}"#)
+    }
+
+    func revision() throws -> String {
+        try ask("GET", "/v1/kv?children&count").values(after: #""revision":"#).joined()
+    }
+
+    func grant(_ count: Int, ttlSeconds: Int) throws -> [String] {
+        let request = Self.request("POST", "/v1/leases", #"{"ttl":"\#(ttlSeconds)s"}"#)
+        return try ask(Array(repeating: request, count: count)).flatMap { $0.values(of: "lease") }
+    }
+
+    /// Grants leases and runs `body`, while another thread renews them in one request, four times per TTL. A last
+    /// renewal gives them all the same deadline.
+    /// - Returns: whether every lease was still alive then.
+    func withLeases(_ count: Int, ttlSeconds: Int, _ body: ([String]) throws -> Void) throws -> Bool {
+        let shared = SharedLeases(stop: try Wakeup())
+        let renewals = try BackgroundJob {
+            while true {
+                let isLast = shared.stop.wait(milliseconds: Int32(ttlSeconds * 250))
+                let list = shared.ids.withLock { $0 }.map { "\"\($0)\"" }.joined(separator: ",")
+                let reply = list.isEmpty ? Data() : try ask("POST", "/v1/leases/keepalive", #"{"leases":[\#(list)]}"#)
+                if isLast { return reply.values(of: "code").isEmpty }
+            }
+        }
+        do {
+            defer { shared.stop.signal() }
+            for first in stride(from: 0, to: count, by: Self.connectionsMax) {
+                let granted = try grant(min(count - first, Self.connectionsMax), ttlSeconds: ttlSeconds)
+                shared.ids.withLock { $0 += granted }
+            }
+            try body(shared.ids.withLock { $0 })
+        }
+        return try renewals.value()
+    }
+
+    private final class SharedLeases: Sendable {
+        let ids = Mutex<[String]>([])
+        let stop: Wakeup
+
+        init(stop: Wakeup) { self.stop = stop }
+    }
+}
+
+/// The documents of a watch stream.
+final class WatchReader {
+    private let connection: HTTPConnection
+    private let scratch = ScratchBuffer()
+    private var parser = HTTPResponseParser()
+    private var lines: [Data] = []
+    private var partial = Data()
+
+    /// Sends the request. The watch has begun once `next` returns.
+    init(_ client: PatientClient, _ target: String) throws {
+        connection = try HTTPConnection(client.endpoint)
+        try connection.send(PatientClient.request("GET", target))
+    }
+
+    /// Waits for the next document.
+    func next(until deadline: UInt64) throws -> Data {
+        while lines.isEmpty {
+            guard SystemClock.monotonicMilliseconds() < deadline else {
+                throw TestCluster.Failure(description: "a watcher did not get what it expected in time")
+            }
+            guard try connection.stream.receive(into: &connection.input, scratch: scratch, deadline: deadline),
+                case .needMore = parser.parse(&connection.input)
+            else { throw TestCluster.Failure(description: "a watch was refused or has ended") }
+            var rest = Data(parser.takeBody())
+            while let end = rest.range(of: Data("\n".utf8)) {
+                lines.append(partial + rest[..<end.lowerBound])
+                partial = Data()
+                rest = rest[end.upperBound...]
+            }
+            partial.append(rest)
+        }
+        return lines.removeFirst()
+    }
+
+    /// Returns the paths of the initial listing.
+    func listing() throws -> [String] {
+        let deadline = PatientClient.deadline
+        var paths: [String] = []
+        while case let line = try next(until: deadline), line.values(of: "type") != ["synced"] {
+            paths += line.values(of: "path")
+        }
+        return paths
+    }
+
+    /// Waits for at least `count` events of a type, and returns their paths.
+    func events(_ type: String, count: Int) throws -> [String] {
+        let deadline = PatientClient.deadline
+        var paths: [String] = []
+        while paths.count < count { paths += try next(until: deadline).values(after: #""\#(type)","path":""#) }
+        return paths
+    }
+}
+
+extension Data {
+    /// Returns the value of each JSON string member with this name.
+    func values(of name: String) -> [String] { values(after: "\"\(name)\":\"") }
+
+    /// Returns the text between each `prefix` and the next quote, comma or closing brace. Decoding the JSON would take
+    /// more CPU time than the servers need to write it.
+    func values(after prefix: String) -> [String] {
+        let prefix = Data(prefix.utf8)
+        var values: [String] = []
+        var end = startIndex
+        while let start = range(of: prefix, in: end..<endIndex)?.upperBound {
+            end = start
+            while end < endIndex, case let byte = self[end], byte != 0x22, byte != 0x2C, byte != 0x7D { end += 1 }
+            values.append(String(decoding: self[start..<end], as: UTF8.self))
+        }
+        return values
+    }
+}

@@ -33,28 +33,9 @@ enum LimitsScenario: String, CaseIterable {
 }
 
 struct LimitsOutcome: Encodable {
-    struct Phase: Encodable {
-        var name: String
-        var seconds: Double
-        var elections: Int
-        var longestTurnMilliseconds: Double
-        /// Whether the longest turn is only known to be at most that long, because it set no new record.
-        var isUpperBound: Bool
-        var longTurns: Int
-
-        private enum CodingKeys: String, CodingKey {
-            case name, seconds, elections
-            case longestTurnMilliseconds = "longest_turn_ms"
-            case isUpperBound = "upper_bound"
-            case longTurns = "long_turns"
-        }
-    }
-
-    static let turnMillisecondsMax = 25.0
-
     var name: String
     var measuresCPU = true
-    var phases: [Phase] = []
+    var phases: [LoopReading.Phase] = []
     var notes: [String] = []
     /// The wrong answers, and the error that ended the scenario early.
     var failures: [String] = []
@@ -67,7 +48,7 @@ struct LimitsOutcome: Encodable {
     var text: String {
         var table = TextTable([
             (name, .left), ("seconds", .right), ("elections", .right), ("longest turn, ms", .right),
-            ("turns above \(NumberFormat.whole(Self.turnMillisecondsMax)) ms", .right),
+            ("turns above \(NumberFormat.whole(LoopReading.turnMillisecondsMax)) ms", .right),
         ])
         for phase in phases {
             let turn = (phase.isUpperBound ? "≤ " : "") + NumberFormat.text(phase.longestTurnMilliseconds)
@@ -85,7 +66,7 @@ struct LimitsOutcome: Encodable {
             Goal("\(name): elections", Double(phases.map(\.elections).reduce(0, +)), atMost: 0, ""),
             Goal(
                 "\(name): longest turn" + (measuresCPU ? "" : ", bound on elapsed time"),
-                phases.map(\.longestTurnMilliseconds).max(), atMost: Self.turnMillisecondsMax, "ms"),
+                phases.map(\.longestTurnMilliseconds).max(), atMost: LoopReading.turnMillisecondsMax, "ms"),
         ]
     }
 }
@@ -100,7 +81,7 @@ extension Bench {
         for scenario in parsed[BenchDeclaration.scenarios].compactMap(LimitsScenario.init) {
             let outcome = try await withCluster(flags: flags) { cluster in
                 let leader = try await cluster.waitForLeader()
-                let run = LimitsRun(scenario, on: cluster, at: leader, percent: parsed[BenchDeclaration.percent])
+                let run = try LimitsRun(scenario, on: cluster, at: leader, percent: parsed[BenchDeclaration.percent])
                 let outcome = run.perform()
                 return (outcome, outcome.failures.isEmpty)
             }

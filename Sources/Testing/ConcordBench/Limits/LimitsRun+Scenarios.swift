@@ -1,6 +1,3 @@
-import ConcordLinux
-import Foundation
-
 // The scenarios of `limits`. Each checks that its work has really happened.
 
 /// Selects instances by their numbers, which spread them over nine zones and, independently, nine tags.

@@ -3,35 +3,25 @@ import Foundation
 
 /// Runs one scenario of `limits`, and reads the members' metrics after each of its phases.
 final class LimitsRun {
-    /// The figures of all members together, since their start.
-    private struct Reading {
-        var time = SystemClock.monotonicMilliseconds()
-        var term = 0
-        /// The longest turn in CPU time; `nil` if the servers do not report it.
-        var longestMilliseconds: Double?
-        /// The number of turns that took at most each number of milliseconds.
-        var turns: [Double: Int] = [:]
-
-        var longTurns: Int { turns[.infinity, default: 0] - turns[LimitsOutcome.turnMillisecondsMax, default: 0] }
-    }
-
     let client: PatientClient
     private let scenario: LimitsScenario
     private let cluster: TestCluster
     private let member: Int
     private let percent: Int
     private var outcome: LimitsOutcome
-    private var last = Reading()
+    private var last: LoopReading
+    private var phaseStart = SystemClock.monotonicMilliseconds()
     private var phaseName = "start"
 
     /// - Parameter member: the index of the member that gets all requests.
-    init(_ scenario: LimitsScenario, on cluster: TestCluster, at member: Int, percent: Int) {
+    init(_ scenario: LimitsScenario, on cluster: TestCluster, at member: Int, percent: Int) throws {
         self.scenario = scenario
         self.cluster = cluster
         self.member = member
         self.percent = percent
         client = PatientClient(endpoint: cluster.members[member].endpoint)
         outcome = LimitsOutcome(name: scenario.rawValue)
+        last = try LoopReading(pages: [])
     }
 
     func perform() -> LimitsOutcome {
@@ -60,7 +50,7 @@ final class LimitsRun {
         phaseName = name
         let result = Result { try body() }
         do {
-            record(try read())
+            try record()
         } catch {
             _ = try result.get()
             throw error
@@ -95,7 +85,7 @@ final class LimitsRun {
     func openSession() throws -> ZooKeeperSession {
         let log = try String(contentsOfFile: cluster.members[member].logPath, encoding: .utf8)
         let line = log.split(separator: "\n").first { $0.contains("zookeeper_listening") } ?? ""
-        guard let port = Data(line.utf8).values(after: "127.0.0.1:").first.flatMap({ UInt16($0) }) else {
+        guard let port = [UInt8](line.utf8).values(after: "127.0.0.1:").first.flatMap({ UInt16($0) }) else {
             throw TestCluster.Failure(description: "the member has not logged its ZooKeeper port")
         }
         return try ZooKeeperSession(HostAndPort(host: "127.0.0.1", port: port))
@@ -103,46 +93,21 @@ final class LimitsRun {
 
     // MARK: Metrics
 
-    private func read() throws -> Reading {
-        var reading = Reading()
-        for member in cluster.members {
+    private func read() throws -> LoopReading {
+        let pages = try cluster.members.map { member in
             // A linearizable read waits until the member has applied the writes of the phase.
             _ = try PatientClient(endpoint: member.endpoint).revision()
-            let page = try HTTPConnections(1, to: [member.endpoint]).ask([HTTPConnection.request("GET", "/metrics")])
-            var samples: [Substring: Double] = [:]
-            for line in String(decoding: page[0], as: UTF8.self).split(separator: "\n") {
-                let words = line.split(separator: " ")
-                if words.count == 2 { samples[words[0]] = Double(words[1]) }
-            }
-            let longest = samples["concord_loop_turn_cpu_max_seconds"]
-            let bucket = "concord_loop_turn_\(longest == nil ? "duration" : "cpu")_seconds_bucket{le=\""
-            for (series, count) in samples where series.hasPrefix(bucket) {
-                guard let bound = Double(series.dropFirst(bucket.count).dropLast(2)) else { continue }
-                reading.turns[(bound * 1e6).rounded() / 1000, default: 0] += Int(count)
-            }
-            guard let term = samples["concord_raft_term"], reading.turns[.infinity] != nil else {
-                throw TestCluster.Failure(description: "\(member.name) does not report its term and its turns")
-            }
-            reading.term = max(reading.term, Int(term))
-            reading.longestMilliseconds = longest.map { max($0 * 1000, reading.longestMilliseconds ?? 0) }
+            return try HTTPConnections(1, to: [member.endpoint]).ask([HTTPConnection.request("GET", "/metrics")])[0]
         }
-        reading.time = SystemClock.monotonicMilliseconds()
-        return reading
+        return try LoopReading(pages: pages.map { String(decoding: $0, as: UTF8.self) })
     }
 
-    private func record(_ now: Reading) {
-        let added = now.turns.map { (bound: $0.key, count: $0.value - last.turns[$0.key, default: 0]) }
-        let total = added.map(\.count).max()
-        let elapsed = Double(now.time - last.time)
-        // The last bucket has no bound, but no turn outlasts its phase.
-        let bound = added.filter { $0.count == total && $0.bound.isFinite }.map(\.bound).min() ?? elapsed
-        let isRecord = now.longestMilliseconds != last.longestMilliseconds
-        let longest = now.longestMilliseconds.map { isRecord ? $0 : min($0, bound) } ?? bound
-        outcome.measuresCPU = now.longestMilliseconds != nil
-        outcome.phases.append(
-            LimitsOutcome.Phase(
-                name: phaseName, seconds: elapsed / 1000, elections: now.term - last.term,
-                longestTurnMilliseconds: longest, isUpperBound: !isRecord, longTurns: now.longTurns - last.longTurns))
-        last = now
+    private func record() throws {
+        let reading = try read()
+        let now = SystemClock.monotonicMilliseconds()
+        outcome.phases.append(reading.phase(phaseName, since: last, seconds: Double(now - phaseStart) / 1000))
+        outcome.measuresCPU = reading.longestMilliseconds != nil
+        last = reading
+        phaseStart = now
     }
 }

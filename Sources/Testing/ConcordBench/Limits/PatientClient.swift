@@ -1,6 +1,5 @@
 import ConcordHTTP
 import ConcordLinux
-import Foundation
 import Synchronization
 
 /// Sends HTTP requests to one member, and outlasts elections and overload.
@@ -19,7 +18,7 @@ struct PatientClient: Sendable {
     }
 
     @discardableResult
-    func ask(_ method: String, _ target: String, _ body: String? = nil, status: Int? = nil) throws -> Data {
+    func ask(_ method: String, _ target: String, _ body: String? = nil, status: Int? = nil) throws -> [UInt8] {
         try ask([Self.request(method, target, body)], status: status)[0]
     }
 
@@ -28,10 +27,10 @@ struct PatientClient: Sendable {
     ///   - status: the status of every response. Defaults to any success.
     ///   - meanwhile: runs once the first requests are sent.
     @discardableResult
-    func ask(_ requests: [[UInt8]], status: Int? = nil, meanwhile: () throws -> Void = {}) throws -> [Data] {
+    func ask(_ requests: [[UInt8]], status: Int? = nil, meanwhile: () throws -> Void = {}) throws -> [[UInt8]] {
         let connections = try HTTPConnections(min(requests.count, Self.connectionsMax), to: [endpoint]).all
         let scratch = ScratchBuffer()
-        var bodies: [Data] = []
+        var bodies: [[UInt8]] = []
         for first in stride(from: 0, to: requests.count, by: Self.connectionsMax) {
             let batch = zip(connections, requests[first...])
             for (connection, request) in batch { try connection.send(request) }
@@ -47,14 +46,14 @@ struct PatientClient: Sendable {
                 guard let response, status.map({ $0 == response.status }) ?? (response.status / 100 == 2) else {
                     throw HTTPConnection.failure(of: request, response)
                 }
-                bodies.append(Data(response.body))
+                bodies.append(response.body)
             }
         }
         return bodies
     }
 
     private static func isRefusal(_ response: HTTPResponse) -> Bool {
-        response.status == 503 || response.status == 429 && Data(response.body).values(of: "code") == ["overloaded"]
+        response.status == 503 || response.status == 429 && response.body.values(of: "code") == ["overloaded"]
     }
 
     func set(_ setting: String, to value: Int) throws {
@@ -79,7 +78,7 @@ struct PatientClient: Sendable {
             while true {
                 let isLast = shared.stop.wait(milliseconds: Int32(ttlSeconds * 250))
                 let list = shared.ids.withLock { $0 }.map { "\"\($0)\"" }.joined(separator: ",")
-                let reply = list.isEmpty ? Data() : try ask("POST", "/v1/leases/keepalive", #"{"leases":[\#(list)]}"#)
+                let reply = list.isEmpty ? [] : try ask("POST", "/v1/leases/keepalive", #"{"leases":[\#(list)]}"#)
                 if isLast { return reply.values(of: "code").isEmpty }
             }
         }
@@ -102,38 +101,53 @@ struct PatientClient: Sendable {
     }
 }
 
-/// The documents of a watch stream.
+/// The documents of a watch stream. A thread receives them, because a member drops a watcher that does not read.
 final class WatchReader {
-    private let connection: HTTPConnection
-    private let scratch = ScratchBuffer()
-    private var parser = HTTPResponseParser()
-    private var lines: [Data] = []
-    private var partial = Data()
+    private let received: Mailbox<Result<[UInt8], any Error>>
+    private var lines: ArraySlice<Result<[UInt8], any Error>> = []
 
-    /// Sends the request. The watch has begun once `next` returns.
+    /// The watch has begun once `next` returns, and lasts as long as the member.
     init(_ client: PatientClient, _ target: String) throws {
-        connection = try HTTPConnection(client.endpoint)
-        try connection.send(PatientClient.request("GET", target))
+        received = Mailbox(waking: try Wakeup())
+        try Thread.start(name: "watcher") { [received] in
+            do {
+                try Self.receive(target, from: client.endpoint) { received.post(.success($0)) }
+            } catch {
+                received.post(.failure(error))
+            }
+        }.detach()
+    }
+
+    private static func receive(_ target: String, from endpoint: HostAndPort, _ deliver: ([UInt8]) -> Void) throws {
+        let connection = try HTTPConnection(endpoint)
+        let request = PatientClient.request("GET", target)
+        try connection.send(request)
+        let scratch = ScratchBuffer()
+        var parser = HTTPResponseParser()
+        var line: [UInt8] = []
+        while try connection.stream.receive(into: &connection.input, scratch: scratch, deadline: .max) {
+            let progress = parser.parse(&connection.input)
+            if case .response(let response) = progress { throw HTTPConnection.failure(of: request, response) }
+            guard case .needMore = progress else { break }
+            let bytes = parser.takeBody()
+            var start = 0
+            while let end = bytes.position(of: [UInt8(ascii: "\n")], from: start) {
+                deliver(line + bytes[start..<end])
+                line = []
+                start = end + 1
+            }
+            line += bytes[start...]
+        }
+        throw HTTPConnection.failure(of: request, nil)
     }
 
     /// Waits for the next document.
-    func next(until deadline: UInt64) throws -> Data {
-        while lines.isEmpty {
-            guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "a watcher did not get what it expected in time")
-            }
-            guard try connection.stream.receive(into: &connection.input, scratch: scratch, deadline: deadline),
-                case .needMore = parser.parse(&connection.input)
-            else { throw TestCluster.Failure(description: "a watch was refused or has ended") }
-            var rest = Data(parser.takeBody())
-            while let end = rest.range(of: Data("\n".utf8)) {
-                lines.append(partial + rest[..<end.lowerBound])
-                partial = Data()
-                rest = rest[end.upperBound...]
-            }
-            partial.append(rest)
+    func next(until deadline: UInt64) throws -> [UInt8] {
+        while SystemClock.monotonicMilliseconds() < deadline {
+            if let line = lines.popFirst() { return try line.get() }
+            lines = received.waitAndTakeAll(milliseconds: 1000)[...]
         }
-        return lines.removeFirst()
+        throw TestCluster.Failure(description: "a watcher did not get what it expected in time")
     }
 
     /// Returns the paths of the initial listing.
@@ -155,21 +169,36 @@ final class WatchReader {
     }
 }
 
-extension Data {
+extension [UInt8] {
     /// Returns the value of each JSON string member with this name.
     func values(of name: String) -> [String] { values(after: "\"\(name)\":\"") }
 
     /// Returns the text between each `prefix` and the next quote, comma or closing brace. Decoding the JSON would take
     /// more CPU time than the servers need to write it.
     func values(after prefix: String) -> [String] {
-        let prefix = Data(prefix.utf8)
+        let prefix = [UInt8](prefix.utf8)
         var values: [String] = []
-        var end = startIndex
-        while let start = range(of: prefix, in: end..<endIndex)?.upperBound {
+        var end = 0
+        while let start = position(of: prefix, from: end).map({ $0 + prefix.count }) {
             end = start
-            while end < endIndex, case let byte = self[end], byte != 0x22, byte != 0x2C, byte != 0x7D { end += 1 }
+            while end < count, case let byte = self[end], byte != 0x22, byte != 0x2C, byte != 0x7D { end += 1 }
             values.append(String(decoding: self[start..<end], as: UTF8.self))
         }
         return values
+    }
+
+    /// Foundation's search allocates memory for every byte.
+    fileprivate func position(of pattern: [UInt8], from start: Int) -> Int? {
+        let (first, last) = (pattern[0], count - pattern.count)
+        var position = start
+        while position <= last {
+            if self[position] == first {
+                var matched = 1
+                while matched < pattern.count, self[position + matched] == pattern[matched] { matched += 1 }
+                if matched == pattern.count { return position }
+            }
+            position += 1
+        }
+        return nil
     }
 }

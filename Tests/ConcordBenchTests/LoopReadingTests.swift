@@ -34,7 +34,7 @@ import Testing
         #expect(busy.longestTurnMilliseconds == 125 && busy.isUpperBound && busy.longTurns == 1)
     }
 
-    @Test(arguments: [([1, 2, 2, 2], 25.0), ([1, 1, 2, 2], 500), ([1, 1, 1, 2], 20_000)])
+    @Test(arguments: [([1, 2, 2, 2], 25.0), ([1, 1, 2, 2], 500.0), ([1, 1, 1, 2], 20_000.0)])
     func `without CPU time, the highest occupied bucket bounds the longest turn`(counts: [Int], bound: Double) throws {
         let phase = try phase(from: [], to: [page(elapsed: counts)])
         #expect(phase.longestTurnMilliseconds == bound && phase.isUpperBound)

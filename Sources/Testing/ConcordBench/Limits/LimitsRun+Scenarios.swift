@@ -39,7 +39,8 @@ extension LimitsRun {
     // MARK: Instances
 
     func instances() throws {
-        let (count, filters) = (scaled(20_000), InstanceFilter.all)
+        let count = scaled(20_000)
+        let filters = InstanceFilter.all
         let leases = try client.grant(20, ttlSeconds: 3600)
         let path = { "/v1/services/web/\(InstanceFilter.id($0))" }
         let lease = { (instance: Int) in leases[instance % leases.count] }
@@ -100,7 +101,9 @@ extension LimitsRun {
 
     /// A watch counts 192 bytes and its path of 14, so a member accepts 1.3 million of these.
     func zooKeeperWatches() throws {
-        let (count, existing, metric) = (scaled(1_000_000), scaled(100_000), "concord_zookeeper_watches")
+        let count = scaled(1_000_000)
+        let existing = scaled(100_000)
+        let metric = "concord_zookeeper_watches"
         try create(0..<existing)
         // The first session has half of the watches, so that the tables of one connection grow large too.
         let shares = [stride(from: 0, to: count, by: 2)] + (0..<39).map { stride(from: 2 * $0 + 1, to: count, by: 78) }
@@ -139,8 +142,9 @@ extension LimitsRun {
     // MARK: Nodes
 
     func nodes() throws {
+        let count = scaled(500_000)
         // A ZooKeeper client can list at most 200,000 children.
-        let (count, listable) = (scaled(500_000), scaled(200_000))
+        let listable = scaled(200_000)
         let paths = (0..<count).map(LoadKeys.path)
         try create(0..<listable)
         let session = try openSession()

@@ -189,7 +189,8 @@ extension [UInt8] {
 
     /// Foundation's search allocates memory for every byte.
     fileprivate func position(of pattern: [UInt8], from start: Int) -> Int? {
-        let (first, last) = (pattern[0], count - pattern.count)
+        let first = pattern[0]
+        let last = count - pattern.count
         var position = start
         while position <= last {
             if self[position] == first {

@@ -116,7 +116,8 @@ final class ZooKeeperSession {
         guard response.int(at: 4) > 0 else { throw TestCluster.Failure(description: "the session has expired") }
         credentials = Array(response[8...])
         connectionsCount += 1
-        let (all, seen) = (Array(watched), zxid)
+        let all = Array(watched)
+        let seen = zxid
         for first in stride(from: 0, to: all.count, by: Self.pathsPerPacket) {
             let part = all[first...].prefix(Self.pathsPerPacket)
             let request = Self.request(.setWatches) { writer in

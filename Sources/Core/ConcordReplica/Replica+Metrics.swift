@@ -20,7 +20,7 @@ extension Replica {
     package var gauges: ReplicaGauges {
         var gauges = ReplicaGauges(
             writes: writes.count, writeBytes: writes.bytes, reads: reads.count, keepAlives: keepAlives.count,
-            lockWaits: awaitedClaims.count, polls: polls.count, unappliedEntries: backlog.count)
+            lockWaits: lockWaits.count, polls: polls.count, unappliedEntries: backlog.count)
         for peer in raft?.progress(now: now) ?? [] where peer.id != record.id {
             let lag = lastIndex.rawValue - min(lastIndex, peer.matchIndex).rawValue
             // A member and its replacement can have the same name for a while.

@@ -44,7 +44,7 @@ extension Replica {
     package var isFormed: Bool { raft != nil }
 
     /// Returns whether a request on this member is waiting for the lock claim.
-    package func awaitsLock(_ claim: LockClaim) -> Bool { lockWaits[claim] != nil }
+    package func awaitsLock(_ claim: LockClaim) -> Bool { lockWaits.contains(claim) }
 
     /// Returns whether a long poll has passed its read barrier and is waiting for a change.
     package func awaitsChange(_ request: RequestID) -> Bool { polls.contains(request) }

@@ -15,12 +15,11 @@ extension Replica {
     package var heldRequests: [RequestID] {
         var reads = reads
         var held: [RequestID] = reads.remove { _ in true }.map(\.request)
-        held += (writes.first..<writes.end).compactMap { writes[$0]?.request }
+        held += writes.sequences.compactMap { writes[$0]?.request }
         held += positionReads.values.map(\.read.request)
         held += transfers.pending.map(\.request)
         held += keepAlives.pending.values.map(\.request)
-        held += lockWaits.values.joined().map(\.request)
-        held += awaitedClaims.keys
+        held += lockWaits.heldRequests
         held += polls.waiting(for: nil)
         return held
     }
@@ -29,20 +28,16 @@ extension Replica {
     package var leftovers: [(name: String, size: Int)] {
         var (reads, state) = (reads, state)
         _ = reads.remove { _ in true }
-        let pending: [Int] = (writes.first..<writes.end).compactMap { writes[$0]?.command.waitingBytes }
-        var sizes: [(name: String, size: Int)] = []
-        sizes.append(("finished writes", writes.count - pending.count))
-        sizes.append(("bytes of finished writes", pending.reduce(writes.bytes, -)))
+        var sizes = writes.leftovers
         sizes.append(("finished reads", reads.count))
         sizes.append(("sent messages", messagesAwaitingDisk.count { $0.after <= durable }))
         sizes.append(("changed locks", state.takeChangedLocks().count))
         sizes.append(("settled lock claims", state.takeSettledClaims().count))
-        if pending.isEmpty { sizes.append(("slots of finished writes", writes.span)) }
-        if forwarded.isEmpty { sizes.append(("bytes of forwarded writes", forwardedBytes)) }
         if backlog.isEmpty { sizes.append(("bytes of applied entries", backlog.bytes)) }
-        if raft?.raftStatus.role == .leader, leaseTerm == raftTerm, appliedIndex == lastIndex, state.leasesCount == 0 {
-            sizes.append(("expired leases", expiringLeases.count))
-            sizes.append(("deadlines of ended leases", leaseDeadlines.count))
+        if raft?.raftStatus.role == .leader, leaseExpiry.isTracking(in: raftTerm), appliedIndex == lastIndex,
+            state.leasesCount == 0
+        {
+            sizes += leaseExpiry.leftovers
         }
         return sizes
     }

@@ -30,21 +30,13 @@ package struct Replica: Sendable {
     var lastClusterClock: (value: UInt64, seenAt: UInt64) = (.max, 0)
     var raftStatus: RaftStatus
     var outage: Outage
-    /// Peer identities learned from handshakes.
-    var peers: [MemberID: PeerIdentity] = [:]
+    var peers = PeerDirectory()
     var effects = ReplicaEffects()
 
     // Writes.
-    var writes = WriteTable()
+    var writes = WriteDispatcher()
     /// Only the simulator lowers this limit.
     package var pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
-    /// The first sequence not yet sent to the leader of `dispatchTerm`.
-    var nextToSend: UInt64 = 1
-    var dispatchTerm = Term.zero
-    var retryAt: UInt64?
-    /// Writes forwarded by followers and not yet proposed.
-    var forwarded: [EncodedCommand] = []
-    var forwardedBytes = 0
 
     // Leadership transfers.
     var transfers: TransferTable
@@ -63,16 +55,8 @@ package struct Replica: Sendable {
 
     // Leases and locks.
     var keepAlives: KeepAliveTable
-    /// The term `leaseDeadlines` belongs to; `nil` unless this member is the leader.
-    var leaseTerm: Term?
-    var leaseDeadlines: LeaseDeadlines
-    /// Leases whose expiry is proposed but not yet applied. Keep-alives for them wait for the result.
-    var expiringLeases: Set<LeaseID> = []
-    /// The position of the last expiry entry this member proposed.
-    var lastExpiry = (term: Term.zero, index: LogIndex.zero)
-    var lockWaits: [LockClaim: [LockWaitingRequest]] = [:]
-    /// The reverse index of `lockWaits`.
-    var awaitedClaims: [RequestID: LockClaim] = [:]
+    var leaseExpiry = LeaseExpiry()
+    var lockWaits = LockWaits()
     var polls = PollTable()
     var tracksChanges = false
     /// Whether a snapshot replaced the state in this turn.
@@ -115,12 +99,6 @@ package struct Replica: Sendable {
     var lastMembershipCommand = (term: Term.zero, index: LogIndex.zero)
     /// Whether the batch being built contains a membership command.
     var batchHasMembershipCommand = false
-    /// The index of the configuration `dialled` was built from.
-    var dialledIndex: LogIndex?
-    var dialledMembers: [Configuration.Member] = []
-    var dialled: Set<MemberID> = []
-    var nonMemberPeers: [MemberID: NonMemberPeer] = [:]
-    var nextMembershipRequest: UInt64 = 0
 
     package init(_ start: ReplicaStart) {
         self.start = start
@@ -134,7 +112,6 @@ package struct Replica: Sendable {
         reads = ReadTable(boot: start.record.boot)
         transfers = TransferTable(boot: start.record.boot)
         keepAlives = KeepAliveTable(boot: start.record.boot)
-        leaseDeadlines = LeaseDeadlines(stepMax: 0)
         lastPositionsID = start.record.boot << 32
         raftStatus = RaftStatus(role: .follower, term: start.hardState.term, leader: nil)
         outage = Outage(since: start.now)
@@ -150,7 +127,7 @@ package struct Replica: Sendable {
     package mutating func step(_ input: ReplicaInput) {
         switch input {
         case .tick(let now, let wallMilliseconds): tick(now: now, wallMilliseconds: wallMilliseconds)
-        case .pollCompleted: leaseDeadlines.pollCompleted()
+        case .pollCompleted: leaseExpiry.pollCompleted()
         case .request(let request): receive(request)
         case .abandon(let request): abandon(request)
         case .peerConnected(let peer): connected(peer)
@@ -168,55 +145,20 @@ package struct Replica: Sendable {
         case .endWaits:
             endsWaits = true
             cutPollsShort()
-            endLockWaits { _ in true }
+            endLockWaits(dueBy: .max)
         }
-    }
-
-    /// Ends the turn and returns the effects of all inputs since the last call.
-    package mutating func takeEffects() -> ReplicaEffects {
-        if raft != nil {
-            processRaftOutput()
-            transferLeadershipIfDiverged()
-            askForTransfers()
-            handleFullDisk()
-            // Dispatch keep-alives first, so that one that arrived in time prevents its lease from expiring.
-            dispatchKeepAlives()
-            proposeExpiries()
-            dispatchWrites()
-            beginBarrier()
-            processRaftOutput()
-            applyBacklog()
-            startTrackingLeases()
-            wakePolls()
-            driveMembership()
-            proposeLeaderOperations()
-            processRaftOutput()
-            followConfiguration()
-            reportMovedMembers()
-            makeSnapshotIfDue()
-            sendSnapshots()
-            discardObsoleteSnapshot()
-            if let index = reads.firstConfirmed, index <= appliedIndex { hasCaughtUp = true }
-            answerReads()
-            continueLogBackup()
-            manageLogCache()
-            noteClusterClock()
-        }
-        var taken = ReplicaEffects()
-        swap(&taken, &effects)
-        return taken
     }
 
     /// The time (milliseconds) at which a tick is due; earlier ticks are harmless.
     package var nextDeadline: UInt64 {
         if !backlog.isEmpty || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
         var deadline = min(
-            raft?.nextDeadline ?? UInt64.max, retryAt ?? UInt64.max, nextBarrierAt ?? UInt64.max)
+            raft?.nextDeadline ?? UInt64.max, writes.nextDeadline, nextBarrierAt ?? UInt64.max)
         deadline = min(deadline, nextStateCheck, nextExpiryDeadline)
         deadline = min(
             deadline, snapshotTransfers.nextDeadline, transfers.nextAsk(after: now) ?? UInt64.max)
         deadline = min(deadline, space.nextDeadline, snapshots.nextDeadline(after: now))
-        if waitingCount + nonMemberPeers.count > 0 || logBackup != nil { deadline = min(deadline, nextRequestCheck) }
+        if waitingCount > 0 || peers.hasNonMembers || logBackup != nil { deadline = min(deadline, nextRequestCheck) }
         return deadline
     }
 
@@ -236,7 +178,7 @@ package struct Replica: Sendable {
 
     private var waitingCount: Int {
         writes.count + reads.count + positionReads.count + transfers.count + keepAlives.count
-            + awaitedClaims.count + polls.count
+            + lockWaits.count + polls.count
     }
 
     func clientURL(_ id: MemberID) -> String? { id == record.id ? start.clientURL : info(of: id)?.clientURL }
@@ -246,7 +188,7 @@ package struct Replica: Sendable {
     private mutating func tick(now: UInt64, wallMilliseconds: UInt64) {
         self.now = max(self.now, now)
         self.wallMilliseconds = wallMilliseconds
-        leaseDeadlines.advance(to: self.now)
+        leaseExpiry.advance(to: self.now)
         raft?.allowForStall(now: self.now)
         raft?.tick(now: self.now)
         noteClusterClock()
@@ -258,16 +200,13 @@ package struct Replica: Sendable {
             askPositionsAgain(askedUntil: silentSince)
             askForTransfersAgain(askedUntil: silentSince)
             keepAlives.askAgain(askedUntil: silentSince)
-            resendUnansweredForwards()
-            dropExpiredNonMemberPeers()
+            if let leader = raftStatus.leader, leader != record.id { writes.resendUnanswered(now: self.now) }
+            if peers.dropSilentNonMembers(now: self.now) { effects.targets = targets }
             askWhetherMember()
             lookForMovedMembers()
             beginLogBackup()
         }
-        if let at = retryAt, at <= self.now {
-            retryAt = nil
-            nextToSend = writes.first
-        }
+        writes.tick(now: self.now)
         if let at = nextBarrierAt, at <= self.now { nextBarrierAt = nil }
         checkState()
     }
@@ -305,7 +244,7 @@ package struct Replica: Sendable {
     private mutating func abandon(_ request: RequestID) {
         // Thousands of polls and lock waits may disconnect at once, so handle them before the linear scans.
         if polls.remove(request) != nil { return }
-        if abandonLockWait(request) { return }
+        if lockWaits.remove(request) { return }
         _ = reads.remove { $0.request == request }
         transfers.abandon(request)
         _ = keepAlives.remove { $0.request == request }
@@ -323,7 +262,7 @@ package struct Replica: Sendable {
         {
             send(.formed(cluster, configuration), to: peer.id)
         }
-        if raftStatus.leader == peer.id { resetSentWrites() }
+        if raftStatus.leader == peer.id { writes.resendAll() }
     }
 
     private mutating func receive(_ message: PeerMessage, from sender: MemberID) {

@@ -81,9 +81,6 @@ struct LeaseDeadlines: Sendable {
         }
     }
 
-    /// The number of heap entries, including stale ones.
-    var queuedCount: Int { queue.count }
-
     func remaining(_ lease: LeaseID) -> UInt64? {
         deadlines[lease].map { $0 - min($0, time) }
     }

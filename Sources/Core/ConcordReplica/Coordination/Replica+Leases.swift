@@ -52,21 +52,15 @@ extension Replica {
     // MARK: The leader
 
     /// Whether this member is the leader and has started tracking lease deadlines in this term.
-    private var tracksLeases: Bool { raftStatus.role == .leader && leaseTerm == raftStatus.term }
+    private var tracksLeases: Bool { raftStatus.role == .leader && leaseExpiry.isTracking(in: raftStatus.term) }
 
     /// Starts tracking deadlines once the first entry of the term is applied, giving every lease its full TTL.
     mutating func startTrackingLeases() {
-        guard raftStatus.role == .leader else {
-            leaseTerm = nil
-            return
-        }
-        guard leaseTerm != raftStatus.term, let start = raft?.leadershipStart, appliedIndex >= start else { return }
-        leaseTerm = raftStatus.term
-        leaseDeadlines = LeaseDeadlines(stepMax: leaseStepMax)
-        leaseDeadlines.advance(to: now)
-        expiringLeases = []
+        guard raftStatus.role == .leader else { return leaseExpiry.end() }
+        guard !tracksLeases, let start = raft?.leadershipStart, appliedIndex >= start else { return }
+        leaseExpiry.begin(raftStatus.term, stepMax: leaseStepMax, now: now)
         for (lease, ttlMilliseconds) in state.leaseTTLs {
-            leaseDeadlines.renew(lease, ttlMilliseconds: ttlMilliseconds)
+            leaseExpiry.renew(lease, ttlMilliseconds: ttlMilliseconds)
         }
     }
 
@@ -79,14 +73,11 @@ extension Replica {
         case .grant(let ttlMilliseconds, _):
             let lease = LeaseID(outcome.revision.rawValue)
             guard state.leaseView(lease) != nil else { return }
-            leaseDeadlines.renew(lease, ttlMilliseconds: ttlMilliseconds)
-        case .revoke(let lease): leaseDeadlines.remove(lease)
-        case .evict(let lease, let ttlMilliseconds): leaseDeadlines.shorten(lease, toMilliseconds: ttlMilliseconds)
+            leaseExpiry.renew(lease, ttlMilliseconds: ttlMilliseconds)
+        case .revoke(let lease): leaseExpiry.remove(lease)
+        case .evict(let lease, let ttlMilliseconds): leaseExpiry.shorten(lease, toMilliseconds: ttlMilliseconds)
         case .expire(let leases):
-            for lease in leases {
-                leaseDeadlines.remove(lease)
-                expiringLeases.remove(lease)
-            }
+            for lease in leases { leaseExpiry.expired(lease) }
         }
     }
 
@@ -106,7 +97,7 @@ extension Replica {
             if member == nil { keepAlives.askAgain(askedUntil: .max) }
             return true
         }
-        if !expiringLeases.isEmpty, keepAlive.leases.contains(where: expiringLeases.contains) { return false }
+        if leaseExpiry.isExpiring(anyOf: keepAlive.leases) { return false }
         let renewals = keepAlive.leases.map { refusal(of: keepAlive, for: $0) ?? renew($0, keepAlive.renews) }
         if let member {
             send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
@@ -120,14 +111,14 @@ extension Replica {
         guard let view = state.leaseView(lease) else {
             return LeaseRenewal(lease: lease, status: lease.rawValue <= state.revision.rawValue ? .expired : .notFound)
         }
-        let remaining = leaseDeadlines.remaining(lease) ?? view.ttlMilliseconds
+        let remaining = leaseExpiry.remaining(lease) ?? view.ttlMilliseconds
         guard renews else {
             let status = LeaseRenewal.Status.renewed(
                 ttlMilliseconds: view.ttlMilliseconds, changeRevision: view.changeRevision)
             return LeaseRenewal(lease: lease, status: status, remainingMilliseconds: remaining)
         }
         guard view.isRenewable else { return LeaseRenewal(lease: lease, status: .expired) }
-        leaseDeadlines.renew(lease, ttlMilliseconds: view.ttlMilliseconds)
+        leaseExpiry.renew(lease, ttlMilliseconds: view.ttlMilliseconds)
         return LeaseRenewal(
             lease: lease,
             status: .renewed(ttlMilliseconds: view.ttlMilliseconds, changeRevision: view.changeRevision),
@@ -140,7 +131,7 @@ extension Replica {
     /// This runs before client writes are proposed, so that heavy load cannot starve expiry.
     mutating func proposeExpiries() {
         guard tracksLeases, mayShareState, raft?.transferTarget == nil,
-            lastExpiry.term != raftStatus.term || appliedIndex >= lastExpiry.index
+            leaseExpiry.mayPropose(in: raftStatus.term, applied: appliedIndex)
         else { return }
         var operations: [Operation] = []
         let leases = dueLeases()
@@ -159,23 +150,22 @@ extension Replica {
                     featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds))
         }
         guard case .accepted(let index, let term) = raft?.propose(batch.payload()) else { return }
-        lastExpiry = (term, index)
-        expiringLeases.formUnion(leases)
+        leaseExpiry.proposed(leases, term: term, index: index)
     }
 
     /// Returns as many overdue leases as fit in one entry's change budget. A lease is never split across entries.
     private mutating func dueLeases() -> [LeaseID] {
-        guard leaseDeadlines.untilNext == 0 else { return [] }
+        guard leaseExpiry.untilNext == 0 else { return [] }
         let renewed = reads.keptAliveLeases { refusal(of: $0, for: $1) == nil }
-        let due = leaseDeadlines.due(limit: ReplicaLimits.expiredChangesPerEntry) { [state] lease in
+        let due = leaseExpiry.due(limit: ReplicaLimits.expiredChangesPerEntry) { [state] lease in
             // Keep-alives of an evicted or restored lease are refused, so they must not postpone its expiry.
-            (renewed.contains(lease) && state.leaseView(lease)?.isRenewable == true) || expiringLeases.contains(lease)
+            renewed.contains(lease) && state.leaseView(lease)?.isRenewable == true
         }
         var changes = 0
         var leases: [LeaseID] = []
         for lease in due {
             guard let view = state.leaseView(lease) else {
-                leaseDeadlines.remove(lease)
+                leaseExpiry.remove(lease)
                 continue
             }
             if !leases.isEmpty, changes + view.ownedCount + 1 > ReplicaLimits.expiredChangesPerEntry { break }
@@ -188,7 +178,7 @@ extension Replica {
     /// The earliest time at which a lease, a lock wait, a message or a node may expire.
     var nextExpiryDeadline: UInt64 {
         guard tracksLeases else { return .max }
-        var deadline = leaseDeadlines.untilNext.map { now + max($0, 1) } ?? .max
+        var deadline = leaseExpiry.untilNext.map { now + max($0, 1) } ?? .max
         if let wait = state.nextWaitDeadline, let clock = raft?.clusterClock {
             deadline = min(deadline, now + max(wait - min(wait, clock), 1))
         }

@@ -4,13 +4,6 @@ import ConcordState
 // Requests waiting for a lock. The write that queued the claim is already complete, so it does not hold up other
 // writes. A waiter is answered when an applied entry or an installed snapshot grants or removes its claim.
 
-/// A request that waits until its lock claim is granted or removed.
-struct LockWaitingRequest: Sendable {
-    var request: RequestID
-    var deadline: UInt64
-    var principal: Principal
-}
-
 extension Replica {
     /// Parks the request if its applied command queued a lock claim.
     /// - Returns: false if the command queued no claim.
@@ -20,13 +13,12 @@ extension Replica {
         else { return false }
         let claim = LockClaim(lock: request.lock, lease: request.lease)
         let principal = Principal(bytes: write.command.decoded.principal)
-        lockWaits[claim, default: []].append(
-            LockWaitingRequest(request: write.request, deadline: write.deadline, principal: principal))
-        awaitedClaims[write.request] = claim
+        let waiting = LockWaitingRequest(request: write.request, deadline: write.deadline, principal: principal)
+        lockWaits.append(waiting, for: claim)
         // A retry gets the stored "queued" outcome even if the lock has been granted since.
         settle(claim)
         // A new waiter would delay shutdown.
-        if endsWaits { endLockWaits { _ in true } }
+        if endsWaits { endLockWaits(dueBy: .max) }
         return true
     }
 
@@ -38,13 +30,11 @@ extension Replica {
     /// Rechecks every awaited claim after a snapshot has replaced the state.
     mutating func settleAllClaims() {
         _ = state.takeSettledClaims()
-        for claim in lockWaits.keys.sorted(by: { ($0.lock, $0.lease.rawValue) < ($1.lock, $1.lease.rawValue) }) {
-            settle(claim)
-        }
+        for claim in lockWaits.sortedClaims { settle(claim) }
     }
 
     private mutating func settle(_ claim: LockClaim) {
-        guard lockWaits[claim] != nil else { return }
+        guard lockWaits.contains(claim) else { return }
         let result: ReplicaReply.Result
         switch state.status(of: claim) {
         case .waits: return
@@ -57,8 +47,7 @@ extension Replica {
             result = .outcome(
                 Outcome(revision: state.revision, verdict: .refused(Refusal(.leaseExpired, key: claim.lock))))
         }
-        for waiting in lockWaits.removeValue(forKey: claim) ?? [] {
-            awaitedClaims[waiting.request] = nil
+        for waiting in lockWaits.remove(claim) {
             let denial = accessGate.denial(of: Right(.locks, .write, claim.lock), to: waiting.principal)
             reply(waiting.request, denial.map { .failed(.denied($0)) } ?? result)
             if denial != nil, case .holds = state.status(of: claim) {
@@ -68,30 +57,8 @@ extension Replica {
     }
 
     /// Fails timed-out waiters with an unknown outcome, since their claims may still be granted.
-    mutating func endOverdueLockWaits(until time: UInt64) {
-        guard !awaitedClaims.isEmpty else { return }
-        endLockWaits { $0.deadline <= time }
-    }
-
-    mutating func endLockWaits(where leaves: (LockWaitingRequest) -> Bool) {
-        let claims = lockWaits.filter { $0.value.contains(where: leaves) }.map(\.key)
-        for claim in claims.sorted(by: { ($0.lock, $0.lease.rawValue) < ($1.lock, $1.lease.rawValue) }) {
-            let waiting = lockWaits[claim] ?? []
-            let staying = waiting.filter { !leaves($0) }
-            lockWaits[claim] = staying.isEmpty ? nil : staying
-            for request in waiting where leaves(request) {
-                awaitedClaims[request.request] = nil
-                reply(request.request, .failed(.outcomeUnknown))
-            }
-        }
-    }
-
-    /// Drops the waiter of a disconnected client. Its claim stays in the queue.
-    /// - Returns: false if the request is not waiting for a lock.
-    mutating func abandonLockWait(_ request: RequestID) -> Bool {
-        guard let claim = awaitedClaims.removeValue(forKey: request) else { return false }
-        lockWaits[claim]?.removeAll { $0.request == request }
-        if lockWaits[claim]?.isEmpty == true { lockWaits[claim] = nil }
-        return true
+    mutating func endLockWaits(dueBy time: UInt64) {
+        guard lockWaits.count > 0 else { return }
+        for request in lockWaits.remove(dueBy: time) { reply(request, .failed(.outcomeUnknown)) }
     }
 }

@@ -64,7 +64,7 @@ extension Replica {
             return
         }
         // Also notify peers that have a member's name but a different id, so they learn that they are not members.
-        let met = Set(peers.values.filter { configuration.names($0.name) }.map(\.id))
+        let met = Set(peers.met.filter { configuration.names($0.name) }.map(\.id))
         startRaft(configuration)
         effects.notices.append(.formed(cluster))
         for member in met.union(configuration.members.map(\.id)).sorted() where member != record.id {

@@ -26,7 +26,7 @@ extension Replica {
     }
 
     private var ownInfo: MemberInfo {
-        let configured = dialledMembers.first { $0.id == record.id }?.peerAddress
+        let configured = peers.members.first { $0.id == record.id }?.peerAddress
         return MemberInfo(
             boot: record.boot, peerAddress: start.peerAddress ?? configured ?? "", clientURL: start.clientURL,
             featureLevel: start.advertisedFeatureLevel, build: start.build)
@@ -40,11 +40,10 @@ extension Replica {
 
     /// Records a peer's identity, ignoring a late handshake from an earlier boot.
     mutating func recordContact(of peer: PeerIdentity) {
-        if let known = peers[peer.id], known.boot > peer.boot { return }
         let before = targets
-        peers[peer.id] = peer
+        guard peers.record(peer) else { return }
         leaderOperationsMayBeDue = true
-        if dialled.contains(peer.id), targets != before { effects.targets = targets }
+        if peers.isMember(peer.id), targets != before { effects.targets = targets }
     }
 
     /// Refreshes the dial targets and rechecks for due operations after a leader operation is applied.

@@ -137,12 +137,11 @@ extension Replica {
     /// Asks peers, while there is no leader, whether this member was removed. Otherwise a learner that missed the
     /// cancellation of its membership change would wait forever.
     mutating func askWhetherMember() {
-        guard let raft, raftStatus.leader == nil, now >= nextMembershipRequest else { return }
-        nextMembershipRequest = now + ReplicaLimits.membershipRequestMilliseconds
+        guard let raft, raftStatus.leader == nil, peers.takeMembershipRequest(now: now) else { return }
         // A voter's vote requests already trigger removal notices from other voters, so it skips them here.
         let mayCampaign = raft.configuration.isVoter(record.id)
-        let members = dialledMembers.filter { !mayCampaign || $0.role == .learner }.map(\.id)
-        for member in Set(members).union(nonMemberPeers.keys).sorted() where member != record.id {
+        let members = peers.members.filter { !mayCampaign || $0.role == .learner }.map(\.id)
+        for member in Set(members).union(peers.nonMemberIDs).sorted() where member != record.id {
             send(.membershipRequest, to: member)
         }
     }
@@ -159,60 +158,29 @@ extension Replica {
     /// Dials a sender outside the local configuration so that replies can reach it. The sender may be a former member,
     /// or a member or leader from a configuration that has not arrived here yet.
     mutating func recordContact(from sender: MemberID) {
-        guard !dialled.contains(sender), formation == nil else { return }
+        guard !peers.isMember(sender), formation == nil else { return }
         recordNonMemberContact(of: sender)
     }
 
     mutating func recordNonMemberContact(of sender: MemberID) {
-        guard let peer = peers[sender] else { return }
-        let until = now + ReplicaLimits.nonMemberPeerMilliseconds
-        if let known = nonMemberPeers[sender], known.peerAddress == peer.peerAddress {
-            nonMemberPeers[sender]?.until = until
-            return
-        }
-        if nonMemberPeers.count >= RaftLimits.membersMax,
-            let oldest = nonMemberPeers.min(by: { $0.value.until < $1.value.until })
-        {
-            nonMemberPeers[oldest.key] = nil
-        }
-        nonMemberPeers[sender] = NonMemberPeer(peerAddress: peer.peerAddress, until: until)
-        effects.targets = targets
+        if peers.recordNonMemberContact(of: sender, now: now) { effects.targets = targets }
     }
 
     /// Updates the dial targets after a configuration is appended or truncated. A removed member stays connected for a
     /// while so that it receives the entry that removes it.
     mutating func followConfiguration() {
-        guard let raft, raft.configurationIndex != dialledIndex else { return }
-        dialledIndex = raft.configurationIndex
-        let present = Set(raft.configuration.members.map(\.id))
-        for member in dialledMembers where !present.contains(member.id) && member.id != record.id {
-            nonMemberPeers[member.id] = NonMemberPeer(
-                peerAddress: address(of: member), until: now + ReplicaLimits.nonMemberPeerMilliseconds)
-        }
-        dialledMembers = raft.configuration.members
-        dialled = present
-        for id in present { nonMemberPeers[id] = nil }
+        guard let raft, !peers.follows(configurationAt: raft.configurationIndex) else { return }
+        let leaving = peers.members.filter { raft.configuration.member($0.id) == nil && $0.id != record.id }
+        let addresses = leaving.map { (id: $0.id, address: address(of: $0)) }
+        peers.follow(raft.configuration, at: raft.configurationIndex, leaving: addresses, now: now)
         effects.targets = targets
         leaderOperationsMayBeDue = true
-    }
-
-    mutating func dropExpiredNonMemberPeers() {
-        let gone = nonMemberPeers.filter { $0.value.until <= now }.keys
-        guard !gone.isEmpty else { return }
-        for id in gone { nonMemberPeers[id] = nil }
-        effects.targets = targets
     }
 
     /// The sorted addresses of all peers this member should be connected to.
     package var targets: [String] {
         let listed = formation == nil ? addressesOfMovedMembers : otherListedMembers.map(\.peerAddress)
-        let members = dialledMembers.filter { $0.id != record.id }.map(address)
-        return Set(listed + members + nonMemberPeers.values.map(\.peerAddress)).sorted()
+        let members = peers.members.filter { $0.id != record.id }.map(address)
+        return Set(listed + members + peers.nonMemberAddresses).sorted()
     }
-}
-
-/// A peer outside the configuration that this member must be able to reply to.
-struct NonMemberPeer: Sendable {
-    var peerAddress: String
-    var until: UInt64
 }

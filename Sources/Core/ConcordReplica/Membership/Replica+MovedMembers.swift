@@ -37,7 +37,7 @@ extension Replica {
     /// The listed addresses of members that have not completed a handshake since this member started.
     var addressesOfMovedMembers: [String] {
         guard outage.looksForMembers else { return [] }
-        let met = Set(peers.values.map(\.name))
+        let met = Set(peers.met.map(\.name))
         return otherListedMembers.filter { !met.contains($0.name) }.map(\.peerAddress)
     }
 

@@ -24,7 +24,7 @@ extension Replica {
             case .admission(let request):
                 admit(request, deadline: read.deadline, isCurrent: true)
                 // This turn has dispatched its writes already, so another must follow at once.
-                retryAt = now
+                writes.retry(at: now)
             case .query(let query): reply(read.request, .answer(state.answer(query, stepsTaken: &stepsTaken)))
             case .cluster: askPositions(for: read)
             case .backup: answerBackup(read)

@@ -25,12 +25,8 @@ extension Replica {
         guard command.formatFeatureLevel <= state.featureLevel else {
             return reply(request, .outcome(unsupportedOutcome))
         }
-        guard writes.bytes + command.waitingBytes <= pendingWriteBytesMax,
-            writes.span < ReplicaLimits.writesSpanMax
-        else {
-            return reply(request, .failed(.overloaded))
-        }
-        _ = writes.append(PendingWrite(request: request, deadline: deadline, command: command))
+        let write = PendingWrite(request: request, deadline: deadline, command: command)
+        if !writes.append(write, bytesMax: pendingWriteBytesMax) { reply(request, .failed(.overloaded)) }
     }
 
     /// The refusal for a request that needs a higher feature level than the cluster's.
@@ -41,10 +37,7 @@ extension Replica {
 
     /// Proposes the unsent writes if this member is the leader, and forwards them otherwise.
     mutating func dispatchWrites() {
-        if dispatchTerm != raftStatus.term {
-            dispatchTerm = raftStatus.term
-            resetSentWrites()
-        }
+        writes.follow(raftStatus.term)
         guard let leader = raftStatus.leader, !consistencyCheck.isReadOnly else { return refuseForwarded() }
         if leader == record.id {
             // Hold writes during a transfer. They go to the new leader, or are proposed here if it fails.
@@ -59,36 +52,15 @@ extension Replica {
         }
     }
 
-    /// Returns the sequences of the writes due to be sent, marking each as sent and updating its origin.
     private mutating func takeSequencesToSend() -> [UInt64] {
-        var taken: [UInt64] = []
-        var sequence = max(nextToSend, writes.first)
-        let done = writes.done
-        while sequence < writes.end {
-            if let write = writes[sequence], write.sentAt == nil {
-                guard write.notBefore <= now else {
-                    retryAt = min(retryAt ?? UInt64.max, write.notBefore)
-                    sequence += 1
-                    continue
-                }
-                taken.append(sequence)
-            }
-            sequence += 1
-        }
-        for sequence in taken {
-            writes.markSent(
-                sequence, Origin(member: record.id.rawValue, boot: record.boot, sequence: sequence, done: done),
-                now: now)
-        }
-        nextToSend = writes.end
-        return taken
+        writes.takeSequencesToSend(member: record.id, boot: record.boot, now: now)
     }
 
     private mutating func propose() {
         var batch = CommandBatch()
         var origins: [Origin] = []
         let isFull = lacksDiskSpaceQuorum
-        for command in takeForwarded() { add(command, to: &batch, &origins, isDiskFull: isFull) }
+        for command in writes.takeForwarded() { add(command, to: &batch, &origins, isDiskFull: isFull) }
         for sequence in takeSequencesToSend() {
             if let command = writes[sequence]?.command { add(command, to: &batch, &origins, isDiskFull: isFull) }
         }
@@ -139,42 +111,19 @@ extension Replica {
         else { return }
         // The sender has applied a feature level increase that this member has not. It will retry.
         guard command.formatFeatureLevel <= state.featureLevel else { return refuse(origin, .notAppended) }
-        guard forwarded.count < ReplicaLimits.waitingRequestsMax else {
-            return refuse(origin, .overloaded)
-        }
-        guard forwarded.isEmpty || forwardedBytes + command.waitingBytes <= ReplicaLimits.waitingBytesMax else {
-            return refuse(origin, .notAppended)
-        }
-        forwarded.append(command)
-        forwardedBytes += command.waitingBytes
+        if let reason = writes.append(forwarded: command) { refuse(origin, reason) }
     }
 
     /// Rejects all forwarded writes when this member cannot propose them.
     private mutating func refuseForwarded() {
-        for command in takeForwarded() {
+        for command in writes.takeForwarded() {
             if let origin = command.origin { refuse(origin, .notAppended) }
         }
     }
 
-    private mutating func takeForwarded() -> [EncodedCommand] {
-        let commands = forwarded
-        forwarded = []
-        forwardedBytes = 0
-        return commands
-    }
-
     /// Handles the definite rejection of one send of a write, by retrying or failing the write.
     mutating func refused(_ sequence: UInt64, _ reason: AppendRefusal) {
-        guard var write = writes[sequence], write.unsettledSends > 0 else { return }
-        write.unsettledSends -= 1
-        if let failure = reason.failure, write.unsettledSends == 0 {
-            _ = writes.remove(sequence)
-            return reply(write.request, .failed(failure))
-        }
-        write.sentAt = nil
-        write.notBefore = now + ReplicaLimits.refusedRetryMilliseconds
-        writes[sequence] = write
-        retryAt = min(retryAt ?? UInt64.max, write.notBefore)
+        if let (request, failure) = writes.refused(sequence, reason, now: now) { reply(request, .failed(failure)) }
     }
 
     mutating func answerWrite(_ sequence: UInt64, _ outcome: Outcome) {
@@ -182,47 +131,13 @@ extension Replica {
         reply(write.request, .outcome(outcome))
     }
 
-    /// Marks all pending writes for resending, after a term change or a reconnect to the leader.
-    mutating func resetSentWrites() {
-        nextToSend = writes.first
-        var sequence = writes.first
-        while sequence < writes.end {
-            writes[sequence]?.sentAt = nil
-            writes[sequence]?.notBefore = 0
-            sequence += 1
-        }
-    }
-
-    /// Resends forwarded writes that got no response, because the connection dropped or the leader is stuck.
-    mutating func resendUnansweredForwards() {
-        guard let leader = raftStatus.leader, leader != record.id else { return }
-        var sequence = writes.first
-        while sequence < writes.end {
-            if let sentAt = writes[sequence]?.sentAt, sentAt + ReplicaLimits.resendMilliseconds <= now {
-                writes[sequence]?.sentAt = nil
-                nextToSend = writes.first
-            }
-            sequence += 1
-        }
-    }
-
     /// Fails the requests that have timed out.
     mutating func endOverdueRequests() {
-        var sequence = writes.first
-        while sequence < writes.end {
-            if let write = writes[sequence], write.deadline <= now {
-                _ = writes.remove(sequence)
-                if write.unsettledSends > 0 {
-                    reply(write.request, .failed(.outcomeUnknown))
-                } else {
-                    reply(write.request, .failed(timeoutFailure))
-                }
-            }
-            sequence += 1
+        for write in writes.remove(dueBy: now) {
+            reply(write.request, .failed(write.unsettledSends > 0 ? .outcomeUnknown : timeoutFailure))
         }
-        nextToSend = max(nextToSend, writes.first)
         endOverdueTransfers()
-        endOverdueLockWaits(until: now)
+        endLockWaits(dueBy: now)
         endPolls()
         endOverdueLogBackups()
         for read in reads.remove(where: { $0.deadline <= now }) { fail(read, timeoutFailure) }
@@ -238,7 +153,7 @@ extension Replica {
         _ failure: RequestFailure = .noLeader(retryAfterMilliseconds: ReplicaLimits.noLeaderRetryMilliseconds)
     ) {
         endAllWrites(failure)
-        endLockWaits { _ in true }
+        endLockWaits(dueBy: .max)
         endAllPolls(failure)
         for pending in transfers.pending {
             transfers[pending.id] = nil
@@ -259,14 +174,9 @@ extension Replica {
     }
 
     mutating func endAllWrites(_ failure: RequestFailure) {
-        var sequence = writes.first
-        while sequence < writes.end {
-            if let write = writes.remove(sequence) {
-                reply(write.request, .failed(write.unsettledSends > 0 ? .outcomeUnknown : failure))
-            }
-            sequence += 1
+        for write in writes.remove(dueBy: .max) {
+            reply(write.request, .failed(write.unsettledSends > 0 ? .outcomeUnknown : failure))
         }
-        nextToSend = max(nextToSend, writes.first)
     }
 
     /// The failure for a request that timed out without any effect.

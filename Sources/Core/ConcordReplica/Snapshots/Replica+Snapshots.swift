@@ -329,12 +329,11 @@ extension Replica {
 
     /// Answers the pending writes that the installed snapshot already includes, using their stored outcomes.
     private mutating func answerWritesFromState() {
-        var sequence = writes.first
-        while sequence < writes.end {
-            if let write = writes[sequence], let outcome = state.storedOutcome(write.command.decoded) {
-                answerWrite(sequence, outcome)
+        for sequence in writes.sequences {
+            guard let write = writes[sequence], let outcome = state.storedOutcome(write.command.decoded) else {
+                continue
             }
-            sequence += 1
+            answerWrite(sequence, outcome)
         }
     }
 }

@@ -1,0 +1,151 @@
+import ConcordModel
+import ConcordRaft
+
+/// Decides when each write is sent to the leader, and holds the writes that followers have forwarded to this member.
+///
+/// Invariants:
+/// - An unsent write is at or after `nextToSend`, or else `retryAt` is set, so no write is forgotten.
+/// - A write with no unsettled send is in no log, so only such a write may fail as having had no effect.
+/// - `forwardedBytes` is the total size of `forwarded`.
+struct WriteDispatcher: Sendable {
+    private var table = WriteTable()
+    /// The first sequence not yet sent to the leader of `term`.
+    private var nextToSend: UInt64 = 1
+    private var term = Term.zero
+    private var retryAt: UInt64?
+    private var forwarded: [EncodedCommand] = []
+    private var forwardedBytes = 0
+
+    // MARK: This member's writes
+
+    var count: Int { table.count }
+    var bytes: Int { table.bytes }
+    /// The sequences from the oldest unanswered write to the newest write.
+    var sequences: Range<UInt64> { table.first..<table.end }
+    /// When a turn is due to send writes again.
+    var nextDeadline: UInt64 { retryAt ?? .max }
+
+    subscript(sequence: UInt64) -> PendingWrite? { table[sequence] }
+
+    /// - Returns: false if there is no room for the write.
+    mutating func append(_ write: PendingWrite, bytesMax: Int) -> Bool {
+        guard table.bytes + write.command.waitingBytes <= bytesMax, table.span < ReplicaLimits.writesSpanMax else {
+            return false
+        }
+        _ = table.append(write)
+        return true
+    }
+
+    /// Removes a write that is about to be answered.
+    mutating func remove(_ sequence: UInt64) -> PendingWrite? { table.remove(sequence) }
+
+    /// Removes and returns the writes whose deadline is at or before `time`, oldest first.
+    mutating func remove(dueBy time: UInt64) -> [PendingWrite] {
+        var removed: [PendingWrite] = []
+        for sequence in sequences where table[sequence]?.deadline ?? 0 <= time {
+            if let write = table.remove(sequence) { removed.append(write) }
+        }
+        return removed
+    }
+
+    /// Returns the sequences of the writes due to be sent, marking each as sent and updating its origin.
+    mutating func takeSequencesToSend(member: MemberID, boot: UInt64, now: UInt64) -> [UInt64] {
+        var taken: [UInt64] = []
+        let done = table.done
+        for sequence in max(nextToSend, table.first)..<table.end {
+            guard let write = table[sequence], write.sentAt == nil else { continue }
+            if write.notBefore <= now { taken.append(sequence) } else { retry(at: write.notBefore) }
+        }
+        for sequence in taken {
+            let origin = Origin(member: member.rawValue, boot: boot, sequence: sequence, done: done)
+            table.markSent(sequence, origin, now: now)
+        }
+        nextToSend = table.end
+        return taken
+    }
+
+    /// Handles the definite rejection of one send of a write.
+    /// - Returns: the request and its failure, or `nil` if the write will be sent again.
+    mutating func refused(_ sequence: UInt64, _ reason: AppendRefusal, now: UInt64) -> (RequestID, RequestFailure)? {
+        guard var write = table[sequence], write.unsettledSends > 0 else { return nil }
+        write.unsettledSends -= 1
+        if let failure = reason.failure, write.unsettledSends == 0 {
+            _ = table.remove(sequence)
+            return (write.request, failure)
+        }
+        write.sentAt = nil
+        write.notBefore = now + ReplicaLimits.refusedRetryMilliseconds
+        table[sequence] = write
+        retry(at: write.notBefore)
+        return nil
+    }
+
+    // MARK: Sending again
+
+    /// Asks for a turn at `time` that looks at all unsent writes.
+    mutating func retry(at time: UInt64) { retryAt = min(retryAt ?? .max, time) }
+
+    mutating func tick(now: UInt64) {
+        guard let at = retryAt, at <= now else { return }
+        retryAt = nil
+        nextToSend = table.first
+    }
+
+    /// Marks all writes for resending if the term has changed.
+    mutating func follow(_ term: Term) {
+        guard term != self.term else { return }
+        self.term = term
+        resendAll()
+    }
+
+    mutating func resendAll() {
+        nextToSend = table.first
+        for sequence in sequences {
+            table[sequence]?.sentAt = nil
+            table[sequence]?.notBefore = 0
+        }
+    }
+
+    /// Marks the writes for resending that got no response, because the connection dropped or the leader is stuck.
+    mutating func resendUnanswered(now: UInt64) {
+        for sequence in sequences {
+            guard let sentAt = table[sequence]?.sentAt, sentAt + ReplicaLimits.resendMilliseconds <= now else {
+                continue
+            }
+            table[sequence]?.sentAt = nil
+            nextToSend = table.first
+        }
+    }
+
+    // MARK: Followers' writes
+
+    /// Holds a forwarded write until the next proposal.
+    /// - Returns: the reason if there is no room for it.
+    mutating func append(forwarded command: EncodedCommand) -> AppendRefusal? {
+        guard forwarded.count < ReplicaLimits.waitingRequestsMax else { return .overloaded }
+        guard forwarded.isEmpty || forwardedBytes + command.waitingBytes <= ReplicaLimits.waitingBytesMax else {
+            return .notAppended
+        }
+        forwarded.append(command)
+        forwardedBytes += command.waitingBytes
+        return nil
+    }
+
+    mutating func takeForwarded() -> [EncodedCommand] {
+        let commands = forwarded
+        forwarded = []
+        forwardedBytes = 0
+        return commands
+    }
+
+    /// See `Replica.leftovers`.
+    var leftovers: [(name: String, size: Int)] {
+        let pending: [Int] = sequences.compactMap { table[$0]?.command.waitingBytes }
+        return [
+            ("finished writes", table.count - pending.count),
+            ("bytes of finished writes", pending.reduce(table.bytes, -)),
+            ("slots of finished writes", pending.isEmpty ? table.span : 0),
+            ("bytes of forwarded writes", forwarded.isEmpty ? forwardedBytes : 0),
+        ]
+    }
+}

@@ -18,6 +18,9 @@ import Testing
         "actor", "Task", "Hasher(", "hashValue",
     ]
 
+    /// The one pure file that may have a lock. It only passes a value to another thread, and decides nothing.
+    static let handoverFile = "Sources/Core/ConcordReplica/Jobs/Handover.swift"
+
     static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux"]
     static let unsafeFiles: Set = [
         // Writes to the terminal, including on platforms without ConcordLinux.
@@ -132,6 +135,7 @@ import Testing
         guard file.isProduct, pure.contains(file.target) else { return [] }
         return file.code.enumerated().flatMap { index, line in
             var found = effects.filter(line.mentions)
+            if file.path == handoverFile { found.removeAll { $0 == "Mutex<" } }
             if line.mentions(".random(in:") && !line.mentions("using:") { found.append(".random(in:") }
             return found.map { Finding(file.path, line: index + 1, "\($0) in a pure module") }
         }

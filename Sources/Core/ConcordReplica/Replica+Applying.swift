@@ -15,6 +15,8 @@ struct ApplyBacklog: Sendable {
     var isEmpty: Bool { head == entries.count }
     var first: Entry? { isEmpty ? nil : entries[head] }
 
+    subscript(position: Int) -> Entry? { position < count ? entries[head + position] : nil }
+
     mutating func append(_ committed: [Entry]) {
         for entry in committed {
             entries.append(entry)
@@ -35,23 +37,26 @@ struct ApplyBacklog: Sendable {
 
 extension Replica {
     mutating func applyBacklog() {
+        guard entryJob == nil else { return }
         var commands = 0
         var bytes = 0
         while let entry = backlog.first, commands < start.appliedCommandsPerTurn,
             bytes < ReplicaLimits.appliedBytesPerTurn, effects.halt == nil, !mustNotifyWatchers
         {
-            guard let changes = apply(entry) else { break }
+            var estimate = 0
+            guard let changes = apply(entry, estimate: &estimate) else { break }
             bytes += entry.payload.count
-            commands += changes
-            snapshots.changesCount += UInt64(changes)
-            backlog.removeFirst()
-            if effects.halt == nil { rememberHash() }
+            // The estimate includes evictions. With a full history, each plain write causes one.
+            commands += max(changes, estimate / 2)
+            finishFirstEntry(changes: changes)
         }
     }
 
-    /// - Returns: the entry's cost, which is the largest of its estimated work and its event and revision counts. `nil` if
-    ///   the entry was not applied, because this member is halting or watchers must first read this turn's changes.
-    private mutating func apply(_ entry: Entry) -> Int? {
+    /// - Parameter estimate: set to the entry's estimated work if there are jobs.
+    /// - Returns: the entry's cost, which is the largest of its commands' work and its event and revision counts. `nil`
+    ///   if the entry was not applied, because this member is halting, watchers must first read this turn's changes, or
+    ///   a job applies it.
+    private mutating func apply(_ entry: Entry, estimate: inout Int) -> Int? {
         precondition(entry.index == appliedIndex.next, "an entry was applied out of order")
         var commands: [Command] = []
         if entry.kind == .commands {
@@ -60,12 +65,16 @@ extension Replica {
             if tracksChanges, state.revision > polls.notifiedRevision, commands.contains(where: \.operation.isBulk) {
                 return nil
             }
+            if let threshold = start.jobThreshold {
+                estimate = state.estimatedWork(of: commands, limit: threshold)
+                guard estimate <= threshold else {
+                    startJob(applying: entry, commands, threshold: threshold)
+                    return nil
+                }
+            }
         }
         state.beginEntry(epoch: Epoch(entry.term.rawValue), clock: entry.clock)
-        appliedIndex = entry.index
-        let bytes = UInt64(entry.payload.count + Entry.overheadBytes)
-        snapshots.logBytes += bytes
-        heldLogBytes += bytes
+        advanceAppliedIndex(to: entry)
         switch entry.kind {
         case .noop: return 1
         case .configuration:
@@ -79,19 +88,37 @@ extension Replica {
         }
     }
 
+    mutating func advanceAppliedIndex(to entry: Entry) {
+        appliedIndex = entry.index
+        let bytes = UInt64(entry.payload.count + Entry.overheadBytes)
+        snapshots.logBytes += bytes
+        heldLogBytes += bytes
+    }
+
+    mutating func finishFirstEntry(changes: Int) {
+        snapshots.changesCount += UInt64(changes)
+        backlog.removeFirst()
+        if effects.halt == nil { rememberHash() }
+    }
+
     /// - Returns: the work that the command took beyond that of a plain write.
     private mutating func apply(_ command: Command) -> Int {
         var work = command.operation.extraWork
-        let isOwn = command.origin?.member == record.id.rawValue && command.origin?.boot == record.boot
+        let isOwn = command.isFrom(record.id, boot: record.boot)
         if let outcome = isOwn ? state.apply(command) : state.applyUnanswered(command) {
             if case .transaction = command.operation { work += outcome.readWork }
-            if command.operation.isLeaderOnly { leaderOperationApplied() }
-            if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
-            if case .zooKeeper(let operation) = command.operation { sessionsChanged(operation, outcome) }
-            if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
+            report(outcome, of: command, isOwn: isOwn)
         }
         settleClaims()
         return work
+    }
+
+    /// Tells the client and the replica's own tables what an applied command did.
+    @inline(__always) mutating func report(_ outcome: Outcome, of command: Command, isOwn: Bool) {
+        if command.operation.isLeaderOnly { leaderOperationApplied() }
+        if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
+        if case .zooKeeper(let operation) = command.operation { sessionsChanged(operation, outcome) }
+        if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
     }
 
     /// Decodes an entry's commands. If this build cannot interpret them, halts the member and returns `nil`.
@@ -106,6 +133,12 @@ extension Replica {
             return nil
         }
         return commands
+    }
+}
+
+extension Command {
+    @inline(__always) func isFrom(_ member: MemberID, boot: UInt64) -> Bool {
+        origin?.member == member.rawValue && origin?.boot == boot
     }
 }
 

@@ -50,5 +50,9 @@ extension Replica {
     package func awaitsChange(_ request: RequestID) -> Bool { polls.contains(request) }
 
     /// Simulates memory corruption so that tests and the simulator can exercise its detection.
-    package mutating func damageState(_ body: (inout StateMachine) -> Bool) -> Bool { body(&state) }
+    package mutating func damageState(_ body: (inout StateMachine) -> Bool) -> Bool {
+        // A running job has an intact copy, which would undo the damage.
+        entryJob = nil
+        return body(&state)
+    }
 }

@@ -6,6 +6,7 @@ import ConcordRaft
 extension Replica {
     /// Ends the turn and returns the effects of all inputs since the last call.
     package mutating func takeEffects() -> ReplicaEffects {
+        if !abandoned.isEmpty { dropAbandoned() }
         if raft != nil {
             followLeadership()
             submitRequests()

@@ -66,6 +66,8 @@ package struct Replica: Sendable {
 
     // Applying.
     var backlog = ApplyBacklog()
+    @Indirect var entryJob: EntryJob?
+    var lastJobID: UInt64 = 0
 
     // Snapshots.
     var snapshots: SnapshotTracker
@@ -81,6 +83,8 @@ package struct Replica: Sendable {
     var durable = WriteSequence.zero
 
     var nextRequestCheck: UInt64 = 0
+    /// The requests that `dropAbandoned` has yet to look for.
+    var abandoned: Set<RequestID> = []
 
     // Divergence detection.
     var consistencyCheck: StateConsistencyCheck
@@ -125,6 +129,7 @@ package struct Replica: Sendable {
 
     /// Processes one input. The resulting effects are returned by the next `takeEffects()`.
     package mutating func step(_ input: ReplicaInput) {
+        if !abandoned.isEmpty, !input.isAbandon { dropAbandoned() }
         switch input {
         case .tick(let now, let wallMilliseconds): tick(now: now, wallMilliseconds: wallMilliseconds)
         case .pollCompleted: leaseExpiry.pollCompleted()
@@ -139,6 +144,7 @@ package struct Replica: Sendable {
         case .memberRecordDurable: memberRecordDurable()
         case .joins(let cluster): expectedCluster = cluster
         case .snapshot(let result): handle(result)
+        case .jobFinished(let result): jobFinished(result)
         case .diskSpace(let isFull): diskSpace(isFull: isFull)
         case .resign: raft?.resign()
         case .stepDown: stepDown()
@@ -151,7 +157,7 @@ package struct Replica: Sendable {
 
     /// The time (milliseconds) at which a tick is due; earlier ticks are harmless.
     package var nextDeadline: UInt64 {
-        if !backlog.isEmpty || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
+        if !backlog.isEmpty && entryJob == nil || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
         var deadline = min(
             raft?.nextDeadline ?? UInt64.max, writes.nextDeadline, nextBarrierAt ?? UInt64.max)
         deadline = min(deadline, nextStateCheck, nextExpiryDeadline)
@@ -214,7 +220,7 @@ package struct Replica: Sendable {
     private mutating func receive(_ request: ReplicaRequest) {
         guard raft != nil || awaitsFormation(request.body) else { return reply(request.id, .failed(.recovering)) }
         guard !isStateDiverged else { return reply(request.id, .failed(.diverged)) }
-        guard waitingCount < ReplicaLimits.waitingRequestsMax else {
+        guard waitingCount < ReplicaLimits.waitingRequestsMax || hasRoom(forRenewal: request.body) else {
             return reply(request.id, .failed(.overloaded))
         }
         let deadline = now + request.timeoutMilliseconds
@@ -240,15 +246,24 @@ package struct Replica: Sendable {
         }
     }
 
+    private func hasRoom(forRenewal body: ReplicaRequest.Body) -> Bool {
+        guard case .keepAlive(let keepAlive) = body else { return false }
+        return waitingCount < keepAlive.waitingMax
+    }
+
     /// Drops a request whose client has disconnected. Writes cannot be cancelled and continue.
     private mutating func abandon(_ request: RequestID) {
-        // Thousands of polls and lock waits may disconnect at once, so handle them before the linear scans.
-        if polls.remove(request) != nil { return }
-        if lockWaits.remove(request) { return }
-        _ = reads.remove { $0.request == request }
-        transfers.abandon(request)
-        _ = keepAlives.remove { $0.request == request }
-        logBackup?.reads.removeAll { $0.request == request }
+        if polls.remove(request) == nil, !lockWaits.remove(request) { abandoned.insert(request) }
+    }
+
+    /// Thousands of clients may disconnect at once, so one scan of the tables serves consecutive disconnections.
+    mutating func dropAbandoned() {
+        let requests = abandoned
+        abandoned = []
+        _ = reads.remove { $0.keepAlive == nil && requests.contains($0.request) }
+        transfers.abandon(requests)
+        _ = keepAlives.remove { requests.contains($0.request) }
+        logBackup?.reads.removeAll { requests.contains($0.request) }
     }
 
     private mutating func connected(_ peer: PeerIdentity) {
@@ -321,4 +336,8 @@ package struct Replica: Sendable {
         let epoch = isStateDiverged ? .zero : state.epoch
         effects.replies.append(ReplicaReply(id: request, result: result, revision: revision, epoch: epoch))
     }
+}
+
+extension ReplicaInput {
+    fileprivate var isAbandon: Bool { if case .abandon = self { true } else { false } }
 }

@@ -175,6 +175,8 @@ package enum ReplicaInput: Sendable {
     case joins(ClusterID)
     /// The result of a snapshot job.
     case snapshot(SnapshotResult)
+    /// The result of one of `ReplicaEffects.jobs`.
+    case jobFinished(ReplicaJobResult)
     /// Reports whether the disk is too full for the next log segment.
     case diskSpace(isFull: Bool)
     /// Gives up leadership immediately, without choosing a successor.
@@ -244,6 +246,8 @@ package struct ReplicaEffects: Sendable {
     package var memberRecord: MemberRecord?
     /// Jobs for the snapshot worker to perform in order.
     package var snapshotJobs: [SnapshotJob] = []
+    /// Work for other threads, in any order. Each result must come back as `jobFinished`.
+    package var jobs: [ReplicaJob] = []
     /// The log up to this index is no longer needed and may be deleted.
     package var releasedLog: LogIndex?
     package var messages: [(to: MemberID, message: PeerMessage)] = []
@@ -301,6 +305,9 @@ package struct ReplicaStart: Sendable {
     package var raft: RaftSettings
     /// A turn stops applying entries after this many commands.
     package var appliedCommandsPerTurn: Int
+    /// An entry or read that is estimated to touch more records than this becomes a `ReplicaJob`. With `nil`, there are
+    /// no jobs, and a turn takes as long as its work does.
+    package var jobThreshold: Int?
     /// The seed for randomized election timeouts.
     package var seed: UInt64
     package var now: UInt64

@@ -2,6 +2,9 @@ package enum ReplicaLimits {
     /// The maximum number of pending requests; further ones are rejected as overload. It matches the connection limit,
     /// since each connection carries one request at a time.
     package static let waitingRequestsMax = 10_000
+    /// The further room that only renewals may use. A leader counts each keep-alive of its own clients twice, so other
+    /// requests can take up to half of it.
+    package static let renewalsRoom = 2 * waitingRequestsMax
     /// The maximum total size of pending writes.
     package static let waitingBytesMax = 64 << 20
     /// The maximum sequence range from the oldest unanswered write to the newest. Every member stores the outcomes in
@@ -19,6 +22,14 @@ package enum ReplicaLimits {
     /// Query steps per turn, roughly one turn's time budget. Remaining reads wait for the next turn. A single query may
     /// exceed this (`StateLimits.stepsPerAnswerMax`).
     package static let answerStepsPerTurn = 20_000
+    /// Copying this many bytes of an answer takes as long as a step.
+    static let answerBytesPerStep = 256
+    /// The server's `ReplicaStart.jobThreshold`. Changing this many records takes about 10 ms.
+    package static let jobThreshold = 5000
+    /// The maximum number of read jobs in flight. Each keeps a copy of the state, and competes with the loop for a core.
+    package static let readJobsMax = 2
+    /// The number of lease deadlines that one turn looks at for expiry, which takes about a millisecond.
+    static let deadlinesPerTurn = 2000
     /// The maximum number of read barriers in flight. Reads that arrive in the meantime share the next barrier, so
     /// batches grow with load.
     package static let barriersInFlightMax = 2

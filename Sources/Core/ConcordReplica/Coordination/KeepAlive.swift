@@ -37,6 +37,9 @@ package struct KeepAlive: Equatable, Sendable {
         self.leases = leases
         self.renews = renews
     }
+
+    /// The number of waiting requests at which this one is refused.
+    var waitingMax: Int { ReplicaLimits.waitingRequestsMax + (renews ? ReplicaLimits.renewalsRoom : 0) }
 }
 
 /// Keep-alives from this member's clients that the leader has not answered yet.

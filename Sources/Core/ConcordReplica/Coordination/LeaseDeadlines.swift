@@ -50,26 +50,29 @@ struct LeaseDeadlines: Sendable {
     /// The 3% margin allows for clock drift: 1% for this clock, 1% for the client's and 1% in reserve.
     private func deadline(after milliseconds: UInt64) -> UInt64 { time + milliseconds + milliseconds * 3 / 100 + 1 }
 
-    /// Returns the overdue leases, earliest first. A lease stays due until it is removed or renewed.
-    /// - Parameter isHeld: returns true for a lease that must not expire yet.
-    mutating func due(limit: Int, unless isHeld: (LeaseID) -> Bool) -> [LeaseID] {
+    /// Takes overdue leases from the queue, earliest first, looking at no more than a turn's worth of entries.
+    mutating func takeOverdue() -> [LeaseID] {
         var found: [LeaseID] = []
-        var held: [(UInt64, LeaseID)] = []
         var seen: Set<LeaseID> = []
-        while found.count < limit, let (queued, lease) = queue.first, queued <= inputReadUntil {
+        for _ in 0..<ReplicaLimits.deadlinesPerTurn {
+            guard let (queued, lease) = queue.first, queued <= inputReadUntil else { break }
             queue.removeFirst()
             guard let deadline = deadlines[lease] else { continue }
             if deadline > inputReadUntil {
                 queue.insert(deadline, lease)
-            } else {
+            } else if seen.insert(lease).inserted {
                 // A shortened lease has several entries, and only one is kept.
-                guard seen.insert(lease).inserted else { continue }
-                held.append((deadline, lease))
-                if !isHeld(lease) { found.append(lease) }
+                found.append(lease)
             }
         }
-        for (deadline, lease) in held { queue.insert(deadline, lease) }
         return found
+    }
+
+    /// Queues a lease from `takeOverdue` again.
+    /// - Parameter behindOthers: whether the other overdue leases come first, which it would otherwise hide.
+    mutating func putBack(_ lease: LeaseID, behindOthers: Bool) {
+        guard let deadline = deadlines[lease] else { return }
+        queue.insert(behindOthers ? inputReadUntil + 1 : deadline, lease)
     }
 
     /// Stops tracking a lease that expired or was revoked.
@@ -100,9 +103,9 @@ private struct DeadlineHeap: Sendable {
 
     init() {}
 
-    /// Builds the heap by sorting, since a sorted array is a valid heap.
     init(_ entries: [(UInt64, LeaseID)]) {
-        self.entries = entries.sorted { ($0.0, $0.1.rawValue) < ($1.0, $1.1.rawValue) }
+        self.entries = entries
+        for parent in (0..<entries.count / 2).reversed() { siftDown(from: parent) }
     }
 
     private func precedes(_ left: Int, _ right: Int) -> Bool {
@@ -122,7 +125,11 @@ private struct DeadlineHeap: Sendable {
     mutating func removeFirst() {
         entries.swapAt(0, entries.count - 1)
         entries.removeLast()
-        var parent = 0
+        siftDown(from: 0)
+    }
+
+    private mutating func siftDown(from position: Int) {
+        var parent = position
         while true {
             var least = parent
             for child in [2 * parent + 1, 2 * parent + 2] where child < entries.count && precedes(child, least) {

@@ -11,6 +11,8 @@ struct LeaseExpiry: Sendable {
     /// `nil` unless this member is the leader and has applied the first entry of its term.
     private var term: Term?
     private var deadlines = LeaseDeadlines(stepMax: 0)
+    /// Leases from this id on may have no deadline yet; `nil` once all have one.
+    private(set) var firstUntracked: LeaseID?
     private var expiring: Set<LeaseID> = []
     private var lastProposal = (term: Term.zero, index: LogIndex.zero)
 
@@ -24,7 +26,16 @@ struct LeaseExpiry: Sendable {
         self.term = term
         deadlines = LeaseDeadlines(stepMax: stepMax)
         deadlines.advance(to: now)
+        firstUntracked = LeaseID(0)
         expiring = []
+    }
+
+    /// Gives the next leases of earlier terms their full TTL, unless a keep-alive has already done so.
+    mutating func track(_ leases: [(lease: LeaseID, ttlMilliseconds: UInt64)], areLast: Bool) {
+        for (lease, ttlMilliseconds) in leases where deadlines.remaining(lease) == nil {
+            deadlines.renew(lease, ttlMilliseconds: ttlMilliseconds)
+        }
+        firstUntracked = areLast ? nil : leases.last.map { LeaseID($0.lease.rawValue + 1) }
     }
 
     mutating func end() { term = nil }
@@ -57,10 +68,17 @@ struct LeaseExpiry: Sendable {
         lastProposal.term != term || applied >= lastProposal.index
     }
 
-    /// Returns the overdue leases, earliest first.
+    /// Returns a turn's worth of overdue leases, earliest first. The caller must pass them to `putBack`.
+    mutating func takeOverdue() -> [LeaseID] { deadlines.takeOverdue() }
+
     /// - Parameter isHeld: returns true for a lease that must not expire yet.
-    mutating func due(limit: Int, unless isHeld: (LeaseID) -> Bool) -> [LeaseID] {
-        deadlines.due(limit: limit) { [expiring] in isHeld($0) || expiring.contains($0) }
+    /// - Returns: the leases that may expire. They stay overdue until they are removed or renewed.
+    mutating func putBack(_ overdue: [LeaseID], isHeld: (LeaseID) -> Bool) -> [LeaseID] {
+        overdue.filter { lease in
+            let mayExpire = !isHeld(lease) && !expiring.contains(lease)
+            deadlines.putBack(lease, behindOthers: !mayExpire && overdue.count > ReplicaLimits.deadlinesPerTurn / 2)
+            return mayExpire
+        }
     }
 
     mutating func proposed(_ leases: [LeaseID], term: Term, index: LogIndex) {

@@ -23,7 +23,7 @@ extension Replica {
 
     /// Queues a keep-alive on the leader, to be answered after the next read barrier.
     mutating func enqueueKeepAlive(id: UInt64, _ keepAlive: KeepAlive, from member: MemberID?) {
-        guard raftStatus.role == .leader, reads.count < ReplicaLimits.waitingRequestsMax else { return }
+        guard raftStatus.role == .leader, reads.count < keepAlive.waitingMax else { return }
         reads.append(
             PendingRead(
                 request: RequestID(0), deadline: now + ReplicaLimits.resendMilliseconds * 2,
@@ -52,16 +52,19 @@ extension Replica {
     // MARK: The leader
 
     /// Whether this member is the leader and has started tracking lease deadlines in this term.
-    private var tracksLeases: Bool { raftStatus.role == .leader && leaseExpiry.isTracking(in: raftStatus.term) }
+    var tracksLeases: Bool { raftStatus.role == .leader && leaseExpiry.isTracking(in: raftStatus.term) }
 
-    /// Starts tracking deadlines once the first entry of the term is applied, giving every lease its full TTL.
+    /// Starts tracking deadlines once the first entry of the term is applied, giving every lease its full TTL. With
+    /// jobs, that is spread over several turns. A lease cannot expire before its turn has come.
     mutating func startTrackingLeases() {
         guard raftStatus.role == .leader else { return leaseExpiry.end() }
-        guard !tracksLeases, let start = raft?.leadershipStart, appliedIndex >= start else { return }
-        leaseExpiry.begin(raftStatus.term, stepMax: leaseStepMax, now: now)
-        for (lease, ttlMilliseconds) in state.leaseTTLs {
-            leaseExpiry.renew(lease, ttlMilliseconds: ttlMilliseconds)
+        if !tracksLeases, let start = raft?.leadershipStart, appliedIndex >= start {
+            leaseExpiry.begin(raftStatus.term, stepMax: leaseStepMax, now: now)
         }
+        guard tracksLeases, let first = leaseExpiry.firstUntracked else { return }
+        let limit = start.jobThreshold.map { max($0, 1) } ?? .max
+        let leases = state.leaseTTLs(from: first, limit: limit)
+        leaseExpiry.track(leases, areLast: leases.count < limit)
     }
 
     var leaseStepMax: UInt64 { start.raft.heartbeatMilliseconds + 2 * ReplicaLimits.tickMilliseconds }
@@ -156,14 +159,16 @@ extension Replica {
     /// Returns as many overdue leases as fit in one entry's change budget. A lease is never split across entries.
     private mutating func dueLeases() -> [LeaseID] {
         guard leaseExpiry.untilNext == 0 else { return [] }
-        let renewed = reads.keptAliveLeases { refusal(of: $0, for: $1) == nil }
-        let due = leaseExpiry.due(limit: ReplicaLimits.expiredChangesPerEntry) { [state] lease in
+        let overdue = leaseExpiry.takeOverdue()
+        guard !overdue.isEmpty else { return [] }
+        let renewed = reads.keptAliveLeases(among: Set(overdue)) { refusal(of: $0, for: $1) == nil }
+        let due = leaseExpiry.putBack(overdue) { [state] lease in
             // Keep-alives of an evicted or restored lease are refused, so they must not postpone its expiry.
             renewed.contains(lease) && state.leaseView(lease)?.isRenewable == true
         }
         var changes = 0
         var leases: [LeaseID] = []
-        for lease in due {
+        for lease in due.prefix(ReplicaLimits.expiredChangesPerEntry) {
             guard let view = state.leaseView(lease) else {
                 leaseExpiry.remove(lease)
                 continue
@@ -178,6 +183,7 @@ extension Replica {
     /// The earliest time at which a lease, a lock wait, a message or a node may expire.
     var nextExpiryDeadline: UInt64 {
         guard tracksLeases else { return .max }
+        guard leaseExpiry.firstUntracked == nil else { return now }
         var deadline = leaseExpiry.untilNext.map { now + max($0, 1) } ?? .max
         if let wait = state.nextWaitDeadline, let clock = raft?.clusterClock {
             deadline = min(deadline, now + max(wait - min(wait, clock), 1))

@@ -66,8 +66,9 @@ extension Replica {
             return answerPoll(read, poll, for: messages, stepsTaken: &stepsTaken)
         }
         let after = poll.after ?? state.revision
+        if start.jobThreshold != nil { stepsTaken += state.scannedEventsCount(of: poll.subject, since: after) }
         if now >= poll.until || endsWaits || state.hasChanged(poll.subject, since: after) {
-            return reply(read.request, .answer(state.answer(poll.query, stepsTaken: &stepsTaken)))
+            return answer(poll.query, for: read, stepsTaken: &stepsTaken)
         }
         if polls.count == 0, !tracksChanges { polls.markSeen(state) }
         var poll = poll

@@ -1,5 +1,6 @@
 import ConcordModel
 import ConcordRaft
+import ConcordState
 
 /// A client's read that has not been answered yet.
 struct PendingRead {
@@ -27,6 +28,12 @@ struct PendingRead {
     var skipsBarrier = false
     /// The minimum revision to wait for once the caller's rights have been checked.
     var deferredMinimum = Revision.zero
+    /// Whether this is a renewal that must wait for its barrier's index, because an entry before that may affect it.
+    var isAffected = false
+
+    var keepAlive: KeepAlive? { if case .keepAlive(_, let keepAlive, _) = question { keepAlive } else { nil } }
+
+    fileprivate var mayPassEntries: Bool { !isAffected && keepAlive?.renews == true }
 }
 
 /// Pending linearizable reads. Each waits for a read barrier (ReadIndex) to start, then for a quorum to confirm it,
@@ -41,13 +48,23 @@ struct ReadTable {
         var reads: [PendingRead]
     }
 
+    private struct Job {
+        var id: UInt64
+        var query: Query
+        /// The applied index of the job's copy of the state.
+        var index: LogIndex
+        var reads: [PendingRead]
+    }
+
     /// Reads that arrived after the last barrier started.
     private var newReads: [PendingRead] = []
     private var awaitingBarrier: [Group] = []
     /// Reads with a confirmed barrier, waiting for `index` and their minimum revision to be applied.
     private var awaitingApply: [(index: LogIndex, reads: [PendingRead])] = []
-    /// Whether some reads are ready but were deferred to the next turn.
-    private(set) var hasAnswerable = false
+    /// Reads that are ready, but need a job while `ReplicaLimits.readJobsMax` are running.
+    private var awaitingJob: [PendingRead] = []
+    private var jobs: [Job] = []
+    private var hasDeferred = false
     /// The index of the first barrier confirmed since this member started.
     private(set) var firstConfirmed: LogIndex?
     private var lastBarrier: UInt64
@@ -57,6 +74,11 @@ struct ReadTable {
     init(boot: UInt64) {
         lastBarrier = boot << 32
     }
+
+    /// Whether some reads are ready but were deferred to the next turn.
+    var hasAnswerable: Bool { hasDeferred || mayStartAwaitedJob }
+
+    private var mayStartAwaitedJob: Bool { !awaitingJob.isEmpty && jobs.count < ReplicaLimits.readJobsMax }
 
     mutating func append(_ read: PendingRead) {
         newReads.append(read)
@@ -102,8 +124,9 @@ struct ReadTable {
 
     /// Removes and returns the reads that can be answered from the applied state.
     mutating func takeAnswerable(applied: LogIndex, revision: Revision) -> [PendingRead] {
-        guard !awaitingApply.isEmpty else { return [] }
-        var answerable: [PendingRead] = []
+        hasDeferred = false
+        guard !awaitingApply.isEmpty || mayStartAwaitedJob else { return [] }
+        var answerable = takeNextAwaitingJob()
         var waiting: [(index: LogIndex, reads: [PendingRead])] = []
         for (index, reads) in awaitingApply {
             guard index <= applied else {
@@ -121,20 +144,20 @@ struct ReadTable {
 
     /// Requeues, at the front, the ready reads that did not fit in this turn.
     mutating func putBack(_ reads: [PendingRead]) {
-        hasAnswerable = !reads.isEmpty
-        guard hasAnswerable else { return }
+        guard !reads.isEmpty else { return }
+        hasDeferred = true
         awaitingApply.insert((.zero, reads), at: 0)
         count += reads.count
     }
 
-    /// Returns the leases with a pending renewal that `isAllowed`.
-    func keptAliveLeases(where isAllowed: (KeepAlive, LeaseID) -> Bool) -> Set<LeaseID> {
+    /// Returns those of the candidates that have a pending renewal that `isAllowed`.
+    func keptAliveLeases(among candidates: Set<LeaseID>, where isAllowed: (KeepAlive, LeaseID) -> Bool) -> Set<LeaseID>
+    {
         var leases: Set<LeaseID> = []
         func add(_ reads: [PendingRead]) {
             for read in reads {
-                if case .keepAlive(_, let keepAlive, _) = read.question, keepAlive.renews {
-                    leases.formUnion(keepAlive.leases.filter { isAllowed(keepAlive, $0) })
-                }
+                guard let keepAlive = read.keepAlive, keepAlive.renews else { continue }
+                leases.formUnion(keepAlive.leases.filter { candidates.contains($0) && isAllowed(keepAlive, $0) })
             }
         }
         add(newReads)
@@ -162,8 +185,81 @@ struct ReadTable {
         for position in awaitingBarrier.indices { keep(&awaitingBarrier[position].reads) }
         for position in awaitingApply.indices { keep(&awaitingApply[position].reads) }
         awaitingApply.removeAll { $0.reads.isEmpty }
-        if awaitingApply.isEmpty { hasAnswerable = false }
+        if awaitingApply.isEmpty { hasDeferred = false }
+        keep(&awaitingJob)
+        for position in jobs.indices { keep(&jobs[position].reads) }
         count -= removed.count
         return removed
+    }
+
+    // MARK: Renewals while a job applies an entry
+
+    /// The highest index that a renewal waits for, unless it is known to be affected.
+    func lastIndexAwaitedByRenewals(after applied: LogIndex) -> LogIndex? {
+        awaitingApply.filter { $0.index > applied && $0.reads.contains(where: \.mayPassEntries) }.map(\.index).max()
+    }
+
+    /// Removes and returns a turn's worth of renewals that wait for an index in the range and have no affected lease.
+    mutating func takeRenewals(
+        after applied: LogIndex, through last: LogIndex, isAffected: (LeaseID) -> Bool
+    ) -> [PendingRead] {
+        var taken: [PendingRead] = []
+        var steps = 0
+        for group in awaitingApply.indices where awaitingApply[group].index > applied {
+            guard awaitingApply[group].index <= last, awaitingApply[group].reads.contains(where: \.mayPassEntries)
+            else { continue }
+            var staying: [PendingRead] = []
+            for var read in awaitingApply[group].reads {
+                if read.mayPassEntries, steps < ReplicaLimits.answerStepsPerTurn, let leases = read.keepAlive?.leases {
+                    steps += leases.count * StateLimits.stepsPerNode
+                    read.isAffected = leases.contains(where: isAffected)
+                    guard read.isAffected else {
+                        taken.append(read)
+                        continue
+                    }
+                }
+                staying.append(read)
+            }
+            awaitingApply[group].reads = staying
+        }
+        awaitingApply.removeAll { $0.reads.isEmpty }
+        if steps >= ReplicaLimits.answerStepsPerTurn { askForTurn() }
+        count -= taken.count
+        return taken
+    }
+
+    mutating func askForTurn() { hasDeferred = true }
+
+    // MARK: Reads that jobs answer
+
+    /// Holds a ready read for a job. It shares a running job only if that has the same query and the same state: an
+    /// older state may lack writes that the read's barrier covers.
+    /// - Returns: whether the caller must start the job `id`.
+    mutating func assign(_ read: PendingRead, _ query: Query, at index: LogIndex, orStartJob id: UInt64) -> Bool {
+        count += 1
+        if let position = jobs.firstIndex(where: { $0.index == index && $0.query == query }) {
+            jobs[position].reads.append(read)
+        } else if jobs.count < ReplicaLimits.readJobsMax {
+            jobs.append(Job(id: id, query: query, index: index, reads: [read]))
+            return true
+        } else {
+            awaitingJob.append(read)
+        }
+        return false
+    }
+
+    /// Removes a job and returns the reads that still wait for it.
+    mutating func finishJob(_ id: UInt64) -> [PendingRead] {
+        guard let position = jobs.firstIndex(where: { $0.id == id }) else { return [] }
+        count -= jobs[position].reads.count
+        return jobs.remove(at: position).reads
+    }
+
+    /// If a job may start, removes and returns the oldest read that waits for one, and all with the same query.
+    private mutating func takeNextAwaitingJob() -> [PendingRead] {
+        guard mayStartAwaitedJob, case .query(let query) = awaitingJob[0].question else { return [] }
+        func isSame(_ read: PendingRead) -> Bool { if case .query(query) = read.question { true } else { false } }
+        defer { awaitingJob.removeAll(where: isSame) }
+        return awaitingJob.filter(isSame)
     }
 }

@@ -32,7 +32,9 @@ extension Replica {
 
     /// Applies a turn's worth of entries to the copy.
     mutating func continueLogBackup() {
-        guard var backup = logBackup.take(), !backup.reads.isEmpty, let raft else { return }
+        guard var backup = logBackup.take() else { return }
+        defer { if logBackup == nil { release(backup) } }
+        guard !backup.reads.isEmpty, let raft else { return }
         guard raftStatus.leader == nil else {
             // There is a leader again, so fall back to a normal backup of committed state.
             for read in backup.reads { reads.append(read) }

@@ -14,9 +14,13 @@ extension Replica {
     mutating func answerReads() {
         guard !isStateDiverged else { return }
         var answerable = reads.takeAnswerable(applied: appliedIndex, revision: state.revision)[...]
+        if entryJob != nil { answerable.insert(contentsOf: takeUnaffectedRenewals(), at: 0) }
+        // Without jobs, nothing bounds a turn, and only the steps that queries report are counted.
+        let stepsPerLookup = start.jobThreshold == nil ? 0 : StateLimits.stepsPerNode
         var stepsTaken = 0
         var undecided: [PendingRead] = []
         while stepsTaken < ReplicaLimits.answerStepsPerTurn, let read = answerable.popFirst() {
+            stepsTaken += stepsPerLookup
             if state.isAccessEnabled, !authorize(read) { continue }
             switch read.question {
             case .admission(let request) where awaitsFeatureLevel(request.body, deadline: read.deadline):
@@ -25,7 +29,7 @@ extension Replica {
                 admit(request, deadline: read.deadline, isCurrent: true)
                 // This turn has dispatched its writes already, so another must follow at once.
                 writes.retry(at: now)
-            case .query(let query): reply(read.request, .answer(state.answer(query, stepsTaken: &stepsTaken)))
+            case .query(let query): answer(query, for: read, stepsTaken: &stepsTaken)
             case .cluster: askPositions(for: read)
             case .backup: answerBackup(read)
             case .poll(let poll): answerPoll(read, poll, stepsTaken: &stepsTaken)
@@ -34,11 +38,12 @@ extension Replica {
                 var answer = state.answer(.coordination(.lease(lease)), stepsTaken: &stepsTaken)
                 if case .coordination(.lease(var view)) = answer {
                     view.remainingMilliseconds = remaining
+                    stepsTaken += (view.nodes.count + view.locks.count) * stepsPerLookup
                     answer = .coordination(.lease(view))
                 }
                 reply(read.request, .answer(answer))
             case .keepAlive(let id, let keepAlive, let member):
-                stepsTaken += keepAlive.leases.count
+                stepsTaken += keepAlive.leases.count * max(stepsPerLookup, 1)
                 if !answerKeepAlive(id: id, keepAlive, from: member) { undecided.append(read) }
             }
         }

@@ -160,7 +160,8 @@ extension Replica {
             reply(pending.request, .failed(pending.chosen == nil ? failure : .outcomeUnknown))
         }
         for request in keepAlives.remove(where: { _ in true }) { reply(request, .failed(failure)) }
-        for read in reads.remove(where: { _ in true }) + (logBackup.take()?.reads ?? []) { fail(read, failure) }
+        for read in reads.remove(where: { _ in true }) + (logBackup?.reads ?? []) { fail(read, failure) }
+        if let backup = logBackup.take() { release(backup) }
         for (id, asked) in positionReads.sorted(by: { $0.key < $1.key }) {
             positionReads[id] = nil
             reply(asked.read.request, .failed(failure))

@@ -84,8 +84,8 @@ struct TransferTable {
         }
     }
 
-    mutating func abandon(_ request: RequestID) {
-        pending.removeAll { $0.request == request }
+    mutating func abandon(_ requests: Set<RequestID>) {
+        pending.removeAll { requests.contains($0.request) }
     }
 
     mutating func addWaiter(_ waiter: Waiter) {

@@ -148,6 +148,8 @@ extension Replica {
             self.incoming?.written = min(count, incoming.taken)
             send(.snapshotStatus(SnapshotStatus(identity: identity, received: count)), to: incoming.sender)
         case .installed(let snapshot, let newState):
+            // If the snapshot turns out to be of no use, this is the last reference to its state.
+            release(newState)
             if incoming?.identity == snapshot.identity { incoming = nil }
             guard !isStateDiverged else { return reinstall(snapshot, newState) }
             // The received snapshot becomes the newest even if it is not installed, so earlier comparisons do not cover
@@ -314,7 +316,7 @@ extension Replica {
         guard newState.revision >= state.revision, newState.clock >= state.clock, raft?.install(base) == true else {
             return
         }
-        state = newState
+        replaceState(with: newState)
         appliedIndex = base.position.index
         snapshots.logBytes = 0
         snapshots.changesCount = 0

@@ -239,7 +239,7 @@ extension Replica {
         switch isSound {
         case nil: consistencyCheck.scrubDueAt = now + start.stateChecks.stepMilliseconds
         case true?:
-            consistencyCheck.scrub = nil
+            release(consistencyCheck.scrub.take())
             consistencyCheck.passesCount += 1
             consistencyCheck.scrubDueAt = now + start.stateChecks.pauseMilliseconds
         case false?: markStateDiverged(because: .memory)
@@ -251,7 +251,7 @@ extension Replica {
     /// Stops serving from the current state and from any snapshot taken of it.
     mutating func markStateDiverged(because cause: DivergenceCause) {
         guard !isStateDiverged, effects.halt == nil, let raft else { return }
-        consistencyCheck.scrub = nil
+        release(consistencyCheck.scrub.take())
         let others = raft.configuration.members.filter { $0.id != record.id && $0.role != .learner }
         guard !others.isEmpty else {
             // No other voter can supply a snapshot. Halt, so that a restart rebuilds the state from checksummed files.
@@ -338,7 +338,7 @@ extension Replica {
         guard let index = consistencyCheck.divergedUpTo, snapshot.identity.index >= index,
             raft?.reinstall(snapshot.header.base) == true
         else { return }
-        state = newState
+        replaceState(with: newState)
         appliedIndex = snapshot.identity.index
         dropBacklog()
         snapshots = SnapshotTracker(RestoredSnapshot(snapshot: snapshot, state: newState, older: nil))
@@ -355,6 +355,7 @@ extension Replica {
     }
 
     private mutating func dropBacklog() {
+        entryJob = nil
         backlog = ApplyBacklog()
     }
 }

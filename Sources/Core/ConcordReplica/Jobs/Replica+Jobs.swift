@@ -1,0 +1,136 @@
+import ConcordModel
+import ConcordRaft
+import ConcordState
+import ConcordStorage
+
+// Starts jobs and takes their results. Nothing here happens unless `ReplicaStart.jobThreshold` is set.
+
+/// The job that applies the first entry of the backlog. While it runs, the replica's state does not change.
+struct EntryJob: Sendable {
+    var id: UInt64
+    /// What the first `scannedCount` entries of the backlog may do to leases.
+    var leaseChanges = PendingLeaseChanges()
+    var scannedCount = 0
+}
+
+extension Replica {
+    mutating func jobFinished(_ result: ReplicaJobResult) {
+        switch result.product.take() {
+        case .applied(let applied):
+            guard entryJob?.id == result.id, let entry = backlog.first, effects.halt == nil else {
+                return release(applied)
+            }
+            install(applied, of: entry)
+        case .answer(let answer, let revision, let epoch):
+            for read in reads.finishJob(result.id) {
+                effects.replies.append(
+                    ReplicaReply(id: read.request, result: .answer(answer), revision: revision, epoch: epoch))
+            }
+        case nil: break
+        }
+    }
+
+    /// Has a job free the value, because that takes long if it is the last owner of many records.
+    mutating func release(_ value: consuming some Sendable) {
+        if start.jobThreshold != nil { effects.jobs.append(ReplicaJob(releasing: value)) }
+    }
+
+    /// Replaces the state, which ends the claim of a running job to produce the next one.
+    mutating func replaceState(with newState: StateMachine) {
+        entryJob = nil
+        release(state)
+        state = newState
+    }
+
+    private mutating func nextJobID() -> UInt64 {
+        lastJobID += 1
+        return lastJobID
+    }
+
+    // MARK: Entries
+
+    mutating func startJob(applying entry: Entry, _ commands: [Command], threshold: Int) {
+        let id = nextJobID()
+        entryJob = EntryJob(id: id)
+        let work = EntryWork(
+            state: state, epoch: Epoch(entry.term.rawValue), clock: entry.clock, commands: commands,
+            own: (record.id, record.boot), listedChangesMax: threshold)
+        effects.jobs.append(ReplicaJob(.entry(id: id, work)))
+    }
+
+    /// As after a snapshot, lock waiters see only the state after the whole entry.
+    private mutating func install(_ applied: AppliedEntry, of entry: Entry) {
+        replaceState(with: applied.state)
+        advanceAppliedIndex(to: entry)
+        for (command, outcome) in applied.outcomes {
+            report(outcome, of: command, isOwn: command.isFrom(record.id, boot: record.boot))
+        }
+        if applied.listsChanges {
+            settleClaims()
+        } else {
+            settleAllClaims()
+            stateWasReplaced = true
+        }
+        finishFirstEntry(changes: applied.changesCount)
+    }
+
+    // MARK: Renewals
+
+    /// Removes and returns the renewals that wait only for entries that cannot affect them. Their answers are the same
+    /// before and after those entries, except for the revision of the reply.
+    mutating func takeUnaffectedRenewals() -> [PendingRead] {
+        guard var job = entryJob, tracksLeases, let needed = reads.lastIndexAwaitedByRenewals(after: appliedIndex)
+        else { return [] }
+        entryJob = nil
+        var work = 0
+        while work < start.appliedCommandsPerTurn, let entry = backlog[job.scannedCount], entry.index <= needed {
+            // An entry that cannot be read will halt this member, and nothing may pass it.
+            guard let commands = entry.kind == .commands ? try? CommandBatch.decode(entry.payload) : [] else { break }
+            for command in commands { work += job.leaseChanges.add(command.operation, pendingOn: state) }
+            work += 1 + entry.payload.count / Int(ReplicaLimits.replayBytesPerChange)
+            job.scannedCount += 1
+        }
+        entryJob = job
+        if work >= start.appliedCommandsPerTurn { reads.askForTurn() }
+        let scanned = LogIndex(appliedIndex.rawValue + UInt64(job.scannedCount))
+        return reads.takeRenewals(after: appliedIndex, through: scanned) { [state] lease in
+            job.leaseChanges.mayChange(lease, in: state)
+        }
+    }
+
+    // MARK: Reads
+
+    /// Answers a query from the applied state, now or through a job.
+    mutating func answer(_ query: Query, for read: PendingRead, stepsTaken: inout Int) {
+        guard let threshold = start.jobThreshold else {
+            return reply(read.request, .answer(state.answer(query, stepsTaken: &stepsTaken)))
+        }
+        let work = state.estimatedWork(of: query, limit: threshold)
+        guard work > threshold else {
+            let answer = state.answer(query, stepsTaken: &stepsTaken)
+            stepsTaken += work + answer.valueBytes / ReplicaLimits.answerBytesPerStep
+            return reply(read.request, .answer(answer))
+        }
+        stepsTaken += threshold / StateLimits.stepsPerNode
+        var read = read
+        read.question = .query(query)
+        let id = nextJobID()
+        if reads.assign(read, query, at: appliedIndex, orStartJob: id) {
+            effects.jobs.append(ReplicaJob(.read(id: id, query, state)))
+        }
+    }
+}
+
+extension QueryResult {
+    /// The bytes that were copied for this answer, which the steps of a query do not reflect.
+    fileprivate var valueBytes: Int {
+        switch self {
+        case .node(let node): node.value?.count ?? 0
+        case .page(let page): page.nodes.reduce(0) { $0 + ($1.value?.count ?? 0) }
+        case .history(let page): page.events.reduce(0) { $0 + ($1.value?.count ?? 0) }
+        case .coordination(.instances(let instances)): instances.reduce(0) { $0 + $1.document.count }
+        case .coordination(.registry(let registry)): registry.reduce(0) { $0 + $1.instance.document.count }
+        default: 0
+        }
+    }
+}

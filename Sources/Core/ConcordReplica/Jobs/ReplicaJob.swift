@@ -1,0 +1,98 @@
+import ConcordModel
+import ConcordRaft
+import ConcordState
+
+/// Work that is too long for a turn. A job has its own copy of the state, so jobs may run on any thread and in any
+/// order. See docs/decisions/0047-long-work-runs-on-a-copy.md.
+package struct ReplicaJob: Sendable {
+    enum Work: Sendable {
+        case entry(id: UInt64, EntryWork)
+        case read(id: UInt64, Query, StateMachine)
+        case release(any Sendable)
+    }
+
+    private let work: Handover<Work>
+
+    init(_ work: consuming Work) {
+        self.work = Handover(work)
+    }
+
+    /// Creates a job that only frees a value, such as a copy of the state that may have become the last one. The caller
+    /// must drop its own references before the job runs.
+    package init(releasing value: consuming some Sendable) {
+        self.init(.release(value))
+    }
+
+    /// Does the work and frees what the job held. Further calls do nothing.
+    /// - Returns: the result for `ReplicaInput.jobFinished`, or `nil` if there is nothing to report.
+    package func run() -> ReplicaJobResult? {
+        switch work.take() {
+        case .entry(let id, let work): ReplicaJobResult(id: id, .applied(work.run()))
+        case .read(let id, let query, let state):
+            ReplicaJobResult(id: id, .answer(state.answer(query), state.revision, state.epoch))
+        case .release, nil: nil
+        }
+    }
+}
+
+package struct ReplicaJobResult: Sendable {
+    enum Product: Sendable {
+        case applied(AppliedEntry)
+        case answer(QueryResult, Revision, Epoch)
+    }
+
+    let id: UInt64
+    let product: Handover<Product>
+
+    fileprivate init(id: UInt64, _ product: consuming Product) {
+        self.id = id
+        self.product = Handover(product)
+    }
+}
+
+/// An entry to apply to a copy of the state.
+struct EntryWork: Sendable {
+    var state: StateMachine
+    var epoch: Epoch
+    var clock: UInt64
+    var commands: [Command]
+    /// The member and boot whose writes need an answer.
+    var own: (member: MemberID, boot: UInt64)
+    /// The most changes to locks and topics that the replica will handle one by one.
+    var listedChangesMax: Int
+
+    fileprivate func run() -> AppliedEntry {
+        var applied = AppliedEntry(state: state)
+        // The replica has reported these from its own state.
+        applied.state.dropUnreportedChanges()
+        applied.state.beginEntry(epoch: epoch, clock: clock)
+        for command in commands {
+            let isOwn = command.isFrom(own.member, boot: own.boot)
+            guard let outcome = isOwn ? applied.state.apply(command) : applied.state.applyUnanswered(command) else {
+                continue
+            }
+            applied.outcomes.append((command, outcome))
+        }
+        applied.changesCount = max(commands.count, Int(applied.state.eventsMade - state.eventsMade))
+        applied.listsChanges = applied.state.unreportedChangesCount <= listedChangesMax
+        if !applied.listsChanges { applied.state.dropUnreportedChanges() }
+        return applied
+    }
+}
+
+struct AppliedEntry: Sendable {
+    var state: StateMachine
+    /// In log order, and without the plain writes of other members.
+    var outcomes: [(command: Command, outcome: Outcome)] = []
+    var changesCount = 0
+    /// False if the changed locks and topics were too many to list, so that any of them may have changed.
+    var listsChanges = true
+}
+
+extension StateMachine {
+    fileprivate mutating func dropUnreportedChanges() {
+        _ = takeSettledClaims()
+        _ = takeChangedLocks()
+        _ = takeChangedTopics()
+    }
+}

@@ -1,0 +1,92 @@
+import ConcordModel
+
+/// Something that an operation may change, as far as the operation alone tells.
+enum OperationTarget {
+    /// A node that is created, replaced or deleted.
+    case node(Key, valueBytes: Int)
+    /// A node that is created under a name that `apply` chooses.
+    case sequentialNode(valueBytes: Int)
+    /// The ancestors of a node, which are created if they are missing.
+    case ancestors(Key)
+    /// The descendants of a node, or `batch` of them if that is not 0.
+    case descendants(Key, batch: UInt32)
+    /// The guards at and below a path, which are only read.
+    case guards(Key)
+    /// A lease that is granted, or gains or loses one node or claim.
+    case lease(LeaseID?)
+    /// A lease that may release a lock to the next waiter.
+    case holder(LeaseID)
+    /// A lease that ends or is evicted, with all that it owns.
+    case wholeLease(LeaseID)
+    case topic(TopicOperation)
+    case settings([SettingValue])
+    /// The containers and TTL nodes whose time is up.
+    case dueNodes
+    case tokens
+}
+
+extension Operation {
+    /// Visits the targets in both branches of a transaction, and regardless of conditions and rights.
+    func forEachTarget(_ visit: (OperationTarget) -> Void) {
+        switch self {
+        case .put(let put):
+            visit(.node(put.key, valueBytes: put.value?.count ?? 0))
+            if put.createsParents { visit(.ancestors(put.key)) }
+            if case .lease(let lease) = put.owner { visit(.lease(lease)) }
+        case .createSequential(let create):
+            visit(.sequentialNode(valueBytes: create.value?.count ?? 0))
+            if create.createsParents { visit(.ancestors(Key(create.parent.bytes + [Key.separator]))) }
+            if case .lease(let lease) = create.owner { visit(.lease(lease)) }
+        case .increment(let increment): visit(.node(increment.key, valueBytes: 0))
+        case .delete(let delete):
+            visit(.node(delete.key, valueBytes: 0))
+            guard delete.recursive else { return }
+            visit(.descendants(delete.key, batch: delete.batch))
+            visit(.guards(delete.key))
+        case .changeSettings(let values): visit(.settings(values))
+        case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo: break
+        case .lease(.grant): visit(.lease(nil))
+        case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): visit(.wholeLease(lease))
+        case .lease(.expire(let leases)): for lease in leases { visit(.wholeLease(lease)) }
+        case .lock(.acquire(let claim)): visit(.lease(claim.lease))
+        case .lock(.release(_, let lease, _)): visit(.holder(lease))
+        case .lock(.expireWaits(let waits)): for wait in waits { visit(.lease(wait.lease)) }
+        case .pathGuard(let change): visit(.guards(change.path))
+        case .service(.register(let instance, let lease, let document)):
+            visit(.node(instance.key, valueBytes: document.count))
+            visit(.lease(lease))
+        case .service(let change): visit(.node(change.instance.key, valueBytes: 0))
+        case .transaction(let transaction):
+            for case .write(let step, _) in [transaction.success, transaction.failure].joined() {
+                step.forEachTarget(visit)
+            }
+        case .topic(let topic): visit(.topic(topic))
+        case .access: visit(.tokens)
+        case .expireNodes: visit(.dueNodes)
+        case .zooKeeper(let operation): operation.forEachTarget(visit)
+        }
+    }
+}
+
+extension ZooKeeperOperation {
+    fileprivate func forEachTarget(_ visit: (OperationTarget) -> Void) {
+        switch self {
+        case .openSession: visit(.lease(nil))
+        case .resumeSession(let session, _): visit(.lease(session))
+        case .closeSession(let attachment): visit(.wholeLease(attachment.session))
+        case .importNodes(let nodes, _):
+            for node in nodes { visit(.node(node.key, valueBytes: node.value?.count ?? 0)) }
+        case .write(let write):
+            for step in write.requests.joined() {
+                switch step {
+                case .create(let node):
+                    visit(.node(node.key, valueBytes: node.value?.count ?? 0))
+                    if node.isEphemeral { visit(.lease(write.attachment.session)) }
+                case .setValue(let key, let value, _): visit(.node(key, valueBytes: value?.count ?? 0))
+                case .delete(let key, _), .setACL(let key, _, _): visit(.node(key, valueBytes: 0))
+                case .check, .fail, .failToCreate: break
+                }
+            }
+        }
+    }
+}

@@ -1,12 +1,23 @@
 // swift-tools-version: 6.3
 import PackageDescription
 
-let strict: [SwiftSetting] = [
-    .strictMemorySafety(),
-    .enableUpcomingFeature("ExistentialAny"),
-    .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
-]
+let isCI = Context.environment["CI"] == "true"
+let strict: [SwiftSetting] =
+    [
+        .strictMemorySafety(),
+        .enableUpcomingFeature("ExistentialAny"),
+        .enableUpcomingFeature("InternalImportsByDefault"),
+        .enableUpcomingFeature("MemberImportVisibility"),
+    ] + (isCI ? [.treatAllWarnings(as: .error)] : [])
+
+// Compiler flags are set here and never on a command line, so that every command reuses the modules of the others.
+
+/// Backtraces and profiles need only line numbers. Debug builds keep all debug information.
+let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))
+/// This saves three fifths of the compile time, for code that mostly waits and is not part of `concordd` or `concord`.
+let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])
+/// A failed `#expect` names its own line, and emitting a test module separately would expand every macro twice.
+let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])
 
 /// The folders of `Sources`, and the targets in each.
 let folders = [
@@ -32,19 +43,19 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
 
 /// A module of the product. `ImportTests` checks its dependencies.
 func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict)
+    .target(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict + [lineTables])
 }
 
 /// A module in `Jepsen-style` that checks the product from outside. Only `ConcordTrials` imports the client library,
-/// in order to test it.
+/// in order to test it, and only `ConcordChecker` computes enough to need optimization.
 func checker(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(
         name: name, dependencies: dependencies, path: "Jepsen-style/\(name.dropFirst("Concord".count))",
-        swiftSettings: strict)
+        swiftSettings: strict + [lineTables] + (name == "ConcordChecker" ? [] : [unoptimized]))
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict)
+    .executableTarget(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict + [lineTables])
 }
 
 /// A program in `docs/examples`. Like any user's program, it sees only the library's public API.
@@ -54,19 +65,15 @@ func example(_ name: String) -> Target {
         swiftSettings: strict)
 }
 
-/// Tests need no debug information, because a failed `#expect` names its own line. Emitting their module separately
-/// would expand every macro twice.
-let testFlags = ["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"]
-
 /// Tests are compiled without optimization, against the optimized product: optimizing the code that `#expect` expands
 /// to takes longer than running it.
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [.unsafeFlags(testFlags + ["-Onone"])])
+    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags, unoptimized])
 }
 
 /// Tests whose own generators and models compute so much that optimizing them pays off.
 func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [.unsafeFlags(testFlags)])
+    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags])
 }
 
 let socketsOnly: TargetDependencyCondition? = .when(traits: ["SocketTransport"])
@@ -243,7 +250,9 @@ let package = Package(
     swiftLanguageModes: [.v6]
 )
 
-// `.ci/test NAME` sets this variable, so that only the tests of one module and their dependencies are built.
-if let name = Context.environment["CONCORD_TEST_TARGET"] {
-    package.targets.removeAll { $0.isTest && $0.name != name }
+// `.ci/test` sets this variable to build only some test targets, and none of the programs that no test runs.
+if let names = Context.environment["CONCORD_TEST_TARGET"]?.split(separator: ",").map(String.init) {
+    package.targets.removeAll {
+        $0.isTest ? !names.contains($0.name) : $0.name.hasPrefix("example-") || $0.name == "concord-work"
+    }
 }

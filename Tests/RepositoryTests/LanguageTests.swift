@@ -31,11 +31,19 @@ import Testing
         // The standard library has no safe API for running an executor's jobs.
         "Sources/Client/ConcordClient/Leases/KeeperExecutor.swift",
         "Sources/Client/ConcordTestKit/Engine/SeededExecutor.swift",
+        // Restarts the test program before `main`.
+        "Tests/ConcordSystemTests/Support/SerialByDefault.swift",
         // Receives a raw input buffer from libFuzzer.
         "Tests/Fuzz/Shared/EntryPoint.swift",
     ]
     /// The number of lines that a `Safe:` comment covers, roughly one function.
     static let reasonLinesMax = 24
+    /// The only lines of the manifest that may set compiler flags. Each shortens the build.
+    static let approvedFlags = [
+        #"let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))"#,
+        #"let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])"#,
+        #"let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])"#,
+    ]
     static let realTimeTargets: Set = ["ConcordLinuxTests", "ConcordSystemTests"]
 
     @Test func `pure modules have no side effects`() {
@@ -82,9 +90,15 @@ import Testing
         expectNone((Repository.swift + [Repository.package]).flatMap(LanguageTests.shortcutFindings))
     }
 
-    @Test func `test targets share exactly the approved compiler flags`() {
-        let approved = #"let testFlags = ["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"]"#
-        #expect(Repository.package.lines.contains(approved))
+    @Test func `the manifest sets every approved compiler flag`() {
+        for flag in LanguageTests.approvedFlags { #expect(Repository.package.lines.contains(flag)) }
+    }
+
+    @Test func `only tests and the harness are compiled without optimization`() {
+        let uses = Repository.package.code.indices.filter { Repository.package.code[$0].mentions("unoptimized") }
+        let allowed = ["let unoptimized =", ".testTarget(", #"(name == "ConcordChecker" ? [] : [unoptimized])"#]
+        #expect(uses.count == allowed.count)
+        for index in uses { #expect(allowed.contains { Repository.package.lines[index].contains($0) }) }
     }
 
     @Test func `every banned shortcut is flagged`() {
@@ -98,14 +112,10 @@ import Testing
         #expect(findings("// TODO: later") == 1)
         #expect(findings("/// FIXME") == 1)
         #expect(findings("swiftSettings: [.unsafeFlags([\"-O\"])]", in: "Package.swift") == 1)
-        let allowed = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone"])])"#
-        let otherTarget = #".target(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone"])])"#
-        let otherFlag = #".testTarget(name: name, swiftSettings: [.unsafeFlags(testFlags + ["-Onone", "-g"])])"#
+        let allowed = LanguageTests.approvedFlags[0]
         #expect(findings(allowed, in: "Package.swift") == 0)
         #expect(findings(allowed) == 1)
         #expect(findings(allowed + allowed, in: "Package.swift") == 1)
-        #expect(findings(otherTarget, in: "Package.swift") == 1)
-        #expect(findings(otherFlag, in: "Package.swift") == 1)
         #expect(findings("let flags = [\"-Ounchecked\"]", in: "Package.swift") == 1)
         #expect(findings("let a = try? b() as? C // a reason, not a task") == 0)
     }
@@ -157,19 +167,12 @@ import Testing
         let unfinished = ["TODO", "FIXME", "XXX", "HACK"]
         return file.lines.indices.flatMap { index in
             // The manifest passes compiler flags as string literals, so its literals are searched too.
-            let code = file.path == "Package.swift" ? withoutAllowedFlag(file.lines[index]) : file.code[index]
+            let isManifest = file.path == "Package.swift"
+            if isManifest, approvedFlags.contains(file.lines[index]) { return [Finding]() }
+            let code = isManifest ? file.lines[index] : file.code[index]
             let found = shortcuts.filter(code.mentions) + unfinished.filter(file.comments[index].mentions)
             return found.map { Finding(file.path, line: index + 1, "\($0) is not allowed") }
         }
-    }
-
-    /// Removes the only allowed use of `unsafeFlags`: test targets may set flags to compile faster.
-    private static func withoutAllowedFlag(_ line: String) -> String {
-        let allowed = [".unsafeFlags(testFlags)", #".unsafeFlags(testFlags + ["-Onone"])"#]
-        guard line.mentions(".testTarget("), let flag = allowed.compactMap({ line.firstRange(of: $0) }).first else {
-            return line
-        }
-        return String(line[..<flag.lowerBound]) + String(line[flag.upperBound...])
     }
 
     static func waitingFindings(_ file: SourceText) -> [Finding] {

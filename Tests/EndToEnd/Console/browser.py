@@ -11,7 +11,10 @@ from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver import ActionChains, Keys
 from selenium.webdriver.chrome.service import Service
 
-from cluster import until
+from launcher import ROOT, Member, cluster, sandbox, start_all, until
+
+# The browser competes for the processor, which must not cause elections.
+FLAGS = ['--heartbeat', '200ms', '--election-timeout', '1s']
 
 
 @functools.cache
@@ -34,6 +37,23 @@ def chromium():
 
 
 class BrowserTest(unittest.TestCase):
+    @classmethod
+    def start_cluster(cls, names, secure=False):
+        """Starts members for the tests of this class. A secure cluster requires TLS and tokens."""
+        # The browser outlives the sandbox, so it must not start in that directory.
+        chromium()
+        cls.enterClassContext(sandbox())
+        members = cluster([Member(name, flags=FLAGS) for name in names])
+        cls.members, cls.member = dict(zip(names, members)), members[0]
+        for member in start_all([member.with_certificate() if secure else member for member in members]):
+            member.ready(level=4)
+        return cls.member.require_tokens() if secure else cls.member
+
+    def heal(self):
+        start_all([member for member in self.members.values() if not member.process.is_running()])
+        for member in self.members.values():
+            member.ready()
+
     def setUp(self):
         self.browser = chromium()
         self.script = self.browser.execute_script
@@ -45,7 +65,7 @@ class BrowserTest(unittest.TestCase):
         self.assertEqual([entry for entry in self.browser.get_log('browser') if entry['source'] != 'network'], [])
 
     def open(self, page, *expected, member='a'):
-        self.browser.get(f'{self.cluster.url(member)}/#/{page}')
+        self.browser.get(f'{self.members[member].url}/#/{page}')
         self.see(*expected)
 
     def text(self, within='body'):
@@ -66,7 +86,7 @@ class BrowserTest(unittest.TestCase):
             with contextlib.suppress(StaleElementReferenceException):
                 self.control(label).click()
                 return True
-        until(attempt)
+        until(attempt, f'{label} is clicked')
 
     def submit(self, label):
         self.click(label)
@@ -89,9 +109,9 @@ class BrowserTest(unittest.TestCase):
             command('Emulation.setDeviceMetricsOverride', screen)
             used, height = self.script('const e = document.documentElement; return [e.scrollWidth, e.scrollHeight]')
             if directory:
-                os.makedirs(directory, exist_ok=True)
+                os.makedirs(ROOT / directory, exist_ok=True)
                 command('Emulation.setDeviceMetricsOverride', {**screen, 'height': min(height, 2400)})
-                with open(f'{directory}/{name}-{variant}.png', 'wb') as file:
+                with open(ROOT / directory / f'{name}-{variant}.png', 'wb') as file:
                     file.write(base64.b64decode(command('Page.captureScreenshot', {})['data']))
             command('Emulation.clearDeviceMetricsOverride', {})
             self.assertLessEqual(used, width, f'{name} scrolls sideways: {variant}')

@@ -9,7 +9,7 @@ from urllib.parse import quote
 from selenium.webdriver import Keys
 
 from browser import BrowserTest
-from cluster import ENVIRONMENT, Cluster, until
+from launcher import ENVIRONMENT, until
 
 MARKUP = '<img src=x onerror="document.title=1">'
 
@@ -17,8 +17,8 @@ MARKUP = '<img src=x onerror="document.title=1">'
 class ConsoleTests(BrowserTest):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(cls.addClassCleanup)
-        cls.call, cls.put = cls.cluster.call, cls.cluster.put
+        cls.start_cluster('abc')
+        cls.call, cls.put = cls.member.call, cls.member.put
 
     def test_a_node_is_found_and_changed_with_the_keyboard_alone(self):
         self.put('/shop/eu/colour', 'blue')
@@ -33,7 +33,7 @@ class ConsoleTests(BrowserTest):
         self.see('blue', within='pre')
         self.press('e', Keys.END, 'ish', Keys.TAB, Keys.TAB, Keys.TAB, Keys.ENTER)
         self.see('blueish', within='pre')
-        self.assertEqual(self.cluster.value('/shop/eu/colour'), b'blueish')
+        self.assertEqual(self.member.value('/shop/eu/colour'), b'blueish')
 
     def test_a_node_is_created_and_deleted(self):
         self.open('tree', 'Children')
@@ -45,22 +45,22 @@ class ConsoleTests(BrowserTest):
         self.fill('textarea', 'fresh')
         self.submit('Create')
         self.see('fresh', within='pre')
-        self.assertEqual(self.cluster.value(quote('/new/a b+%?#')), b'fresh')
+        self.assertEqual(self.member.value(quote('/new/a b+%?#')), b'fresh')
         self.click('new')
         self.see('No value')
         self.click('Delete')
         self.find('[type=checkbox]').click()
         self.submit('Delete')
-        self.call('GET', '/v1/kv/new', status=[404])
+        self.assertEqual(self.member.ask('GET', '/v1/kv/new').status, 404)
 
     def test_a_change_by_another_client_appears_within_a_second(self):
         self.put('/live', 'start')
         self.open('tree/live', 'start')
         # Polling would hide a broken watch.
-        until(lambda: re.search(rb'\nconcord_watches [1-9]', self.call('GET', '/metrics')))
+        until(lambda: re.search(rb'\nconcord_watches [1-9]', self.call('GET', '/metrics')), 'the console watches')
         delays = []
         for index in range(6):
-            self.call('PUT', f'/v1/kv/live/v{index}' if index % 2 else '/v1/kv/live', f'v{index}', member='b')
+            self.members['b'].call('PUT', f'/v1/kv/live/v{index}' if index % 2 else '/v1/kv/live', f'v{index}')
             start = time.monotonic()
             self.see(f'v{index}')
             delays.append(time.monotonic() - start)
@@ -85,7 +85,7 @@ class ConsoleTests(BrowserTest):
         self.click('Compare')
         self.click('Restore this value…')
         self.submit('Save')
-        self.assertEqual(self.cluster.value('/config/db'), first.encode())
+        self.assertEqual(self.member.value('/config/db'), first.encode())
 
     def test_a_concurrent_change_refuses_the_edit_and_keeps_the_draft(self):
         self.put('/contested', 'original')
@@ -96,10 +96,10 @@ class ConsoleTests(BrowserTest):
         self.see('theirs')
         self.click('Save')
         self.see('Another client changed', '+ theirs', within='dialog')
-        self.assertEqual(self.cluster.value('/contested'), b'theirs')
+        self.assertEqual(self.member.value('/contested'), b'theirs')
         self.check_layout('conflict')
         self.submit(f'Overwrite revision {revision}')
-        self.assertEqual(self.cluster.value('/contested'), b'mine')
+        self.assertEqual(self.member.value('/contested'), b'mine')
 
     def test_a_guard_is_explained_in_the_form(self):
         self.put('/ledger', 'balanced')
@@ -110,14 +110,14 @@ class ConsoleTests(BrowserTest):
         self.see('guarded', '/bookkeeper', within='dialog')
 
     def test_saving_keeps_every_byte_and_the_lease(self):
-        lease = self.cluster.lease()
+        lease = self.member.lease()
         for index, value in enumerate([b'\n\ta ', '\ufeffa\r\n\\u{41}\0\u202e'.encode(), bytes(range(256))]):
             self.call('PUT', f'/v1/kv/exact{index}?lease={lease}', value)
             self.open(f'tree/exact{index}', f'{len(value)} bytes')
             self.click('Edit')
             self.submit('Save')
             node = self.call('GET', f'/v1/kv/exact{index}')
-            self.assertEqual((node['version'], node['lease'], self.cluster.value(node['path'])), (2, lease, value))
+            self.assertEqual((node['version'], node['lease'], self.member.value(node['path'])), (2, lease, value))
 
     def test_a_large_value_is_cut_on_screen_but_saved_whole(self):
         value = ('0123456789' * 10 + '\n').encode() * 3000
@@ -128,10 +128,10 @@ class ConsoleTests(BrowserTest):
         self.see('Only the beginning')
         self.click('Edit')
         self.submit('Save')
-        self.assertEqual(self.cluster.value('/large/blob'), value)
+        self.assertEqual(self.member.value('/large/blob'), value)
 
     def test_locks_and_leases_show_their_holders_and_can_be_ended(self):
-        holder, waiter = self.cluster.lease(), self.cluster.lease()
+        holder, waiter = self.member.lease(), self.member.lease()
         token = self.call('POST', '/v1/locks/billing/run', {'lease': holder, 'value': 'worker-1'})['token']
         claim = {'lease': waiter, 'value': 'worker-2', 'wait': '50s'}
         threading.Thread(target=self.call, args=('POST', '/v1/locks/billing/run', claim)).start()
@@ -155,14 +155,14 @@ class ConsoleTests(BrowserTest):
 
     def test_an_evicted_holder_is_named_and_keeps_its_lock_until_it_has_stopped(self):
         process = {'Concord-Process': 'host=db1&pid=42&user=root&program=%3Cb%3Ebackup.sh'}
-        lease = self.cluster.call('POST', '/v1/leases', {'ttl': '10m'}, headers=process)['lease']
+        lease = self.member.call('POST', '/v1/leases', {'ttl': '10m'}, headers=process)['lease']
         self.call('POST', '/v1/locks/caf%C3%A9', {'lease': lease})
         self.open('locks', '<b>backup.sh (pid 42) of root@db1', time.strftime('%Y'))
         self.click('/café')
         self.click('Evict')
         self.submit('Evict')
         self.see('ending')
-        self.cluster.call('POST', f'/v1/leases/{lease}/keepalive', status=(410,))
+        self.assertEqual(self.member.ask('POST', f'/v1/leases/{lease}/keepalive').status, 410)
         self.assertEqual(self.call('GET', '/v1/locks/caf%C3%A9')['holder']['lease'], lease)
         self.call('DELETE', f'/v1/leases/{lease}')
         self.see('No lock is held')
@@ -171,7 +171,7 @@ class ConsoleTests(BrowserTest):
         self.open('services', 'Services')
         for number in (1, 2):
             self.call('PUT', f'/v1/services/web/web-{number}', {
-                'lease': self.cluster.lease(), 'address': f'192.0.2.{number}', 'port': 8080, 'zone': 'eu-1',
+                'lease': self.member.lease(), 'address': f'192.0.2.{number}', 'port': 8080, 'zone': 'eu-1',
                 'tags': ['v2'], 'metadata': {'rack': '7'}})
         self.see('2 active')
         self.check_layout('services')
@@ -204,14 +204,14 @@ class ConsoleTests(BrowserTest):
 
         def is_plotted():
             self.put('/load', 'x')
-            self.cluster.value('/load')
+            self.member.value('/load')
             paths = self.script('return [...document.querySelectorAll("path")].map((e) => e.getAttribute("d"))')
             return all(path.count('L') >= 2 for path in paths) and self.text().count('peak') == 4
         until(is_plotted, self.text)
         self.check_layout('cluster')
 
     def test_work_goes_on_when_the_leader_dies(self):
-        self.addCleanup(self.cluster.heal)
+        self.addCleanup(self.heal)
         self.call('POST', '/v1/cluster/leader', {'to': 'a'})
         self.put('/survivor', 'before')
         self.open('cluster', 'Leader\na', '3 of 3')
@@ -221,35 +221,35 @@ class ConsoleTests(BrowserTest):
         self.open('tree/survivor', 'before')
         self.click('Edit')
         self.fill('textarea', 'during')
-        self.cluster.kill('c')
+        self.members['c'].process.kill()
         self.submit('Save')
         self.assertEqual(self.put('/survivor', 'afterwards')['version'], 3)
         self.see('afterwards')
         self.open('cluster', 'Degraded', '2 of 3')
         self.check_layout('degraded')
-        self.cluster.kill('b')
+        self.members['b'].process.kill()
         self.see('Unavailable')
         self.browser.refresh()
         self.see('Unavailable', 'Not ready')
         self.check_layout('no-quorum')
 
     def test_work_goes_on_when_the_serving_leader_dies(self):
-        self.addCleanup(self.cluster.heal)
+        self.addCleanup(self.heal)
         self.call('POST', '/v1/cluster/leader', {'to': 'b'})
         self.put('/outage', 'before')
         self.open('tree/outage', 'before', 'b · Live', member='b')
-        self.cluster.kill('b')
+        self.members['b'].process.kill()
         self.see('Offline', 'before')
         self.check_layout('offline')
-        self.assertEqual(self.control('a').get_attribute('href'), f'{self.cluster.url("a")}/#/tree/outage')
-        self.cluster.heal()
+        self.assertEqual(self.control('a').get_attribute('href'), f'{self.members["a"].url}/#/tree/outage')
+        self.heal()
         self.put('/outage', 'afterwards')
         self.see('afterwards', 'b · Live')
 
     def test_markup_and_control_characters_stay_text(self):
         name, value = quote(MARKUP + '\u202e'), '<script>document.title=1</script>\x1b\0'
         shown_name, shown_value = MARKUP + 'U+202E', '<script>document.title=1</script>U+001BU+0000'
-        lease = self.cluster.lease()
+        lease = self.member.lease()
         self.addCleanup(self.call, 'DELETE', f'/v1/leases/{lease}')
         self.call('PUT', f'/v1/kv/odd/{name}?parents&lease={lease}', value)
         self.call('POST', f'/v1/locks/{name}', {'lease': lease, 'value': value})
@@ -274,12 +274,12 @@ class ConsoleTests(BrowserTest):
             addEventListener('securitypolicyviolation', (e) => seen.push(e.effectiveDirective) === 3 && done(seen));
             try { document.createElement('p').innerHTML = '<b>'; } catch {}
             document.body.setAttribute('style', 'color: red');
-            fetch(other).catch(() => {});''', self.cluster.url('b'))
+            fetch(other).catch(() => {});''', self.members['b'].url)
         self.assertCountEqual(violated, ['require-trusted-types-for', 'style-src-attr', 'connect-src'])
         self.browser.get_log('browser')
 
     def test_another_site_can_neither_frame_the_console_nor_write(self):
-        url = self.cluster.url()
+        url = self.member.url
 
         class Site(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
@@ -291,7 +291,7 @@ class ConsoleTests(BrowserTest):
         self.browser.get(f'http://127.0.0.1:{site.server_port}')
         self.script('return fetch(arguments[0], {method: "POST", mode: "no-cors"}).then(() => {}, () => {})',
                     f'{url}/v1/kv/foreign?parents&sequential=a')
-        self.call('GET', '/v1/kv/foreign', status=[404])
+        self.assertEqual(self.member.ask('GET', '/v1/kv/foreign').status, 404)
         log = str(self.browser.get_log('browser'))
         self.assertIn('frame-ancestors', log)
 
@@ -323,17 +323,17 @@ class ConsoleTests(BrowserTest):
     def test_curl_gets_commands_that_work(self):
         def run(command):
             return subprocess.check_output(f'{command} -fsS --noproxy "*"', shell=True, text=True, env=ENVIRONMENT)
-        commands = re.findall(r'  (curl (?!-N).*)', run(f'curl {self.cluster.url()}/'))
+        commands = re.findall(r'  (curl (?!-N).*)', run(f'curl {self.member.url}/'))
         self.assertIn('"value":"world"', ''.join(map(run, commands)))
 
 
 class LargeTreeTests(BrowserTest):
     def test_a_node_with_100000_children_stays_quick(self):
-        self.cluster = Cluster(self.addCleanup, 'a')
-        self.cluster.put('/many', '')
+        self.start_cluster('a')
+        self.member.put('/many', '')
         for first in range(0, 100_000, 1000):
             steps = [{'op': 'put', 'path': f'/many/n{n:05}', 'value': ''} for n in range(first, first + 1000)]
-            self.cluster.call('POST', '/v1/txn?timeout=60s', {'then': steps})
+            self.member.call('POST', '/v1/txn?timeout=60s', {'then': steps})
         self.open('tree', '100,000')
         delays = []
         for label, expected in [('many', 'n00099'), ('Next', 'n00199'), ('Previous', '1–100 of 100,000')]:

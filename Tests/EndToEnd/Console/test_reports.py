@@ -3,13 +3,13 @@ import subprocess
 import tempfile
 
 from browser import BrowserTest
-from cluster import program
+from launcher import PROGRAMS
 
 
 class ReportTests(BrowserTest):
     def test_a_run_is_listed_and_its_report_is_self_contained(self):
         store = self.enterContext(tempfile.TemporaryDirectory(prefix='concord-reports-'))
-        harness = program('concord-jepsen')
+        harness = PROGRAMS / 'concord-jepsen'
         subprocess.check_output([harness, 'run', '--workload', 'register', '--nemesis', 'kill', '--time', '4s',
                                  '--seed', '1', '--store', f'{store}/first run'])
         server = self.enterContext(subprocess.Popen([harness, 'serve', store], stdout=subprocess.PIPE, text=True))

@@ -1,6 +1,5 @@
 """The console against a member that requires TLS and tokens."""
 from browser import BrowserTest
-from cluster import Cluster
 
 
 class SignInTests(BrowserTest):
@@ -9,13 +8,13 @@ class SignInTests(BrowserTest):
         self.click('Sign in')
 
     def test_the_console_has_the_rights_of_the_token(self):
-        cluster = self.cluster = Cluster(self.addCleanup, 'a', secure=True)
+        member = self.start_cluster('a', secure=True)
         for path in ['/app/mode', '/common/motto', '/private/key']:
-            cluster.put(path, f'value of {path}')
-        cluster.call('PUT', '/v1/auth/roles/app', {'rights': [
+            member.put(path, f'value of {path}')
+        member.call('PUT', '/v1/auth/roles/app', {'rights': [
             {'scope': 'kv', 'level': 'write', 'prefix': '/app/'},
             {'scope': 'kv', 'level': 'read', 'prefix': '/common/'}]})
-        token = cluster.call('PUT', '/v1/auth/tokens/ada', {'roles': ['app']})['token']
+        token = member.call('PUT', '/v1/auth/tokens/ada', {'roles': ['app']})['token']
 
         self.open('', 'needs the right')
         self.click('Sign in with a token')
@@ -33,18 +32,18 @@ class SignInTests(BrowserTest):
         self.click('Edit')
         self.fill('textarea', 'fast')
         self.submit('Save')
-        self.assertEqual(cluster.value('/app/mode'), b'fast')
+        self.assertEqual(member.value('/app/mode'), b'fast')
         self.click('New node')
         self.fill('dialog input', '/private/mine')
         self.click('Create')
         self.see('403 forbidden', within='dialog')
         self.submit('Cancel')
 
-        cluster.call('DELETE', '/v1/auth/tokens/ada')
+        member.call('DELETE', '/v1/auth/tokens/ada')
         self.see('unauthenticated', 'Sign in with a token')
         self.assertNotIn('fast', self.text())
         self.click('Sign in')
-        self.sign_in(cluster.token)
+        self.sign_in(member.token)
         self.see('fast')
         self.open('cluster', 'Healthy')
         self.find('#account').click()

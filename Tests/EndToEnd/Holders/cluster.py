@@ -1,21 +1,18 @@
 """Members and proxies on fixed ports, in the private network of one test."""
 import contextlib
-import http.client
-import json
 import os
 import shutil
 import signal
 import socket
 import threading
-from collections import namedtuple
 from pathlib import Path
 
-from processes import PATIENCE, Process, until
+import launcher
+from launcher import LOOPBACK, PROGRAMS, Process, cluster, run, until
 
-NEW = os.environ.get('CONCORD_BIN')
 OLD = os.environ.get('CONCORD_OLD_BIN')
-
-Reply = namedtuple('Reply', 'status headers body')
+# Other tests compete for the processor, which must not cause elections.
+TIMING = ['--heartbeat', '100ms', '--election-timeout', '1s']
 
 
 def accepts(address):
@@ -24,42 +21,12 @@ def accepts(address):
     return False
 
 
-class Member:
-    def __init__(self, name='a', host='127.0.0.1', port=7400, flags=(), programs=NEW):
-        self.name = name
-        self.address = (host, port)
-        self.peer = f'{host}:{port + 1}'
-        self.url = f'http://{host}:{port}'
-        self.flags = list(flags)
-        self.programs = programs
-        self.process = None
-        self.token = None
-
-    def launch(self):
-        self.process = Process(f'member-{self.name}', [
-            f'{self.programs}/concordd', 'serve', '--name', self.name, '--data', self.name,
-            '--listen', self.url.removeprefix('http://'), '--peer-listen', self.peer,
-            '--admin-socket', f'{self.name}.socket',
-            # Other tests compete for the processor, which must not cause elections.
-            '--heartbeat', '100ms', '--election-timeout', '1s', *self.flags])
-        return self
+class Member(launcher.Member):
+    def __init__(self, name='a', host=LOOPBACK, port=7400, flags=(), programs=PROGRAMS):
+        super().__init__(name, host, port, ['--admin-socket', f'{name}.socket', *TIMING, *flags], programs)
 
     def ready(self, level=3):
-        def is_ready():
-            assert self.process.is_running(), f'{self.name} has exited'
-            with contextlib.suppress(OSError):
-                status = self.ask('GET', '/v1/status').body
-                return status.get('ready') and status['feature_level'] >= level
-
-        until(is_ready, f'{self.name} is ready at feature level {level}')
-        return self
-
-    def start(self):
-        return self.launch().ready()
-
-    def stop(self, number=signal.SIGTERM):
-        self.process.signal(number)
-        self.process.wait()
+        return super().ready(level)
 
     def wipe(self):
         self.stop(signal.SIGKILL)
@@ -70,34 +37,8 @@ class Member:
         self.start()
 
     def restore(self, source, *flags):
-        command = [f'{self.programs}/concordd', 'restore', '--from', source, '--data', self.name, '--name', self.name]
-        assert Process('restore', [*command, *flags]).wait() == 0
+        run(f'{self.programs}/concordd', 'restore', '--from', source, '--data', self.name, '--name', self.name, *flags)
         self.start()
-
-    def ask(self, method, target, body=None, headers=None):
-        headers = {**({'Authorization': f'Bearer {self.token}'} if self.token else {}), **(headers or {})}
-        with contextlib.closing(http.client.HTTPConnection(*self.address, timeout=PATIENCE)) as connection:
-            connection.request(method, target, json.dumps(body) if isinstance(body, dict) else body, headers)
-            response = connection.getresponse()
-            is_document = response.headers.get_content_type() in ('application/json', 'application/problem+json')
-            # A stream has no end to wait for.
-            is_whole = response.getheader('Content-Length') is not None
-            content = response.read() if is_whole else b''
-        return Reply(response.status, response.headers, json.loads(content) if is_document and content else content)
-
-    def call(self, method, target, body=None, headers=None):
-        reply = self.ask(method, target, body, headers)
-        assert reply.status in (200, 201), f'{method} {target}: {reply.status} {reply.body}'
-        return reply.body
-
-    def get(self, target):
-        return self.call('GET', target)
-
-    def put(self, path, value):
-        return self.call('PUT', f'/v1/kv{path}?parents', value)
-
-    def lease(self, ttl='10m', headers=None):
-        return self.call('POST', '/v1/leases', {'ttl': ttl}, headers)['lease']
 
     def take(self, path, ttl='10m', headers=None):
         """Takes a lock under a new lease that nobody renews, and returns the lease."""
@@ -115,23 +56,7 @@ class Member:
 
 def three_members(addresses=(('127.0.0.1', 7400), ('127.0.0.1', 7410), ('127.0.0.1', 7420)), **options):
     """Returns the members of one cluster, not yet started."""
-    members = [Member(name, *address, **options) for name, address in zip('abc', addresses)]
-    for member in members:
-        member.flags += ['--cluster', ','.join(f'{peer.name}={peer.peer}' for peer in members)]
-    return members
-
-
-def start_all(members):
-    """Returns the members once they are ready, the leader first."""
-    for member in members:
-        member.launch()
-    for member in members:
-        member.ready()
-    return sorted(members, key=lambda member: member.get('/v1/status')['role'] != 'leader')
-
-
-def urls(members):
-    return ','.join(member.url for member in members)
+    return cluster([Member(name, *address, **options) for name, address in zip('abc', addresses)])
 
 
 class HAProxy:

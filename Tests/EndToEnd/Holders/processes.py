@@ -1,25 +1,15 @@
-"""Processes, jobs and waiting. All files are in the current directory, which belongs to one test."""
+"""Jobs and their processes. All files are in the current directory, which belongs to one test."""
 import json
 import os
 import shlex
 import signal
-import subprocess
 import sys
 import time
 from pathlib import Path
 
+from launcher import until
+
 HERE = Path(__file__).resolve().parent
-# Only a failing test waits this long.
-PATIENCE = 30
-
-
-def until(condition, what):
-    """Returns the first true result of `condition`."""
-    deadline = time.monotonic() + PATIENCE
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f'timed out waiting until {what}'
-        time.sleep(0.05)
-    return result
 
 
 def throughout(seconds, condition, what):
@@ -42,43 +32,10 @@ def status(pid):
     return {key: value.strip() for key, _, value in (line.partition(':') for line in lines)}
 
 
-class Process:
-    """A program in its own session, whose output goes to files."""
-
-    count = 0
-
-    def __init__(self, name, command, environment=None, **options):
-        Process.count += 1
-        self.name = name
-        self.paths = [Path(f'{Process.count:03}-{name}.{stream}') for stream in ('out', 'err')]
-        with self.paths[0].open('w') as out, self.paths[1].open('w') as err:
-            self.popen = subprocess.Popen(command, env={'PATH': os.environ['PATH'], **(environment or {})},
-                                          stdout=out, stderr=err, start_new_session=True, **options)
-        self.pid = self.popen.pid
-
-    @property
-    def out(self):
-        return self.paths[0].read_text()
-
-    @property
-    def err(self):
-        return self.paths[1].read_text()
-
-    def is_running(self):
-        return self.popen.poll() is None
-
-    def signal(self, number):
-        assert self.is_running(), f'{self.name} has exited with {self.popen.returncode}'
-        self.popen.send_signal(number)
-
-    def wait(self):
-        until(lambda: not self.is_running(), f'{self.name} exits')
-        return self.popen.returncode
-
-    def watchdog(self):
-        everyone = [status(entry) for entry in os.listdir('/proc') if entry.isdigit()]
-        [pid] = [it['Pid'] for it in everyone if (it.get('PPid'), it.get('Name')) == (str(self.pid), 'concord-guard')]
-        return int(pid)
+def watchdog(holder):
+    everyone = [status(entry) for entry in os.listdir('/proc') if entry.isdigit()]
+    [pid] = [it['Pid'] for it in everyone if (it.get('PPid'), it.get('Name')) == (str(holder.pid), 'concord-guard')]
+    return int(pid)
 
 
 class Job:

@@ -6,10 +6,10 @@ import resource
 import signal
 import socket
 import unittest
-from pathlib import Path
 
-from cluster import NEW, Member
-from processes import Job, Process, until
+from cluster import Member
+from launcher import PROGRAMS, Process, show_ends, until
+from processes import Job
 
 # A holder survives a stall of 7/15 of this, and its jobs must be killed within the last eighth.
 TTL = 4
@@ -43,7 +43,7 @@ def each(*axes):
 class Case(unittest.TestCase):
     """Nothing is cleaned up: the test's processes, ports and files go with its namespaces."""
 
-    programs = NEW
+    programs = PROGRAMS
 
     def __init_subclass__(cls):
         super().__init_subclass__()
@@ -65,9 +65,7 @@ class Case(unittest.TestCase):
         with socket.create_server(('127.0.0.1', SERVICE_PORT)):
             result = super().run(result)
         if not result.wasSuccessful():
-            for path in sorted(path for suffix in ('out', 'err', 'job') for path in Path().glob(f'*.{suffix}')):
-                for line in path.read_text(errors='replace').splitlines()[-6:]:
-                    print(f'    {path}: {line[:300]}')
+            show_ends('*.job')
         return result
 
     def setUp(self):

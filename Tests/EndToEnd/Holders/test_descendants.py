@@ -5,7 +5,8 @@ from pathlib import Path
 from signal import SIGCONT, SIGINT, SIGKILL, SIGQUIT, SIGSTOP, SIGTERM
 
 from cluster import Link
-from processes import Family, Job, throughout, until
+from launcher import until
+from processes import Family, Job, throughout, watchdog
 from support import EXCLUSIVE, KINDS, LONG_TTL, TTL, Case, each
 
 
@@ -191,7 +192,7 @@ class Supervisors(Case):
 
     @each(KINDS)
     def test_every_descendant_ends_when_the_watchdog_is_killed(self, kind):
-        self.check_ends(kind, lambda holder: os.kill(holder.watchdog(), SIGKILL))
+        self.check_ends(kind, lambda holder: os.kill(watchdog(holder), SIGKILL))
 
     def test_a_short_freeze_of_concord_ends_nothing(self):
         job = Job('work')

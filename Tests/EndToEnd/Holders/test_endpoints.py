@@ -4,8 +4,9 @@ import subprocess
 from pathlib import Path
 from signal import SIGSTOP
 
-from cluster import Member, start_all, three_members
-from processes import Job, throughout, until
+from cluster import Member, three_members
+from launcher import start_all, until
+from processes import Job, throughout
 from support import KINDS, Case, each
 
 NAME = 'concord.test'

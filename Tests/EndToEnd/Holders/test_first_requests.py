@@ -6,11 +6,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import Member, start_all, three_members
-from processes import HERE, PATIENCE, Process
+from cluster import Member, three_members
+from launcher import PATIENCE, ROOT, Process, start_all
 from support import PATH, Case
 
-ROOT = HERE.parents[2]
 ROUNDS = 5
 PATIENT = f'timeout={PATIENCE - 5}s'
 GRANT = ('POST', f'/v1/leases?{PATIENT}', {'ttl': '10m'})

@@ -5,7 +5,8 @@ import pwd
 import time
 from pathlib import Path
 
-from processes import Job, until
+from launcher import until
+from processes import Job
 from support import HOST, KINDS, LOCKS, LONG_TTL, PATH, Case, each
 
 PROGRAM = 'nightly-report'

@@ -4,7 +4,8 @@ import shutil
 from urllib.parse import urlencode
 
 from cluster import three_members
-from processes import Job, until
+from launcher import until
+from processes import Job
 from support import PATH, Case
 
 FOREIGN = '0123456789abcdef' * 2

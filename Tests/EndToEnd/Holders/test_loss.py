@@ -4,7 +4,8 @@ import signal
 import time
 
 from cluster import Link
-from processes import Family, Job, throughout, until
+from launcher import until
+from processes import Family, Job, throughout
 from support import EXCLUSIVE, LOCKS, LONG_TTL, PATH, SERVICE_PORT, SLACK, TTL, Case, each
 
 # One renewal interval and the grace period.

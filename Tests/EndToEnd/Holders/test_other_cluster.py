@@ -3,7 +3,8 @@ import os
 import time
 
 from cluster import Link
-from processes import Job, throughout, until
+from launcher import until
+from processes import Job, throughout
 from support import EXCLUSIVE, LOCKS, LONG_TTL, PATH, SLACK, TTL, Case, each
 
 # A holder outlasts the rebuild with this TTL, so that it meets the new cluster.

@@ -4,8 +4,9 @@ import signal
 import time
 import unittest
 
-from cluster import NEW, OLD, Link, Member, start_all, three_members, urls
-from processes import Job, throughout, until
+from cluster import OLD, Link, Member, three_members
+from launcher import PROGRAMS, start_all, until, urls
+from processes import Job, throughout
 from support import EXCLUSIVE, PATH, TTL, Case, each
 
 needs_old_programs = unittest.skipUnless(OLD, 'CONCORD_OLD_BIN does not name the programs of release 0.2.0')
@@ -22,7 +23,7 @@ class Everyday:
     def test_a_holder_renews_and_hands_over_to_the_other_release_and_back(self, kind):
         jobs = Job('first'), Job('second'), Job('third')
         holder = self.hold(kind, jobs[0])
-        self.queue(kind, jobs[1], programs=OLD if self.programs == NEW else NEW)
+        self.queue(kind, jobs[1], programs=OLD if self.programs == PROGRAMS else PROGRAMS)
         self.queue(kind, jobs[2])
         throughout(TTL + 1, lambda: jobs[0].is_running() and not jobs[1].starts, 'the first job works alone')
         for job, successor in itertools.pairwise(jobs):
@@ -82,7 +83,7 @@ class Everyday:
         self.assertGreaterEqual(successor.started()['time'] - began, 8)
 
     def test_top_and_lease_show_a_holder_of_the_new_release(self):
-        self.hold('lock', Job('work'), programs=NEW)
+        self.hold('lock', Job('work'), programs=PROGRAMS)
         [lease] = self.claims('lock')
         self.assertIn(PATH, self.concord('top', '-n', '1', '-i', '200ms').out)
         self.assertIn(PATH, self.concord('lease', 'show', lease).out)
@@ -96,7 +97,7 @@ class OldClient(Everyday, Case):
     def test_an_eviction_leaves_no_overlap(self):
         holder = self.hold('lock', Job('old', stubborn=True))
         successor = self.successor('lock')
-        self.concord('locks', 'evict', PATH, programs=NEW)
+        self.concord('locks', 'evict', PATH, programs=PROGRAMS)
         self.assert_starts_alone(successor)
         self.assertEqual(holder.wait(), 125)
 
@@ -138,14 +139,14 @@ class Upgrade(Case):
 
     @each(EXCLUSIVE, ('old', 'new'))
     def test_a_holder_and_a_waiter_outlast_an_upgrade_member_by_member(self, kind, client):
-        options = {'via': urls(self.members), 'programs': OLD if client == 'old' else NEW, 'ttl': 9}
+        options = {'via': urls(self.members), 'programs': OLD if client == 'old' else PROGRAMS, 'ttl': 9}
         job, successor = Job('holder'), Job('successor')
         holder = self.hold(kind, job, **options)
         self.queue(kind, successor, **options)
         claims = self.claims(kind)
         for member in self.members:
             member.stop()
-            member.programs = NEW
+            member.programs = PROGRAMS
             member.start()
         self.member.ready(level=4)
         throughout(10, lambda: job.is_running() and self.claims(kind) == claims, 'the claims are unchanged')

@@ -3,7 +3,8 @@ import os
 import threading
 from pathlib import Path
 
-from processes import Job, throughout, until
+from launcher import until
+from processes import Job, throughout
 from support import KINDS, TTL, Case, each
 
 # A token file is read again every 10 s.

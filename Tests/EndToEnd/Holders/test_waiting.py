@@ -5,8 +5,9 @@ import threading
 import time
 from signal import SIGKILL, SIGTERM
 
-from cluster import HAProxy, Link, Member, start_all, three_members, urls
-from processes import PATIENCE, Job, throughout
+from cluster import HAProxy, Link, Member, three_members
+from launcher import PATIENCE, start_all, urls
+from processes import Job, throughout, watchdog
 from support import EXCLUSIVE, PATH, SLACK, TTL, WORDS, Case, each
 
 # Longer than the default of --timeout.
@@ -126,7 +127,7 @@ class Hold(Holding):
 
     def test_a_crash_of_the_machine_never_frees_the_lock_early(self):
         self.begin(hold=8)
-        for pid in self.job.started()['pid'], self.holder.watchdog(), self.holder.pid:
+        for pid in self.job.started()['pid'], watchdog(self.holder), self.holder.pid:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, SIGKILL)
         self.assert_not_early(8)

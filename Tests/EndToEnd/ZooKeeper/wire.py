@@ -55,7 +55,7 @@ def abbreviated(value):
     return f"<{len(value)} bytes>" if isinstance(value, bytes) and len(value) > 40 else repr(value)
 
 
-def encode(value):
+def encode(value: object) -> bytes:
     """Encodes a tuple as a record, a list as a vector, and None as a null string, buffer or vector."""
     if value is None:
         return encode(-1)

@@ -63,8 +63,6 @@ package enum StateLimits {
     package static let messagesPerExpiryMax: UInt64 = 500
     /// The number of containers and TTL nodes that one command removes, small enough to apply in a turn.
     package static let nodesPerExpiryMax: UInt64 = 500
-    /// The most children that a ZooKeeper client can list. Its protocol has no pages, so one turn lists them all.
-    package static let listedZNodesMax: UInt64 = 200_000
     /// Message deadlines are rounded up to a multiple of this, so that many messages share one expiry command.
     package static let messageExpiryMilliseconds: UInt64 = 1000
 }

@@ -133,28 +133,30 @@ package struct BufferedBytes: Sendable {
     package var responses = 0
 }
 
-/// The channels that wait for their port.
+/// The channels that wait for their port, oldest first.
 package final class ChannelQueues {
     /// Those whose output, stage or wish for input may have changed.
-    package internal(set) var dirty: [Channel] = []
+    package internal(set) var dirty: ArraySlice<Channel> = []
     /// Those that have input left over from an earlier turn.
-    var runnable: ArraySlice<Channel> = []
+    package internal(set) var runnable: ArraySlice<Channel> = []
 
     package init() {}
 
-    package var runnableCount: Int { runnable.count }
-
-    package func takeDirty() -> [Channel] {
-        guard !dirty.isEmpty else { return [] }
-        defer { dirty = [] }
-        for channel in dirty { channel.isDirty = false }
-        return dirty
+    package func takeDirty() -> Channel? {
+        let channel = ChannelQueues.takeFirst(&dirty)
+        channel?.isDirty = false
+        return channel
     }
 
     package func takeRunnable() -> Channel? {
-        guard let channel = runnable.popFirst() else { return nil }
-        if runnable.isEmpty { runnable = [] }
-        channel.isRunnable = false
+        let channel = ChannelQueues.takeFirst(&runnable)
+        channel?.isRunnable = false
         return channel
+    }
+
+    /// An empty slice would keep the channels that it has passed alive.
+    private static func takeFirst(_ queue: inout ArraySlice<Channel>) -> Channel? {
+        defer { if queue.isEmpty { queue = [] } }
+        return queue.popFirst()
     }
 }

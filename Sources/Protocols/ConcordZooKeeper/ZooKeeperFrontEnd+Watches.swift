@@ -16,7 +16,10 @@ extension ZooKeeperFrontEnd {
     func notifyWatchers(_ state: StateMachine) {
         readChanges(state)
         var work = 0
-        while work < ZooKeeperLimits.notificationsPerTurn, let change = changes.next() {
+        let end = nanoseconds + ZooKeeperLimits.stepNanoseconds
+        while changes.canAnnounce, work < ZooKeeperLimits.notificationsPerTurn,
+            work == 0 || gateway.environment.nanoseconds() <= end, let change = changes.next()
+        {
             let type: EventType = change.kind == .created ? .created : change.kind == .deleted ? .deleted : .dataChanged
             let watchers = watches.fire(type == .deleted ? .all : [.data, .persistent, .recursive], on: change.key)
             notify(watchers, type, change.key, at: change.revision, ifReadableUnder: change.acl, state)
@@ -48,7 +51,7 @@ extension ZooKeeperFrontEnd {
     ) -> ArraySlice<(kind: Request.WatchKind, path: [UInt8])> {
         var rest = list
         let caller = caller(connection, state)
-        while workLeft > 0, connection.isOpen, let (kind, path) = rest.popFirst() {
+        while mayWork, connection.isOpen, let (kind, path) = rest.popFirst() {
             workLeft -= 1
             let key = Key(znodePath: path)
             guard state.allows(caller, .read, on: key) else { continue }

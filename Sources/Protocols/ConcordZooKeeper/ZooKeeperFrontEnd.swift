@@ -28,8 +28,9 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     var renewals: [ZooKeeperConnection] = []
     /// What is left of `ZooKeeperLimits.workPerTurn`.
     var workLeft = 0
+    private var workEnd: UInt64 = 0
 
-    private var nanoseconds: UInt64 = 0
+    private(set) var nanoseconds: UInt64 = 0
     /// Set for a graceful shutdown. Each connection is closed once its requests are answered.
     private var isStopping = false
     private var runnable: ArraySlice<ZooKeeperConnection> = []
@@ -147,7 +148,8 @@ package final class ZooKeeperFrontEnd: FrontEnd {
             }
             parked = ([], gateway.confirmedBarrier)
         }
-        while workLeft > 0, let connection = runnable.popFirst() {
+        workEnd = gateway.environment.nanoseconds() + ZooKeeperLimits.stepNanoseconds
+        while !runnable.isEmpty, mayWork, let connection = runnable.popFirst() {
             connection.isRunnable = false
             run(connection, state)
         }
@@ -157,6 +159,9 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         }
         requestRenewals()
     }
+
+    /// The count alone would underrate requests that touch cold memory, such as those that set a million watches.
+    var mayWork: Bool { workLeft > 0 && gateway.environment.nanoseconds() <= workEnd }
 
     func schedule(_ connection: ZooKeeperConnection) {
         guard !connection.isRunnable, connection.isOpen else { return }
@@ -183,7 +188,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         }
         guard changes.isEmpty else { return park(connection) }
         while connection.isOpen, let pending = connection.queue.first {
-            guard workLeft > 0 else { return schedule(connection) }
+            guard mayWork else { return schedule(connection) }
             guard case .answered(let error) = serve(pending, on: connection, state) else { break }
             workLeft -= 1
             finish(pending, error, on: connection)

@@ -106,16 +106,16 @@ package enum Server {
         try check(record, against: configuration, addresses: addresses, listed: listed, log: log)
         let tls = try loadTLS(configuration, name: record.name, waking: poller.wakeup, log: log)
 
-        let replica = Replica(
-            ReplicaStart(
-                record: record, hardState: directory.recovered.hardState, released: directory.recovered.released,
-                entries: directory.recovered.entries,
-                snapshot: snapshot,
-                snapshots: configuration.snapshots, stateDivergence: directory.snapshots.stateDivergence,
-                listed: listed, joins: joins, clusterID: configuration.clusterID, peerAddress: addresses.peer,
-                clientURL: addresses.clientURL,
-                build: ServerConfiguration.build, featureLevelMax: configuration.featureLevelMax,
-                raft: configuration.raft, seed: SystemRandom.uint64(), now: now))
+        var start = ReplicaStart(
+            record: record, hardState: directory.recovered.hardState, released: directory.recovered.released,
+            entries: directory.recovered.entries, snapshot: snapshot,
+            snapshots: configuration.snapshots, stateDivergence: directory.snapshots.stateDivergence,
+            listed: listed, joins: joins, clusterID: configuration.clusterID, peerAddress: addresses.peer,
+            clientURL: addresses.clientURL,
+            build: ServerConfiguration.build, featureLevelMax: configuration.featureLevelMax,
+            raft: configuration.raft, seed: SystemRandom.uint64(), now: now)
+        start.jobThreshold = ReplicaLimits.jobThreshold
+        let replica = Replica(start)
         let identity = PeerIdentity(
             id: record.id, name: record.name, boot: record.boot, peerAddress: addresses.peer,
             clientURL: addresses.clientURL, featureLevel: configuration.advertisedFeatureLevel,

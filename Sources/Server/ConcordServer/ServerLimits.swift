@@ -49,6 +49,8 @@ package enum ServerLimits {
 
     /// How long a client may go without reading any of a pending response.
     package static let sendMilliseconds: UInt64 = 10_000
+    /// The time that each port may spend on sending per turn. One change can wake thousands of watchers.
+    static let sendNanosecondsPerTurn: UInt64 = 6_000_000
     /// How long the input of a closed connection is still read, so that the client gets its last response.
     static let lingerMilliseconds: UInt64 = 1000
 

@@ -76,7 +76,8 @@ final class ZooKeeperHarness {
 
     private func endTurn(of member: Int) {
         gateways[member].advance(cluster.members.replicas[member].state)
-        for channel in queues[member].takeDirty() where channel.stage != .closed {
+        while let channel = queues[member].takeDirty() {
+            guard channel.stage != .closed else { continue }
             gateways[member].didSend(on: channel)
             if channel.stage == .closing, channel.output.isEmpty { gateways[member].close(channel) }
         }

@@ -86,7 +86,7 @@ import Testing
         harness.pass(1)
         #expect((1..<60_000).contains(harness.frontEnds[harness.leader].counters.notifications))
         watchers[0].send(.ping)
-        harness.pass(20)
+        harness.pass(5)
         let xids = watchers[0].takePackets().map(\.xid)
         #expect(xids == [1] + [Int32](repeating: -1, count: 1000) + [2])
     }

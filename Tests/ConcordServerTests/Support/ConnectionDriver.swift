@@ -75,6 +75,7 @@ final class ConnectionDriver {
         for _ in 0..<10_000 {
             if isDone() { return }
             try poller.loop.wait(until: SystemClock.monotonicMilliseconds() + 2, into: &ready)
+            port.runWaiting(scratch: scratch, untilNanoseconds: .max)
             for event in ready {
                 if case .port(let index) = Token(rawValue: event.token).kind {
                     ports[index].port.handle(event, scratch: scratch)
@@ -85,7 +86,7 @@ final class ConnectionDriver {
         throw SystemError.timeout("wait for the connections")
     }
 
-    func flush() { for (port, _) in ports { port.flush(scratch: scratch) } }
+    func flush() { for (port, _) in ports { port.flush(scratch: scratch, nanoseconds: nil) } }
 
     /// Starts a turn at this time, in which timeouts take effect.
     func tick(_ now: UInt64) {

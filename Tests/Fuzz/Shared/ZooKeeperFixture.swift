@@ -64,7 +64,7 @@ struct ZooKeeperFixture {
                 gateway.deliver(ReplicaReply(id: request.id, result: result, revision: state.revision, epoch: .zero))
             }
             gateway.advance(state)
-            _ = queues.takeDirty()
+            while queues.takeDirty() != nil {}
         } while gateway.nextDeadline == 0
     }
 

@@ -33,7 +33,7 @@ extension MemberServer {
                 job.finish()
             }
             gateway.advance(replica.state)
-            for channel in queues.takeDirty() { flush(channel) }
+            while let channel = queues.takeDirty() { flush(channel) }
         } while !gateway.jobs.isEmpty
         gateway.notices = []
     }
@@ -57,6 +57,6 @@ extension MemberServer {
         }
         connections = [:]
         gateway.jobs = []
-        _ = queues.takeDirty()
+        while queues.takeDirty() != nil {}
     }
 }

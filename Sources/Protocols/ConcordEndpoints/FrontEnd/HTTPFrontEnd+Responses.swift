@@ -25,10 +25,9 @@ extension HTTPFrontEnd {
         }
         let bytes = reply.result.estimatedBytes
         if case .answer = reply.result, bytes > OverloadLimits.smallBytes, gateway.exceedsResponseBytes {
-            refuse(exchange.request, .responseBytes, on: connection, keepAlive: exchange.pending.keepAlive)
-            release(connection, keepAlive: true)
+            refuseRead(exchange)
         } else if bytes > OverloadLimits.inlineBytesMax {
-            respondFromWorker(with: reply, estimatedBytes: bytes, to: exchange)
+            respondFromWorker(with: reply, to: exchange)
         } else {
             respond(with: reply, to: exchange)
         }
@@ -46,6 +45,11 @@ extension HTTPFrontEnd {
             return respond(with: reply, to: exchange)
         }
         refuse(exchange.request, .queue, on: exchange.connection, keepAlive: exchange.pending.keepAlive)
+        release(exchange.connection, keepAlive: true)
+    }
+
+    private func refuseRead(_ exchange: Exchange) {
+        refuse(exchange.request, .responseBytes, on: exchange.connection, keepAlive: exchange.pending.keepAlive)
         release(exchange.connection, keepAlive: true)
     }
 
@@ -77,10 +81,12 @@ extension HTTPFrontEnd {
         }
     }
 
-    private func respondFromWorker(with reply: ReplicaReply, estimatedBytes: Int, to exchange: Exchange) {
+    private func respondFromWorker(with reply: ReplicaReply, to exchange: Exchange) {
         let (connection, channel) = (exchange.connection, exchange.connection.channel)
         connection.activity = .job
-        channel.held.responses = estimatedBytes
+        // This bounds the number of waiting jobs. The response counts with its real size once it exists.
+        channel.held.responses = OverloadLimits.outputBytesMax
+        let isRead = if case .answer = reply.result { true } else { false }
         gateway.account(channel)
         gateway.offload { [routes, localMember, pending = exchange.pending] in
             var output = ByteQueue()
@@ -88,8 +94,12 @@ extension HTTPFrontEnd {
             return output.storage
         } then: { [self] bytes in
             guard case .job = connection.activity else { return }
-            let offset = channel.output.count
             channel.held.responses = 0
+            gateway.account(channel)
+            if isRead, bytes.count > OverloadLimits.outputBytesMax, gateway.exceedsResponseBytes {
+                return refuseRead(exchange)
+            }
+            let offset = channel.output.count
             channel.append(bytes)
             finish(exchange.request, on: connection, at: offset, keepAlive: true)
             release(connection, keepAlive: exchange.pending.keepAlive && staysOpen(connection))

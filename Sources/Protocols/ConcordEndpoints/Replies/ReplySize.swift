@@ -3,14 +3,14 @@ import ConcordModel
 import ConcordReplica
 
 extension ReplicaReply.Result {
-    /// Roughly the size of the response, and so the work of encoding it. Renewals count as nothing, because they must
-    /// never wait for the worker thread.
+    /// Roughly the size of the response, and so the work of encoding it, unless it is too large for a turn anyway.
+    /// Renewals count as nothing, because they must never wait for the worker thread.
     var estimatedBytes: Int {
         switch self {
         case .answer(let answer): return answer.estimatedBytes
         case .outcome(let outcome):
             guard case .applied(let results) = outcome.verdict else { return 0 }
-            return size(of: results) { ($0.node?.value?.count ?? 0) + size(of: $0.nodes ?? [], \.bytesCount) }
+            return size(of: results) { ($0.node?.value?.count ?? 0) + size(of: $0.nodes ?? []) { $0.bytesCount } }
         case .cluster, .backup, .watch, .leases, .leader, .failed: return 0
         }
     }
@@ -20,18 +20,19 @@ extension QueryResult {
     fileprivate var estimatedBytes: Int {
         switch self {
         case .node(let node): node.bytesCount
-        case .page(let page): size(of: page.nodes, \.bytesCount)
+        case .page(let page): size(of: page.nodes) { $0.bytesCount }
         case .history(let page): size(of: page.events) { $0.key.bytes.count + ($0.value?.count ?? 0) }
         case .topic(.page(let page)): size(of: page.messages) { $0.value.count }
-        case .coordination(.instances(let views)): size(of: views, \.document.count)
-        case .coordination(.registry(let entries)): size(of: entries, \.instance.document.count)
+        case .coordination(.instances(let views)): size(of: views) { $0.document.count }
+        case .coordination(.registry(let entries)): size(of: entries) { $0.instance.document.count }
         // Foundation encodes the remaining lists, at several times the cost.
         case .topic(.topics(let views, _)): 4 * size(of: views) { _ in 0 }
-        case .coordination(.services(let views)): 4 * size(of: views, \.name.count)
-        case .coordination(.lease(let view)): size(of: view.nodes + view.locks, \.bytes.count)
-        case .coordination(.leases(let views, _)): 4 * size(of: views, \.process.count)
+        case .coordination(.services(let views)): 4 * size(of: views) { $0.name.count }
+        case .coordination(.lease(let view)):
+            size(of: view.nodes) { $0.bytes.count } + size(of: view.locks) { $0.bytes.count }
+        case .coordination(.leases(let views, _)): 4 * size(of: views) { $0.process.count }
         case .coordination(.lock(let view)): view.bytesCount
-        case .coordination(.locks(let views, _)): 4 * size(of: views, \.bytesCount)
+        case .coordination(.locks(let views, _)): 4 * size(of: views) { $0.bytesCount }
         case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }
         case .access(.roles(let roles, _)): size(of: roles) { size(of: $0.rights) { _ in 0 } }
         case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0
@@ -47,6 +48,12 @@ extension LockView {
     fileprivate var bytesCount: Int { lock.bytes.count + (holder?.value?.count ?? 0) + 32 * queue.count }
 }
 
+/// Stops counting once the size is too large for a turn, because thousands of replies may carry the same long list.
 private func size<Item>(of items: [Item], _ bytes: (Item) -> Int) -> Int {
-    items.reduce(0) { $0 + OverloadLimits.itemBytes + bytes($1) }
+    var total = 0
+    for item in items {
+        total += OverloadLimits.itemBytes + bytes(item)
+        if total > OverloadLimits.inlineBytesMax { break }
+    }
+    return total
 }

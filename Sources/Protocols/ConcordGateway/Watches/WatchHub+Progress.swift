@@ -42,7 +42,8 @@ extension WatchHub {
         let dueAt = watcher.channel.lastSent + watcher.progressMilliseconds
         // A channel with pending output needs no progress notification.
         let isDue = watcher.channel.output.isEmpty && gateway.now >= dueAt
-        guard isOutage ? isDue || !watcher.hasReportedOutage : isDue && !watcher.streams.contains(where: \.isBehind)
+        guard
+            isOutage ? isDue || !watcher.hasReportedOutage : isDue && !watcher.streams.contains(where: { $0.isBehind })
         else { return dueAt }
         watcher.hasReportedOutage = isOutage
         for stream in watcher.streams where !isOutage { stream.skip(to: state.revision) }

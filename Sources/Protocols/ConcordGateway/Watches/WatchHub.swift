@@ -95,7 +95,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     }
 
     private func markReady(_ watcher: Watcher<Encoder>) {
-        guard !watcher.isReady, watcher.hasRoom, watcher.streams.contains(where: \.canAdvance) else { return }
+        guard !watcher.isReady, watcher.hasRoom, watcher.streams.contains(where: { $0.canAdvance }) else { return }
         watcher.isReady = true
         ready.append(watcher)
     }

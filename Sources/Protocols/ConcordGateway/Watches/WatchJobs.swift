@@ -63,7 +63,7 @@ final class WatchJobs<Encoder: WatchEncoder> {
         for order in orders { order.batch.through = state.revision }
         stateOrders = []
         isEncodingStates = true
-        let encoders = orders.map(\.group.encoder)
+        let encoders = orders.map { $0.group.encoder }
         gateway.offload {
             var parsed: (query: Query, state: Encoder.State)?
             return WatchJobs.encode(encoders) { encoder in
@@ -82,11 +82,11 @@ final class WatchJobs<Encoder: WatchEncoder> {
     private func startEvents() {
         let round = rounds[0]
         let (state, after, through) = (round.state, round.after, round.through)
-        let (orders, encoders) = (round.orders, round.orders.map(\.group.encoder))
+        let (orders, encoders) = (round.orders, round.orders.map { $0.group.encoder })
         rounds[0].orders = []
         isEncodingEvents = true
         gateway.offload {
-            let events = state.events(of: Set(encoders.map(\.subject)), after: after, through: through)
+            let events = state.events(of: Set(encoders.map { $0.subject }), after: after, through: through)
             return WatchJobs.encode(encoders) { $0.encode(events[$0.subject] ?? []) }
         } then: { [self] results in
             isEncodingEvents = false

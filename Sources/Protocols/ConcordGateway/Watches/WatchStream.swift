@@ -120,7 +120,7 @@ final class Watcher<Encoder: WatchEncoder> {
     let channel: Channel
     let principal: Principal
     var streams: [WatchStream<Encoder>] = [] {
-        didSet { progressMilliseconds = streams.map(\.group.encoder.progressMilliseconds).min() ?? 0 }
+        didSet { progressMilliseconds = streams.map { $0.group.encoder.progressMilliseconds }.min() ?? 0 }
     }
     /// The shortest interval that a watch asks for. It is stored because every watcher is checked ten times a second.
     private(set) var progressMilliseconds: UInt64 = 0
@@ -139,6 +139,6 @@ final class Watcher<Encoder: WatchEncoder> {
     /// The watches that can advance. Those that lag the most come first, so that a busy watch cannot starve the others.
     var laggingStreams: [WatchStream<Encoder>] {
         streams.count == 1 && streams[0].canAdvance
-            ? streams : streams.filter(\.canAdvance).sorted { $0.revision < $1.revision }
+            ? streams : streams.filter { $0.canAdvance }.sorted { $0.revision < $1.revision }
     }
 }

@@ -32,7 +32,7 @@ final class DNSDatagramPort: Port {
         }
     }
 
-    func flush(scratch: borrowing ScratchBuffer) {
+    func flush(scratch: borrowing ScratchBuffer, nanoseconds budget: UInt64?) {
         for (message, path) in frontEnd.takeDatagrams() { socket.send(message, along: path) }
     }
 }

@@ -22,6 +22,8 @@ final class ServerLoop {
     let gateway: Gateway
     /// Encodes what is too large for a turn.
     let clientWorker: WorkerThread
+    /// Applies entries that are too large for a turn. The log must not wait behind responses.
+    private let stateWorker: WorkerThread
     let metrics = Metrics()
     private let signals: StopSignals
     let peerListener: Listener
@@ -66,6 +68,7 @@ final class ServerLoop {
         ingress = components.ingress
         gateway = ingress.gateway
         clientWorker = try WorkerThread(name: "responses", isUrgent: false, waking: poller.wakeup)
+        stateWorker = try WorkerThread(name: "state", isUrgent: true, waking: poller.wakeup)
         peerListener = components.peerListener
         join = components.join
         guard let replica = components.replica.take() else { preconditionFailure("two loops share a replica") }
@@ -160,6 +163,7 @@ final class ServerLoop {
             recordSnapshotResult(result)
             replica.step(.snapshot(result))
         }
+        stateWorker.finishJobs()
         clientWorker.finishJobs()
     }
 
@@ -232,6 +236,7 @@ final class ServerLoop {
         if let record = effects.memberRecord { storage.write(record) }
         if let index = effects.releasedLog { storage.release(upTo: index) }
         for job in effects.snapshotJobs { add(job) }
+        for job in effects.jobs { start(job) }
         for (member, message) in effects.messages { peers.send(message, to: member, now: now) }
         withReplica { gateway.observe($0, effects.changes) }
         observeStatus()
@@ -249,7 +254,17 @@ final class ServerLoop {
         }
     }
 
-    private func flushPorts() { for port in ingress.ports { port.flush(scratch: scratch) } }
+    private func start(_ job: ReplicaJob) {
+        let work = Job(
+            { job.run() }, then: { [unowned self] in if let result = $0 { replica.step(.jobFinished(result)) } })
+        stateWorker.add([work])
+    }
+
+    private func flushPorts() {
+        // At a shutdown there may be no next turn.
+        let budget = stop.isUnderWay || exit != nil ? nil : ServerLimits.sendNanosecondsPerTurn
+        for port in ingress.ports { port.flush(scratch: scratch, nanoseconds: budget) }
+    }
 
     private func observeStatus() {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)

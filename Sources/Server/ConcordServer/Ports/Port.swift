@@ -17,8 +17,8 @@ protocol Port: AnyObject {
     func handle(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer)
     /// Continues TLS handshakes for a limited time. After a reload, it also checks all certificates again.
     func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool)
-    /// Sends the output of this turn.
-    func flush(scratch: borrowing ScratchBuffer)
+    /// Sends the output of this turn, and leaves the rest to the next if that takes longer than `budget`.
+    func flush(scratch: borrowing ScratchBuffer, nanoseconds budget: UInt64?)
     /// Refuses new clients from now on.
     func stopListening()
 }

@@ -55,7 +55,7 @@ package final class StreamPort: Port {
     }
 
     package var count: Int { links.count }
-    var hasRunnable: Bool { queues.runnableCount > 0 }
+    var hasRunnable: Bool { !queues.runnable.isEmpty }
 
     var descriptorsMax: Int {
         isAdmin ? 0 : limits.connectionsMax + (limits.evictsIdle ? 0 : ServerLimits.reserveConnectionsMax)
@@ -149,7 +149,7 @@ package final class StreamPort: Port {
     }
 
     package func runWaiting(scratch: borrowing ScratchBuffer, untilNanoseconds end: UInt64) {
-        for position in 0..<queues.runnableCount {
+        for position in 0..<queues.runnable.count {
             guard position == 0 || SystemClock.monotonicNanoseconds() <= end, let channel = queues.takeRunnable() else {
                 return
             }
@@ -166,30 +166,41 @@ package final class StreamPort: Port {
 
     // MARK: Output
 
-    package func flush(scratch: borrowing ScratchBuffer) {
-        let (dirty, now) = (queues.takeDirty(), gateway.now)
-        if let threads {
-            // The loop then finds the output gone, and does the bookkeeping.
-            let writers = dirty.compactMap { $0.output.isEmpty || $0.isReadPaused ? nil : links[$0.key] }
-            threads.run(.send, on: writers, scratch: scratch, now: now)
-        }
-        for channel in dirty {
-            guard let link = links[channel.key], link.lingersSince == nil else { continue }
-            // Output that is held back for the next turn must not run into the send timeout.
-            let mayWait = now < channel.lastSent + ServerLimits.sendMilliseconds / 2 && channel.stage == .open
-            if channel.isReadPaused && channel.isRunnable && mayWait && !gateway.isOutOfMemory { continue }
-            if channel.stage != .closed, link.send(now: now) {
-                gateway.didSend(on: channel)
-            } else {
-                gateway.close(channel)
+    package func flush(scratch: borrowing ScratchBuffer, nanoseconds budget: UInt64?) {
+        guard !queues.dirty.isEmpty else { return }
+        let end = budget.map { SystemClock.monotonicNanoseconds() + $0 } ?? .max
+        while !queues.dirty.isEmpty {
+            let count = min(queues.dirty.count, EventLoop.readyMax)
+            if let threads {
+                // The loop then finds the output gone, and does the bookkeeping.
+                let writers = queues.dirty.prefix(count).filter { !$0.output.isEmpty && !$0.isReadPaused }
+                threads.run(.send, on: writers.compactMap { links[$0.key] }, scratch: scratch, now: gateway.now)
             }
-            if channel.stage == .closing, channel.output.isEmpty {
-                gateway.close(channel)
-                link.lingersSince = now
-                link.socket.shutdownWrite()
+            for _ in 0..<count {
+                if let channel = queues.takeDirty(), let link = links[channel.key] { flush(link) }
+                if SystemClock.monotonicNanoseconds() > end { return }
             }
-            if channel.stage == .closed && link.lingersSince == nil || !updateInterest(of: link) { drop(link) }
         }
+    }
+
+    private func flush(_ link: StreamLink) {
+        let (channel, now) = (link.channel, gateway.now)
+        // Output that is held back for the next turn must not run into the send timeout.
+        let mayWait = now < channel.lastSent + ServerLimits.sendMilliseconds / 2 && channel.stage == .open
+        if link.lingersSince != nil || channel.isReadPaused && channel.isRunnable && mayWait && !gateway.isOutOfMemory {
+            return
+        }
+        if channel.stage != .closed, link.send(now: now) {
+            gateway.didSend(on: channel)
+        } else {
+            gateway.close(channel)
+        }
+        if channel.stage == .closing, channel.output.isEmpty {
+            gateway.close(channel)
+            link.lingersSince = now
+            link.socket.shutdownWrite()
+        }
+        if channel.stage == .closed && link.lingersSince == nil || !updateInterest(of: link) { drop(link) }
     }
 
     /// - Returns: false if the registration with epoll fails.

@@ -143,23 +143,13 @@ extension LimitsRun {
 
     func nodes() throws {
         let count = scaled(500_000)
-        // A ZooKeeper client can list at most 200,000 children.
-        let listable = scaled(200_000)
         let paths = (0..<count).map(LoadKeys.path)
-        try create(0..<listable)
+        try create(0..<count)
         let session = try openSession()
-        func getChildren(_ expected: Int) throws {
-            try phase("getChildren of \(expected)") {
-                let reply = try session.children(of: LoadKeys.parent)
-                if expected > listable, reply.error == ZooKeeperSession.quotaExceeded {
-                    return note("refused as too many")
-                }
-                check(reply.count == expected, "\(reply.count) children were listed, with the error \(reply.error)")
-            }
+        try phase("getChildren of \(count)") {
+            let reply = try session.children(of: LoadKeys.parent)
+            check(reply.count == count, "\(reply.count) children were listed, with the error \(reply.error)")
         }
-        try getChildren(listable)
-        try create(listable..<count)
-        try getChildren(count)
         try list(paths)
         let watcher = try phase("watch with an initial listing") { try watchAll(paths) }
         let some = stride(from: 0, to: count, by: 50).map { paths[$0] }

@@ -18,7 +18,6 @@ final class ZooKeeperSession {
     }
 
     static let timeoutMilliseconds: Int32 = 600_000
-    static let quotaExceeded: Int32 = -125
     private static let noNode: Int32 = -101
     /// The requests that the server queues for a connection.
     private static let depth = 1000

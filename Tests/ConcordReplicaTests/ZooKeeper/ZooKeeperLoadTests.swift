@@ -1,0 +1,115 @@
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
+import ConcordZooKeeper
+import Testing
+
+/// ZooKeeper clients under overload, and with work that is too large for a turn.
+@Suite struct ZooKeeperLoadTests {
+    let harness = ZooKeeperHarness()
+
+    /// Creates `/d/0` and so on.
+    private func createChildren(_ count: Int) {
+        for start in stride(from: 0, to: count, by: 1000) {
+            let puts = (start..<min(count, start + 1000)).map {
+                PutOperation(key: Key(text: "/d/\($0)"), value: nil, createsParents: true)
+            }
+            harness.apply(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
+        }
+    }
+
+    private func refusals(at member: Int) -> Int? {
+        var page = MetricsText()
+        harness.gateways[member].writeMetrics(to: &page)
+        let line = page.text.split(separator: "\n").first {
+            $0.hasPrefix(#"concord_overload_refusals_total{reason="queue"}"#)
+        }
+        return line?.split(separator: " ").last.flatMap { Int($0) }
+    }
+
+    @Test func `a write that is not admitted waits without an error, and its session is still renewed`() {
+        let client = harness.connect(at: 0, timeout: 1500)
+        harness.gateways[0].limits.admittedRequestsMax = 0
+        client.send(.create("/a"), .create("/a/b"))
+        for _ in 0..<5 {
+            client.send(.ping)
+            harness.pass(500)
+        }
+        #expect(client.takePackets().isEmpty && !harness.exists("/a") && refusals(at: 0) ?? 0 > 0)
+        harness.gateways[0].limits = OverloadLimits()
+        harness.pass(20)
+        #expect(client.takePackets().map(\.error) == [Int32](repeating: 0, count: 7) && harness.exists("/a/b"))
+    }
+
+    @Test func `the writes of a command all count towards admission`() {
+        let clients = (0..<3).map { _ in harness.connect(at: 0) }
+        harness.gateways[0].limits.admittedRequestsMax = 10
+        for client in clients { for _ in 0..<10 { client.send(.set("/", "")) } }
+        harness.gateways[0].prepare(harness.cluster.members.replicas[0].state)
+        #expect(harness.gateways[0].queuedCount == 2)
+        harness.pass(20)
+        #expect(clients.map { $0.takePackets().count } == [10, 10, 10])
+    }
+
+    @Test func `a long list comes from the worker, and the notification of its watch follows it`() {
+        createChildren(4100)
+        let client = harness.connect(at: 0)
+        harness.holdsJobs = true
+        client.send(.read(.getChildren, "/d", watches: true), .ping)
+        harness.pass(10)
+        harness.apply(.put(PutOperation(key: Key(text: "/d/new"), value: nil)))
+        #expect(client.takePackets().isEmpty)
+        harness.holdsJobs = false
+        harness.pass(2)
+        let packets = client.takePackets()
+        #expect(packets.map(\.summary) == ["reply 1", "event 4 /d", "reply 2"])
+        #expect(packets.first?.body.prefix(4) == [0, 0, 0x10, 0x04])
+    }
+
+    @Test func `thousands of watches fire for one deletion, before any later change or reply`() {
+        createChildren(3000)
+        let client = harness.connect(at: 0, timeout: 1000)
+        for number in 0..<3000 { client.send(.read(.exists, "/d/\(number)", watches: true)) }
+        client.send(.read(.exists, "/later", watches: true))
+        harness.pass(30)
+        #expect(client.takePackets().count == 3001 && harness.frontEnds[0].watchesCount == 3001)
+        harness.holdsJobs = true
+        harness.apply(.delete(DeleteOperation(key: Key(text: "/d"), recursive: true)))
+        harness.apply(.put(PutOperation(key: Key(text: "/later"), value: nil)))
+        // The session outlives its timeout, although no ping is answered.
+        for _ in 0..<4 {
+            client.send(.ping)
+            harness.pass(400)
+        }
+        #expect(client.takePackets().isEmpty)
+        harness.holdsJobs = false
+        harness.pass(5)
+        let summaries = client.takePackets().map(\.summary)
+        #expect(Set(summaries.prefix(3000)) == Set((0..<3000).map { "event 2 /d/\($0)" }))
+        #expect(
+            summaries.dropFirst(3000) == ["event 1 /later", "reply 3002", "reply 3003", "reply 3004", "reply 3005"])
+        #expect(harness.frontEnds[0].watchesCount == 0)
+    }
+
+    @Test func `a long setWatches takes several steps, and misses no change in between`() {
+        let client = harness.connect(at: harness.leader)
+        client.send(
+            .init(code: .setWatches) { writer in
+                writer.writeLong(0)
+                for count: Int32 in [0, 20_000] { writer.writeInt(count) }
+                for number in 0..<20_000 { writer.writeBuffer(ArraySlice("/\(number)".utf8)) }
+                writer.writeInt(0)
+            })
+        harness.pass(2)
+        #expect((1..<20_000).contains(harness.frontEnds[harness.leader].watchesCount))
+        let puts = ["/0", "/19999"].map { Transaction.Step.write(.put(PutOperation(key: Key(text: $0), value: nil))) }
+        harness.apply(.transaction(Transaction(success: puts)))
+        harness.pass(10)
+        #expect(client.takePackets().map(\.summary) == ["event 1 /0", "event 1 /19999", "reply 1"])
+        client.disconnect()
+        harness.pass(20)
+        #expect(harness.frontEnds[harness.leader].watchesCount == 0)
+    }
+}

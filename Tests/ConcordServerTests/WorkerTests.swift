@@ -1,0 +1,96 @@
+import ConcordBytes
+import ConcordGateway
+import ConcordLinux
+import ConcordModel
+import ConcordReplica
+import Testing
+
+/// What the HTTP front end leaves to the worker thread.
+@Suite struct WorkerTests {
+    private let member: WatchDriver
+
+    init() throws { member = try WatchDriver() }
+
+    @Test func `one job serves all filters of a service, and a change during it is sent afterwards`() throws {
+        let lease = grantLease()
+        register("first", zone: "a", lease)
+        member.holdsJobs = true
+        let clients = try ["a", "b", "c"].map { try member.get("/v1/services/web?watch&zone=\($0)") }
+        register("second", zone: "b", lease)
+        // The first watcher's job is under way, and the others wait for the same next one.
+        #expect(member.gateway.jobs.count == 1)
+        member.holdsJobs = false
+        register("last", zone: "a", lease)
+        let lists = try member.read(clients[0], until: #""id":"last""#)
+        #expect(lists.contains(#""id":"first""#) && !lists.contains("second"))
+        #expect(try member.read(clients[1], until: #""id":"second""#).contains("first") == false)
+        #expect(try member.read(clients[2], until: #""service":"web""#).contains(#"{"instances":[]"#))
+    }
+
+    @Test func `a service is not sent again for changes elsewhere`() throws {
+        let lease = grantLease()
+        member.holdsJobs = true
+        let client = try member.get("/v1/services/web?watch")
+        member.put("/elsewhere", "")
+        member.holdsJobs = false
+        member.put("/elsewhere", "")
+        register("last", zone: "a", lease)
+        #expect(try member.read(client, until: "last").ranges(of: #"{"instances""#).count == 2)
+    }
+
+    @Test func `a large revision reaches its watchers whole and in order, even if it is compacted meanwhile`() throws {
+        for start in stride(from: 0, to: 3000, by: 1000) {
+            let puts = (start..<start + 1000).map {
+                PutOperation(key: Key(text: "/d/\($0)"), value: nil, createsParents: true)
+            }
+            member.write(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
+        }
+        let clients = try ["/d&scope=children", "/d/7", "/other"].map { try member.get("/v1/watch?path=\($0)") }
+        member.write(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
+        member.holdsJobs = true
+        member.write(.delete(DeleteOperation(key: Key(text: "/d"), recursive: true)))
+        #expect(member.gateway.jobs.count == 1, "one scan serves all subjects")
+        for path in ["/x", "/other", "/d/7"] {
+            member.write(.put(PutOperation(key: Key(text: path), value: Array("after".utf8), createsParents: true)))
+        }
+        member.holdsJobs = false
+        let deletions = try clients.map { try member.read($0, until: "after").ranges(of: #""type":"delete""#).count }
+        #expect(deletions == [3000, 1, 0])
+    }
+
+    @Test func `a large response holds back the next request of its connection, but no other`() throws {
+        let value = String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1)
+        member.put("/large", value)
+        member.put("/small", "short")
+        member.holdsJobs = true
+        let client = try member.send(
+            ["large", "small"].map { "GET /v1/kv/\($0) HTTP/1.1\r\nHost: localhost\r\n\r\n" }.joined())
+        #expect(try member.driver.response(on: try member.get("/v1/kv/small")).contains("short"))
+        #expect(member.gateway.jobs.count == 1 && member.gateway.buffered.responses > value.utf8.count)
+        member.holdsJobs = false
+        #expect(try member.read(client, until: "short").count { $0 == "v" } > value.utf8.count)
+    }
+
+    @Test func `a client that leaves while the worker has its response frees its memory`() throws {
+        member.put("/large", String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1))
+        member.holdsJobs = true
+        _ = try member.get("/v1/kv/large")
+        member.holdsJobs = false
+        try member.driver.run {
+            member.settle()
+            return member.driver.port.count == 0
+        }
+        #expect(member.gateway.buffered.responses == 0)
+    }
+
+    private func grantLease() -> LeaseID {
+        member.write(.lease(.grant(ttlMilliseconds: 60_000)))
+        return LeaseID(member.replica.revision.rawValue)
+    }
+
+    private func register(_ id: String, zone: String, _ lease: LeaseID) {
+        let document = Array(#"{"address":"a","port":1,"zone":"\#(zone)"}"#.utf8)
+        let key = ServiceInstanceKey(service: Array("web".utf8), id: Array(id.utf8))
+        member.write(.service(.register(key, lease, document: document)))
+    }
+}

@@ -3,6 +3,7 @@ import ConcordGateway
 import ConcordLinux
 import ConcordModel
 import ConcordReplica
+import ConcordServer
 import Testing
 
 /// What the HTTP front end leaves to the worker thread.

@@ -130,6 +130,16 @@ import Testing
         withExtendedLifetime(clients) {}
     }
 
+    @Test func `a slow reader just below the response budget makes way before a read is refused`() throws {
+        let clients = try (0..<3).map { _ in try send("GET /v1/services/a HTTP/1.1\r\nHost: localhost\r\n\r\n") }
+        answer(0, instances(1000))
+        driver.flush()
+        server.limits.responseBytesMax = server.buffered.responses
+        driver.tick(OverloadLimits.slowReaderMilliseconds)
+        for position in 1...2 { answer(position, instances(5)) }
+        #expect(try clients[1...].map(isRefused) == [false, false] && driver.port.count == 2)
+    }
+
     @Test func `at twice the response budget a client that does not read is disconnected at once`() throws {
         let client = try send("GET /v1/services/a HTTP/1.1\r\nHost: localhost\r\n\r\n")
         answer(0, instances(1000))

@@ -96,8 +96,10 @@ extension Gateway {
     }
 
     /// Closes the channels that have been behind the longest, until the rest fit.
-    func dropSlowReaders() {
-        guard exceedsResponseBytes else { return }
+    /// Call this before refusing a response, or readers that stay just below the limit could keep all others out.
+    package func dropSlowReaders() {
+        guard exceedsResponseBytes, now >= nextSlowReaderScan else { return }
+        nextSlowReaderScan = now + OverloadLimits.scanMilliseconds
         let slow = channels.elements.filter {
             !$0.isDownloading && ($0.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
         }

@@ -48,6 +48,7 @@ package final class Gateway {
     private var rates = TokenRates()
     private var registrations: [Registration] = []
     private var nextScan: UInt64 = 0
+    var nextSlowReaderScan: UInt64 = 0
 
     package init(member: MemberView, environment: Environment, now: UInt64) {
         self.member = member

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordClient
 import ConcordEndpoints
 import ConcordGateway
+import ConcordReplica
 
 // Takes the place of the client port. Each exchange is a channel, and the network takes all output at once.
 

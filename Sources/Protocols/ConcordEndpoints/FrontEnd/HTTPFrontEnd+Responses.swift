@@ -23,6 +23,8 @@ extension HTTPFrontEnd {
             if reply.withholdsGrant { audit(audited, AuditResult(appliedBy: reply.revision), on: connection) }
             audit(audited, exchange.pending.auditResult(of: reply), on: connection)
         }
+        gateway.dropSlowReaders()
+        guard connection.channel.stage != .closed else { return }
         let bytes = reply.result.estimatedBytes
         if case .answer = reply.result, bytes > OverloadLimits.smallBytes, gateway.exceedsResponseBytes {
             refuseRead(exchange)

@@ -180,19 +180,25 @@ def request_large_value(clients: list[Client]) -> None:
 def exceed_the_budget(*ports: Port) -> None:
     member = start_with_large_value()
     first, second = ([port(member, is_narrow=True).open() for _ in range(READERS)] for port in ports)
+    last = [ports[1](member, is_narrow=True).open() for _ in range(100)]
+    member.put("/small", LARGE[:3000])
     request_large_value(first)
     await_metric(member, BUFFERED, READERS * len(LARGE) * 0.8, RESPONSES_MAX)
     # A client may be closed once it has been behind for a second.
     time.sleep(1.5)
     check(still_open(first) == first and metrics(member)[DROPPED] == 0, "a reader was closed within the budget")
     request_large_value(second)
+    # A port may refuse the large reads that do not fit. Small reads are always served, so these exceed the budget.
+    await_metric(member, BUFFERED, RESPONSES_MAX - 2 * MIB)
+    for client in last:
+        client.socket.sendall(b"".join(client.read("/small") for _ in range(40)))
     check_served(member)
     await_metric(member, DROPPED, 1)
     await_metric(member, BUFFERED, RESPONSES_MAX / 2, RESPONSES_MAX)
     check(0 < len(still_open(first)) < READERS, f"{len(still_open(first))} of the slowest {READERS} are still open")
     check_served(member)
     check_memory([member])
-    for client in first + second:
+    for client in first + second + last:
         client.socket.close()
     await_metric(member, BUFFERED, 0, MIB)
 

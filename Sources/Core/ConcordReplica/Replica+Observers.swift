@@ -43,6 +43,9 @@ extension Replica {
 
     package var isFormed: Bool { raft != nil }
 
+    /// Whether a job is applying the next entry.
+    package var appliesEntryInJob: Bool { entryJob != nil }
+
     /// Returns whether a request on this member is waiting for the lock claim.
     package func awaitsLock(_ claim: LockClaim) -> Bool { lockWaits.contains(claim) }
 

@@ -29,6 +29,12 @@ struct MemberHarness {
     var hungSnapshotDisks: Set<Int> = []
     private(set) var waitingJobs: [Int: [SnapshotJob]] = [:]
 
+    /// Members whose jobs do not run. They accumulate in `heldJobs`.
+    var holdsJobs: Set<Int> = []
+    var heldJobs: [Int: [ReplicaJob]] = [:]
+    /// The number of jobs that have returned a result.
+    private(set) var jobResultsCount = 0
+
     /// Each member's highest supported feature level (default 1), by 1-based number. Takes effect on restart.
     var levels: [Int: UInt16]
     /// Each member's peer address (default `mN:1`), by 0-based position. Takes effect on restart.
@@ -66,7 +72,7 @@ struct MemberHarness {
         members: Int, boot: UInt64 = 1, raft: RaftSettings = RaftSettings(),
         snapshots: SnapshotSettings = SnapshotSettings(), stateChecks: StateCheckSettings = StateCheckSettings(),
         appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, names: [String]? = nil,
-        levels: [Int: UInt16] = [:]
+        levels: [Int: UInt16] = [:], jobThreshold: Int? = nil
     ) {
         self.levels = levels
         self.raft = raft
@@ -86,13 +92,13 @@ struct MemberHarness {
                 SnapshotWorker(
                     MemberHarness.opened(snapshotDisks[number - 1]), on: snapshotDisks[number - 1],
                     featureLevel: levels[number] ?? 1))
-            replicas.append(
-                Replica(
-                    ReplicaStart(
-                        record: record, hardState: HardState(term: .zero, votedFor: nil), entries: [],
-                        snapshots: snapshots, stateChecks: stateChecks, listed: [], clientURL: "http://m\(number)",
-                        build: "test", featureLevel: levels[number] ?? 1, raft: raft,
-                        appliedCommandsPerTurn: appliedCommandsPerTurn, seed: UInt64(number), now: now)))
+            var start = ReplicaStart(
+                record: record, hardState: HardState(term: .zero, votedFor: nil), entries: [],
+                snapshots: snapshots, stateChecks: stateChecks, listed: [], clientURL: "http://m\(number)",
+                build: "test", featureLevel: levels[number] ?? 1, raft: raft,
+                appliedCommandsPerTurn: appliedCommandsPerTurn, seed: UInt64(number), now: now)
+            start.jobThreshold = jobThreshold
+            replicas.append(Replica(start))
         }
     }
 
@@ -228,6 +234,15 @@ struct MemberHarness {
         return true
     }
 
+    private mutating func runJobs(of member: Int, _ jobs: [ReplicaJob]) -> Bool {
+        heldJobs[member, default: []] += jobs
+        guard !holdsJobs.contains(member) else { return false }
+        let results = (heldJobs.removeValue(forKey: member) ?? []).compactMap { $0.run() }
+        for result in results { replicas[member].step(.jobFinished(result)) }
+        jobResultsCount += results.count
+        return !results.isEmpty
+    }
+
     /// Carries out all effects until the cluster is idle.
     /// - Parameter spared: a member to skip because the test drives it directly.
     mutating func settle(sparing spared: Int? = nil) {
@@ -252,6 +267,7 @@ struct MemberHarness {
                 }
                 if let index = effects.releasedLog { disks[member].release(upTo: index) }
                 if workOnSnapshots(of: member, effects.snapshotJobs) { isBusy = true }
+                if runJobs(of: member, effects.jobs) { isBusy = true }
                 if let last = effects.logWrites.last {
                     replicas[member].step(.logDurable(last.sequence))
                     isBusy = true

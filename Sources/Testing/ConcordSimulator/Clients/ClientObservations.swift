@@ -54,11 +54,15 @@ package struct ClientObservations {
     let membersCount: Int?
     private var events = 0
     private var insertions = 0
-    /// The boot and revision of each member's latest local read, keyed by member position.
-    private var local: [Int: (boot: UInt64, revision: Revision)] = [:]
+    /// The boot and revision of each member's newest local read, keyed by member position.
+    typealias LocalReads = [Int: (boot: UInt64, revision: Revision)]
+    private(set) var local: LocalReads = [:]
+    /// Whether jobs answer reads, so that concurrent reads at one member may finish in any order.
+    private let hasJobs: Bool
 
-    init(membersCount: Int?) {
+    init(membersCount: Int?, hasJobs: Bool) {
         self.membersCount = membersCount
+        self.hasJobs = hasJobs
     }
 
     package func count(_ kind: ClientWorkload.Kind, _ answer: Answer) -> Int {
@@ -124,12 +128,13 @@ package struct ClientObservations {
     }
 
     /// Checks that a member's local reads never go backwards, even across a restart. Returns the violation, if any.
-    mutating func checkLocalRead(_ revision: Revision, member: Int, boot: UInt64) -> String? {
-        if let last = local[member], last.revision > revision {
+    /// - Parameter earlier: `local` when the read began.
+    mutating func checkLocalRead(_ revision: Revision, member: Int, boot: UInt64, earlier: LocalReads) -> String? {
+        if let last = (hasJobs ? earlier : local)[member], last.revision > revision {
             return "boot \(boot) of a member showed revision \(revision.rawValue) after boot \(last.boot) showed "
                 + "\(last.revision.rawValue)"
         }
-        local[member] = (boot, revision)
+        if revision >= local[member]?.revision ?? .zero { local[member] = (boot, revision) }
         return nil
     }
 

@@ -32,7 +32,7 @@ extension SimulatedClient {
         if policy == .careful, retryMode == .plain { kind = .get }
         var next = PendingOperation(
             kind: kind, action: .cluster, process: process, invoked: invoked, since: invoked, invokedAt: now,
-            newest: all.newest, compactedBelow: all.compactedBelow)
+            newest: all.newest, compactedBelow: all.compactedBelow, localReads: all.local)
         switch kind {
         case .get, .list, .count, .readSettings:
             next.action = .read(drawQuery(kind, workload, &random))
@@ -66,7 +66,7 @@ extension SimulatedClient {
         let invoked = all.nextPosition()
         pending = PendingOperation(
             kind: .get, action: .read(.node(NodeQuery(key: key))), process: process, invoked: invoked, since: invoked,
-            invokedAt: now, newest: all.newest, compactedBelow: all.compactedBelow)
+            invokedAt: now, newest: all.newest, compactedBelow: all.compactedBelow, localReads: all.local)
     }
 
     /// Picks an operation by weight. Falls back to a get if the client has no idempotency key to reuse.

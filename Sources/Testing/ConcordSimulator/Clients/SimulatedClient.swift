@@ -44,6 +44,7 @@ struct SimulatedClient {
         /// The highest revision that any client had seen when the operation started.
         var newest: Revision
         var compactedBelow: Revision
+        var localReads: ClientObservations.LocalReads
 
         var attempts = 0
         /// An earlier attempt may have taken effect.

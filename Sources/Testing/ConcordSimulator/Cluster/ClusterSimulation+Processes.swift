@@ -54,7 +54,7 @@ extension ClusterSimulation {
         member.snapshots = SnapshotWorker(
             data.snapshots, on: member.disk, featureLevel: member.build.featureLevel)
         let listed = members.prefix(plan.members).map { ListedMember(name: $0.name, peerAddress: $0.listedAddress) }
-        let start = ReplicaStart(
+        var start = ReplicaStart(
             record: data.member.record, hardState: data.recovered.hardState, released: data.recovered.released,
             entries: data.recovered.entries, snapshot: restored, snapshots: plan.snapshots,
             stateDivergence: data.snapshots.stateDivergence, stateChecks: SimulationPlan.stateChecks, listed: listed,
@@ -63,6 +63,7 @@ extension ClusterSimulation {
             featureLevelMax: member.build.featureLevelMax, raft: plan.raft,
             appliedCommandsPerTurn: plan.appliedCommandsPerTurn, seed: member.random.next(),
             now: member.clock.milliseconds(now))
+        start.jobThreshold = plan.jobThreshold
         let replica = Replica(start)
         if member.hasBitRot, replica.hasPossibleLogLoss { coverage.reached(.startWithLogLoss) }
         member.hasBitRot = replica.hasPossibleLogLoss

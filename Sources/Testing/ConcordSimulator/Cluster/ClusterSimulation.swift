@@ -21,6 +21,7 @@ package final class ClusterSimulation {
         case diskDone(SimulatedMember, process: UInt64, work: UInt64)
         case segmentDone(SimulatedMember, process: UInt64, SegmentWork)
         case snapshotStep(SimulatedMember, process: UInt64)
+        case job(SimulatedMember, process: UInt64, ReplicaJob)
         case restart(SimulatedMember)
         case resume(SimulatedMember, process: UInt64)
         case client(Int)
@@ -73,6 +74,8 @@ package final class ClusterSimulation {
     var upgrades = Upgrades()
     /// The random source for fault decisions made during the run.
     var faultRandom: SeededRandom
+    /// The random source for the delays of jobs.
+    var jobRandom: SeededRandom
     var operationsEnded = 0
     /// The leadership transfer in progress in the healed quorum, if any.
     var healthyTransfer: HealthyTransfer?
@@ -109,7 +112,8 @@ package final class ClusterSimulation {
         }
         self.members = members
         faultRandom = SeededRandom(seed: random.next())
-        seen = ClientObservations(membersCount: plan.classes.contains(.membership) ? nil : plan.members)
+        jobRandom = SeededRandom(seed: plan.seed ^ 0x4A4F_4253)
+        seen = ClientObservations(membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
         if plan.hasTenants { startTenants() } else { clients = SimulatedClient.all(of: plan.workload, random: &random) }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
@@ -207,6 +211,8 @@ package final class ClusterSimulation {
             if let member = runnableMember(member, process, event) { finishSegment(of: member, work) }
         case .snapshotStep(let member, let process):
             if let member = runnableMember(member, process, event) { workOnSnapshots(of: member) }
+        case .job(let member, let process, let job):
+            if let member = runnableMember(member, process, event) { finish(job, of: member) }
         case .connect(let dialer, let acceptor): connect(dialer, acceptor)
         case .restart(let member): restart(member)
         case .resume(let member, let process): if member.process == process { resume(member) }
@@ -286,6 +292,7 @@ package final class ClusterSimulation {
         if plan.hasTenants { noteClusterClock(of: member) }
         if let record = effects.memberRecord { member.recordQueued = record }
         beginDiskWork(of: member)
+        startJobs(effects, of: member)
         for notice in effects.notices { observe(notice, of: member) }
         for (peer, message) in effects.messages { send(message, from: member, id, to: peer) }
         if let position = member.running?.withReplica({ $0.consensusPosition }) {

@@ -40,6 +40,7 @@ package enum Occurrence: String, CaseIterable, Sendable {
     case backups = "backups handed out"
     case memberChanges = "changes of membership asked for"
     case changedByFollowers = "writes forwarded by a follower"
+    case jobs = "entries and reads handled by jobs"
 }
 
 /// Rare situations that at least one seed must reach, like the "sometimes" assertions of FoundationDB and Antithesis.
@@ -94,6 +95,8 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case joinerDialledByOtherCluster = "a joining member was dialled by another cluster"
     case joinOfOtherClusterRefused = "a member of one cluster refused to join another"
     case pinnedStartRefused = "a pinned member refused its directory"
+    case renewalDuringJob = "a leader renewed a lease while a job applied an entry"
+    case snapshotDuringJob = "a snapshot arrived while a job applied an entry"
     case tenMinutes = "ten minutes of cluster clock"
     case leaseExpired = "a lease ended because nobody renewed it"
     case leasesExpiredTogether = "several leases ended in one entry"

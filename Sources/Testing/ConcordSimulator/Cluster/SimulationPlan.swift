@@ -28,6 +28,10 @@ package struct SimulationPlan: Sendable {
     package let appliedCommandsPerTurn: Int
     /// A low limit makes members refuse writes as overload during the fault phase.
     let pendingWriteBytesMax: Int
+    /// A low threshold turns ordinary entries and reads into jobs; `nil` for a run without jobs.
+    package let jobThreshold: Int?
+    /// The share of jobs that outlast an election timeout or two during the fault phase.
+    let slowJobsPercent: UInt64
     /// The snapshot threshold, and the chunk and window sizes for transfers.
     package var snapshots: SnapshotSettings
 
@@ -72,6 +76,10 @@ package struct SimulationPlan: Sendable {
             turns.chance(percent: 70) ? ReplicaLimits.appliedCommandsPerTurn : 1 + Int(turns.below(5))
         var limits = SeededRandom(seed: seed ^ 0x5045_4E44)
         pendingWriteBytesMax = limits.chance(percent: 6) ? 400 << Int(limits.below(4)) : ReplicaLimits.waitingBytesMax
+        // This constant gives no jobs to the seeds that are recorded for planted bugs.
+        var jobs = SeededRandom(seed: seed ^ 0x4A_4F00_5935_9800)
+        jobThreshold = jobs.chance(percent: 15) ? jobs.draw(from: [0, 0, 1, 2, 4]) : nil
+        slowJobsPercent = jobs.draw(from: [0, 1, 5, 20])
         let chunkBytes = [100, 700, 5000, 256 << 10][Int(random.below(4))]
         snapshots = SnapshotSettings(
             logBytes: [300, 2000, 10_000, 40_000, 64 << 20][Int(random.below(5))], chunkBytes: chunkBytes,

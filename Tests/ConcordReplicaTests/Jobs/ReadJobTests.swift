@@ -1,0 +1,94 @@
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordState
+import Testing
+
+/// Reads that jobs answer.
+@Suite struct ReadJobTests {
+    /// A single member whose jobs are held.
+    private func heldCluster() -> LeaseHarness {
+        var cluster = LeaseHarness.withJobs(members: 1)
+        cluster.members.heldJobs = [:]
+        cluster.members.holdsJobs = [0]
+        return cluster
+    }
+
+    @Test func `a long read shows the state and revision at which its job began, and delays nothing else`() {
+        var cluster = heldCluster()
+        let revision = cluster.state.revision
+        let long = cluster.read(.listing("/big"))
+        let short = cluster.read(.listing("/big", limit: 5))
+        let write = cluster.write(.putting("/big/more"))
+        #expect(cluster.members.reply(to: long) == nil)
+        #expect(cluster.page(short)?.nodes.count == 5)
+        #expect(cluster.members.reply(to: write)?.isApplied == true)
+        cluster.finishJobs()
+        #expect(cluster.page(long)?.nodes.count == 30)
+        #expect(cluster.members.reply(to: long)?.revision == revision)
+    }
+
+    @Test func `equal reads share a job only if nothing was applied between them`() {
+        var cluster = heldCluster()
+        let before = (0..<5).map { _ in cluster.read(.listing("/big")) }
+        cluster.write(.putting("/big/more"))
+        let after = cluster.read(.listing("/big"))
+        cluster.finishJobs()
+        #expect(cluster.members.jobResultsCount == 2)
+        #expect(before.allSatisfy { cluster.page($0)?.nodes.count == 30 })
+        #expect(cluster.page(after)?.nodes.count == 31)
+    }
+
+    @Test func `reads beyond the limit of jobs wait without keeping the loop busy, and are all answered`() {
+        var cluster = heldCluster()
+        let reads = (21...30).map { cluster.read(.listing("/big", limit: $0)) }
+        #expect(cluster.members.heldJobs[0]?.count == ReplicaLimits.readJobsMax)
+        #expect(cluster.members.replicas[0].nextDeadline > cluster.members.now)
+        cluster.finishJobs()
+        cluster.pass(10)
+        #expect(reads.map { cluster.page($0)?.nodes.count } == Array(21...30))
+    }
+
+    @Test func `reads that wait for jobs time out or are abandoned like any other`() {
+        var cluster = heldCluster()
+        let reads = (21...24).map { cluster.read(.listing("/big", limit: $0)) }
+        for gone in [reads[0], reads[3]] { cluster.members.replicas[0].step(.abandon(RequestID(gone))) }
+        cluster.members.now += 10_000
+        cluster.pass(1)
+        cluster.finishJobs()
+        let replies = cluster.members.replies.filter { reads.contains($0.id.rawValue) }
+        #expect(replies.map(\.id.rawValue).sorted() == [reads[1], reads[2]])
+        #expect(replies.allSatisfy { $0.failure == .timeout })
+        #expect(cluster.members.replicas[0].status.waitingRequests == 0)
+    }
+
+    @Test func `a poll that wakes to a long list of instances is answered by a job`() {
+        var cluster = heldCluster()
+        let lease = cluster.grant()
+        func register(_ number: UInt8) -> Operation {
+            .service(.register(ServiceInstanceKey(service: [97], id: [97 + number]), lease, document: []))
+        }
+        for number: UInt8 in 0..<10 { cluster.write(register(number)) }
+        let subject = WatchSubject.children(Key(Array(ServiceInstanceKey.prefix(of: [97]).dropLast())))
+        let poll = cluster.request(
+            .poll(.coordination(.instances(service: [97])), subject, after: nil, minimum: .zero, waitMilliseconds: 5000),
+            at: 0)
+        cluster.pass(1)
+        cluster.write(register(10))
+        #expect(cluster.members.reply(to: poll) == nil)
+        cluster.finishJobs()
+        guard case .answer(.coordination(.instances(let instances)))? = cluster.members.reply(to: poll)?.result else {
+            Issue.record("the poll was not answered")
+            return
+        }
+        #expect(instances.count == 11)
+    }
+
+    @Test func `a turn copies a bounded number of large values`() {
+        var cluster = LeaseHarness.withJobs(members: 1)
+        cluster.write(.putting("/large", bytes: 1 << 20))
+        for _ in 0..<20 { _ = cluster.request(cluster.members.get("/large", .local), at: 0) }
+        #expect(cluster.members.replicas[0].takeEffects().replies.count == 5)
+        #expect(cluster.members.replicas[0].nextDeadline == cluster.members.now)
+    }
+}

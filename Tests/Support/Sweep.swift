@@ -5,12 +5,7 @@ import Foundation
 /// A test target uses this file through a symbolic link in its `Support` folder. `.ci/test --sweeps` finds the
 /// targets by that link and runs them at full size.
 enum Sweep {
-    #if DEBUG
-        /// A debug build is too slow for full sweeps.
-        static let isShort = true
-    #else
-        static let isShort = ProcessInfo.processInfo.environment["TEST_SWEEPS"] == "short"
-    #endif
+    static let isShort = ProcessInfo.processInfo.environment["TEST_SWEEPS"] != "full"
 
     static func size<Number: BinaryInteger>(_ full: Number, short: Number) -> Number { isShort ? short : full }
 }

@@ -21,7 +21,7 @@ fail() {
 }
 
 for program in concordd concord; do
-    [ -x "$bin/$program" ] || fail "$bin/$program is missing; build it with: swift build -c release"
+    [ -x "$bin/$program" ] || fail "$bin/$program is missing; build it with: bash .ci/build"
 done
 [ -d "$source_directory" ] || fail "$source_directory is no directory"
 

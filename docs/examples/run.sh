@@ -18,7 +18,7 @@ fail() {
 
 [[ $seconds =~ ^[1-9][0-9]{0,3}$ ]] || fail "SECONDS must be a number from 1 to 9999"
 for program in concordd concord "${examples[@]/#/example-}"; do
-    [ -x "$bin/$program" ] || fail "$bin/$program is missing; build it with: swift build -c release"
+    [ -x "$bin/$program" ] || fail "$bin/$program is missing; build it with: bash .ci/build"
 done
 for variable in $(compgen -e | grep '^CONCORD_' || true); do unset "$variable"; done
 

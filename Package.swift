@@ -71,9 +71,10 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags, unoptimized])
 }
 
-/// Tests whose own generators and models compute so much that optimizing them pays off.
+/// Tests whose own generators and models compute so much in a full sweep that optimizing them pays off then.
 func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags])
+    guard Context.environment["TEST_SWEEPS"] == "full" else { return tests(name, dependencies) }
+    return .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags])
 }
 
 let socketsOnly: TargetDependencyCondition? = .when(traits: ["SocketTransport"])

@@ -74,7 +74,11 @@ import Testing
     }
 
     @Test func `every flag that a page mentions exists in a program`() {
-        let source = Repository.product.flatMap(\.lines).joined(separator: "\n")
+        // Searching the whole source for each flag would take many seconds, so only quoted text is kept.
+        let quoted = Repository.product.flatMap(\.lines).filter { $0.containsBytes(of: "\"") }
+            .flatMap { $0.split(separator: "\"", omittingEmptySubsequences: false).dropFirst().dropLast() }
+        let source = Set(quoted.filter { $0.hasPrefix("--") || !$0.contains(" ") }).map { "\"\($0)\"" }.joined(
+            separator: "\n")
         expectNone(Repository.pages.flatMap { DocumentTests.flagFindings(path: $0, text: $1, source: source) })
     }
 

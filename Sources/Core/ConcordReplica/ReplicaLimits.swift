@@ -24,11 +24,11 @@ package enum ReplicaLimits {
     package static let answerStepsPerTurn = 20_000
     /// Copying this many bytes of an answer takes as long as a step.
     static let answerBytesPerStep = 256
-    /// The server's `ReplicaStart.jobThreshold`. Changing this many records takes about 10 ms.
+    /// The server's `ReplicaStart.jobThreshold`: five times `appliedCommandsPerTurn`.
     package static let jobThreshold = 5000
     /// The maximum number of read jobs in flight. Each keeps a copy of the state, and competes with the loop for a core.
     package static let readJobsMax = 2
-    /// The number of lease deadlines that one turn looks at for expiry, which takes about a millisecond.
+    /// The lease deadlines that one turn looks at. A new leader's deadlines all pass at about the same time.
     static let deadlinesPerTurn = 2000
     /// The maximum number of read barriers in flight. Reads that arrive in the meantime share the next barrier, so
     /// batches grow with load.

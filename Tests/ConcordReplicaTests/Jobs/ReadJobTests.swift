@@ -71,7 +71,8 @@ import Testing
         for number: UInt8 in 0..<10 { cluster.write(register(number)) }
         let subject = WatchSubject.children(Key(Array(ServiceInstanceKey.prefix(of: [97]).dropLast())))
         let poll = cluster.request(
-            .poll(.coordination(.instances(service: [97])), subject, after: nil, minimum: .zero, waitMilliseconds: 5000),
+            .poll(
+                .coordination(.instances(service: [97])), subject, after: nil, minimum: .zero, waitMilliseconds: 5000),
             at: 0)
         cluster.pass(1)
         cluster.write(register(10))

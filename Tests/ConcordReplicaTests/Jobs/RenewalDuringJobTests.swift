@@ -60,7 +60,9 @@ import Testing
         #expect(cluster.renewal(request) == nil)
         cluster.finishJobs()
         let view = cluster.state.leaseView(lease).flatMap { $0.isRenewable ? $0 : nil }
-        let expected: LeaseRenewal.Status? = view.map { .renewed(ttlMilliseconds: 1000, changeRevision: $0.changeRevision) }
+        let expected: LeaseRenewal.Status? = view.map {
+            .renewed(ttlMilliseconds: 1000, changeRevision: $0.changeRevision)
+        }
         #expect(cluster.renewal(request)?.status == expected ?? .expired)
     }
 

@@ -56,7 +56,9 @@ extension Operation {
         return .put(PutOperation(key: Key(text: path), value: value, createsParents: true, owner: owner))
     }
 
-    static func deleting(_ path: String) -> Operation { .delete(DeleteOperation(key: Key(text: path), recursive: true)) }
+    static func deleting(_ path: String) -> Operation {
+        .delete(DeleteOperation(key: Key(text: path), recursive: true))
+    }
 }
 
 extension Query {

@@ -48,7 +48,8 @@ extension SimulatedClient {
                 return .problem(
                     "a local read of at least \(pending.minimum.rawValue) was answered from \(reply.revision.rawValue)")
             }
-            let wrong = all.checkLocalRead(reply.revision, member: source.member, boot: source.boot, earlier: pending.localReads)
+            let wrong = all.checkLocalRead(
+                reply.revision, member: source.member, boot: source.boot, earlier: pending.localReads)
             if let wrong { return .problem(wrong) }
         } else if reply.revision < pending.newest {
             return .problem("the revision went back to \(reply.revision.rawValue) from \(pending.newest.rawValue)")

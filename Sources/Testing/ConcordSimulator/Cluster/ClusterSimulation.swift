@@ -113,7 +113,8 @@ package final class ClusterSimulation {
         self.members = members
         faultRandom = SeededRandom(seed: random.next())
         jobRandom = SeededRandom(seed: plan.seed ^ 0x4A4F_4253)
-        seen = ClientObservations(membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
+        seen = ClientObservations(
+            membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
         if plan.hasTenants { startTenants() } else { clients = SimulatedClient.all(of: plan.workload, random: &random) }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }

@@ -130,7 +130,10 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         schedule(connection)
     }
 
-    package func prepare(_ state: StateMachine) { advance(state) }
+    package func prepare(_ state: StateMachine) {
+        // A job may have just replaced the state. The replies to its writes must precede later notifications.
+        if state.revision == gateway.member.status.revision { advance(state) }
+    }
 
     /// Notifies watchers, and then parses, submits and answers requests within the budget of one step.
     package func advance(_ state: StateMachine) {

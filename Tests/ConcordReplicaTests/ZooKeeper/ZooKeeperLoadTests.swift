@@ -53,6 +53,17 @@ import Testing
         #expect(clients.map { $0.takePackets().count } == [10, 10, 10])
     }
 
+    @Test func `a state that is ahead of the delivered replies fires no watch yet`() {
+        let client = harness.connect(at: 0)
+        _ = harness.call(client, .read(.exists, "/a", watches: true))
+        var state = harness.cluster.members.replicas[0].state
+        _ = state.apply(Command(operation: .put(PutOperation(key: Key(text: "/a"), value: nil))))
+        harness.gateways[0].prepare(state)
+        #expect(client.takePackets().isEmpty)
+        harness.gateways[0].advance(state)
+        #expect(client.takePackets().map(\.summary) == ["event 1 /a"])
+    }
+
     @Test func `a long list comes from the worker, and the notification of its watch follows it`() {
         createChildren(4100)
         let client = harness.connect(at: 0)

@@ -1,3 +1,4 @@
+import ConcordEndpoints
 import ConcordGateway
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
             _ = try member.driver.request(line)
         }
         var page = MetricsText()
-        member.gateway.writeMetrics(to: &page)
+        member.driver.frontEnd.writeMetrics(to: &page)
         let lines = page.text.split(separator: "\n")
         let expected: [Substring] = [
             #"concord_http_requests_total{method="GET",endpoint="/livez",code="200"} 2"#,

@@ -135,28 +135,50 @@ package struct BufferedBytes: Sendable {
 
 /// The channels that wait for their port, oldest first.
 package final class ChannelQueues {
+    /// Keeps its storage from turn to turn.
+    struct Queue {
+        private var channels: [Channel?] = []
+        private var head = 0
+
+        var count: Int { channels.count - head }
+
+        func first(_ count: Int) -> [Channel] { channels[head...].prefix(count).compactMap { $0 } }
+
+        mutating func append(_ channel: Channel) { channels.append(channel) }
+
+        mutating func popFirst() -> Channel? {
+            guard head < channels.count else { return nil }
+            let channel = channels[head].take()
+            head += 1
+            if head == channels.count || head > 1024 && head > count {
+                channels.removeSubrange(..<head)
+                head = 0
+            }
+            return channel
+        }
+    }
+
     /// Those whose output, stage or wish for input may have changed.
-    package internal(set) var dirty: ArraySlice<Channel> = []
+    var dirty = Queue()
     /// Those that have input left over from an earlier turn.
-    package internal(set) var runnable: ArraySlice<Channel> = []
+    var runnable = Queue()
 
     package init() {}
 
+    package var dirtyCount: Int { dirty.count }
+    package var runnableCount: Int { runnable.count }
+
+    package func firstDirty(_ count: Int) -> [Channel] { dirty.first(count) }
+
     package func takeDirty() -> Channel? {
-        let channel = ChannelQueues.takeFirst(&dirty)
+        let channel = dirty.popFirst()
         channel?.isDirty = false
         return channel
     }
 
     package func takeRunnable() -> Channel? {
-        let channel = ChannelQueues.takeFirst(&runnable)
+        let channel = runnable.popFirst()
         channel?.isRunnable = false
         return channel
-    }
-
-    /// An empty slice would keep the channels that it has passed alive.
-    private static func takeFirst(_ queue: inout ArraySlice<Channel>) -> Channel? {
-        defer { if queue.isEmpty { queue = [] } }
-        return queue.popFirst()
     }
 }

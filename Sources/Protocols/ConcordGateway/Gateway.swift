@@ -56,7 +56,7 @@ package final class Gateway {
         self.now = now
     }
 
-    /// The caller must keep the front end alive for as long as it uses the gateway.
+    /// Gives a front end its calls in every turn. The caller must keep it alive as long as it uses the gateway.
     package func add(_ frontEnd: any FrontEnd) { registrations.append(Registration(frontEnd: frontEnd)) }
 
     // MARK: A turn
@@ -105,11 +105,6 @@ package final class Gateway {
 
     package func stop(_ phase: StopPhase) {
         for registration in registrations { registration.frontEnd.stop(phase) }
-    }
-
-    package func writeMetrics(to page: inout MetricsText) {
-        for registration in registrations { registration.frontEnd.writeMetrics(to: &page) }
-        metrics.write(to: &page)
     }
 
     // MARK: Work for another thread

@@ -45,7 +45,6 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         self.settings = settings
         self.gateway = gateway
         changes = ChangeQueue(gateway)
-        gateway.add(self)
     }
 
     package var connectionsCount: Int { connections.count }

@@ -5,6 +5,8 @@ internal import Synchronization
 /// No wakeup is lost, because producers signal after enqueuing and the consumer clears the signal before draining.
 package final class Mailbox<Value: Sendable>: Sendable {
     private let waiting = Mutex<[Value]>([])
+    /// Lets an event loop look at an empty mailbox in every turn without locking. It changes only under the lock.
+    private let isEmpty = Atomic(true)
     private let wakeup: Wakeup
 
     /// - Parameter wakeup: the wakeup that the consumer, or its event loop, waits on.
@@ -15,6 +17,7 @@ package final class Mailbox<Value: Sendable>: Sendable {
     package func post(_ value: Value) {
         let wasEmpty = waiting.withLock { waiting in
             waiting.append(value)
+            isEmpty.store(false, ordering: .sequentiallyConsistent)
             return waiting.count == 1
         }
         if wasEmpty { wakeup.signal() }
@@ -25,6 +28,7 @@ package final class Mailbox<Value: Sendable>: Sendable {
         let wasEmpty = waiting.withLock { waiting in
             let wasEmpty = waiting.isEmpty
             waiting.append(contentsOf: values)
+            isEmpty.store(false, ordering: .sequentiallyConsistent)
             return wasEmpty
         }
         if wasEmpty { wakeup.signal() }
@@ -32,8 +36,9 @@ package final class Mailbox<Value: Sendable>: Sendable {
 
     /// Removes and returns all queued values without blocking.
     package func takeAll() -> [Value] {
-        waiting.withLock { waiting in
-            if waiting.isEmpty { return [] }
+        if isEmpty.load(ordering: .sequentiallyConsistent) { return [] }
+        return waiting.withLock { waiting in
+            isEmpty.store(true, ordering: .sequentiallyConsistent)
             let taken = waiting
             waiting = []
             return taken

@@ -27,7 +27,9 @@ final class ZooKeeperHarness {
         for replica in cluster.members.replicas {
             let gateway = Gateway(member: MemberView(status: replica.status), environment: environment, now: now)
             gateways.append(gateway)
-            frontEnds.append(ZooKeeperFrontEnd(settings: settings, gateway))
+            let frontEnd = ZooKeeperFrontEnd(settings: settings, gateway)
+            frontEnds.append(frontEnd)
+            gateway.add(frontEnd)
         }
     }
 

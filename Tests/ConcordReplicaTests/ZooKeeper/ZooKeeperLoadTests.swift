@@ -22,7 +22,7 @@ import Testing
 
     private func refusals(at member: Int) -> Int? {
         var page = MetricsText()
-        harness.gateways[member].writeMetrics(to: &page)
+        harness.gateways[member].metrics.write(to: &page)
         let line = page.text.split(separator: "\n").first {
             $0.hasPrefix(#"concord_overload_refusals_total{reason="queue"}"#)
         }

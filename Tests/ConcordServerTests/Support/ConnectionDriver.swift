@@ -56,6 +56,7 @@ final class ConnectionDriver {
             port.isAdmin = index == 1
             return (port, listener)
         }
+        gateway.add(frontEnd)
         self.gateway = gateway
         self.frontEnd = frontEnd
         self.poller = poller

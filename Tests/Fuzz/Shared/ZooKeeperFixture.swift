@@ -37,6 +37,7 @@ struct ZooKeeperFixture {
             randomBytes: { [UInt8](repeating: 7, count: $0) })
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: clock.milliseconds)
         frontEnd = ZooKeeperFrontEnd(settings: ZooKeeperSettings(), gateway)
+        gateway.add(frontEnd)
     }
 
     var now: UInt64 {

@@ -43,6 +43,7 @@ final class MemberServer {
             member: MemberView(status: replica.status), environment: environment, now: timeline.milliseconds)
         frontEnd = HTTPFrontEnd(
             Endpoints(settings: EndpointSettings(version: Member.build, build: Member.build)), gateway)
+        gateway.add(frontEnd)
     }
 
     var timeline: Timeline { member.timeline }

@@ -45,10 +45,9 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         otherRoute = routes.table.count
         metrics = RequestMetrics(routesCount: otherRoute + 1)
         watches.delegate = self
-        gateway.add(self)
     }
 
-    package var nextDeadline: UInt64 { watches.nextDeadline }
+    package var nextDeadline: UInt64 { watches.isIdle ? .max : watches.nextDeadline }
     package var isWatching: Bool { watches.count > 0 }
     /// Ended watches do not count, since clients can resume them elsewhere.
     package var isBusy: Bool { connections.elements.contains { !$0.isIdle && !$0.hasEndedWatches } }
@@ -150,7 +149,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         if let changes { watches.note(changes) }
     }
 
-    package func advance(_ state: StateMachine) { watches.serve(state) }
+    package func advance(_ state: StateMachine) { if !watches.isIdle { watches.serve(state) } }
 
     package func writeMetrics(to page: inout MetricsText) {
         let names = routes.table.map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]

@@ -59,7 +59,7 @@ package struct GatewayMetrics {
     /// Counts a request that was refused, or put off in a protocol that has no refusal.
     package mutating func countRefusal(_ reason: OverloadReason) { refusals[reason.rawValue] += 1 }
 
-    func write(to page: inout MetricsText) {
+    package func write(to page: inout MetricsText) {
         page.add(.counter, "concord_slow_requests_total", slowRequests, "Requests slower than --slow-request.")
         page.begin(.counter, "concord_overload_refusals_total", "Requests refused or put off by admission control.")
         for (reason, count) in zip(OverloadReason.allCases, refusals) { page.sample(count, [("reason", reason.label)]) }

@@ -38,6 +38,9 @@ package final class WatchHub<Encoder: WatchEncoder> {
         jobs = WatchJobs(gateway)
     }
 
+    /// Whether `serve` has nothing to do until the next `begin`. It is stored because every turn asks.
+    package private(set) var isIdle = true
+
     package var nextDeadline: UInt64 {
         guard count > 0 else { return jobs.hasWork ? 0 : .max }
         return !ready.isEmpty && !gateway.exceedsResponseBytes || jobs.hasWork ? 0 : progress.nextAt
@@ -55,6 +58,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         }
         watchers.insert(watcher, at: channel.slot)
         count += 1
+        isIdle = false
         progress.expect(at: gateway.now + watcher.progressMilliseconds)
         for (stream, start) in zip(watcher.streams, starts) where start.isDiverged { end(stream, .diverged) }
         markReady(watcher)
@@ -110,6 +114,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         if ready.isEmpty || cachingGroups.count > 2 * max(count, groups.count) {
             cachingGroups.removeAll { $0.forgetBatch() || $0.streams.isEmpty }
         }
+        isIdle = count == 0 && jobs.isIdle
     }
 
     private func serveWatchers(_ state: StateMachine) {

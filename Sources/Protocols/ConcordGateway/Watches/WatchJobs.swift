@@ -28,6 +28,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
 
     init(_ gateway: Gateway) { self.gateway = gateway }
 
+    var isIdle: Bool { stateOrders.isEmpty && rounds.isEmpty && !isEncodingStates }
+
     /// Whether `start` would begin a job.
     var hasWork: Bool { mayEncodeStates || mayEncodeEvents }
     private var mayEncodeStates: Bool { !stateOrders.isEmpty && !isEncodingStates }

@@ -29,7 +29,6 @@ final class DNSFrontEnd: FrontEnd {
     init(zone: DNSZone?, _ gateway: Gateway) {
         self.gateway = gateway
         lookups = zone.map(DNSLookups.init)
-        gateway.add(self)
     }
 
     var nextDeadline: UInt64 { lookups?.nextDeadline ?? .max }

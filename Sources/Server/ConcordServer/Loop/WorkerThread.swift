@@ -1,10 +1,11 @@
 internal import ConcordGateway
 internal import ConcordLinux
 
-/// Runs jobs beside the event loop, one at a time and in order.
-final class WorkerThread: Sendable {
+/// Runs jobs beside the event loop, one at a time and in order. Only the event loop may call its methods.
+final class WorkerThread {
     private let waiting: Mailbox<Job>
     private let done: Mailbox<Job>
+    private var unfinishedCount = 0
 
     /// - Parameter isUrgent: whether the thread competes with the event loop on equal terms for a busy processor.
     init(name: String, isUrgent: Bool, waking wakeup: Wakeup) throws(SystemError) {
@@ -21,8 +22,17 @@ final class WorkerThread: Sendable {
         }
     }
 
-    func add(_ jobs: [Job]) { waiting.post(jobs) }
+    func add(_ jobs: [Job]) {
+        unfinishedCount += jobs.count
+        waiting.post(jobs)
+    }
 
-    /// Completes the jobs that have run. Only the event loop may call this.
-    func finishJobs() { for job in done.takeAll() { job.finish() } }
+    /// Completes the jobs that have run.
+    func finishJobs() {
+        guard unfinishedCount > 0 else { return }
+        for job in done.takeAll() {
+            unfinishedCount -= 1
+            job.finish()
+        }
+    }
 }

@@ -17,7 +17,8 @@ struct MetricsPage {
         self.metrics = metrics
         status = replica.status
         gauges = replica.gauges
-        ingress.gateway.writeMetrics(to: &page)
+        for frontEnd in ingress.frontEnds { frontEnd.writeMetrics(to: &page) }
+        ingress.gateway.metrics.write(to: &page)
         addConnections(ingress)
         addLoad(ingress.gateway)
         addRaft(voters: replica.votersCount)

@@ -9,8 +9,8 @@ final class Ingress {
     private(set) var ports: [any Port] = []
     let http: HTTPFrontEnd<Endpoints>
     let auditLog: AuditLog?
-    /// A front end without a port stays idle, and still has its metrics.
-    private var frontEnds: [any FrontEnd] = []
+    /// A front end without a port gets no turns, but still has its metrics.
+    private(set) var frontEnds: [any FrontEnd] = []
     private var adminListener: Listener?
 
     /// - Parameter listener: that of the client port, whose number the member needs before anything else.
@@ -42,6 +42,8 @@ final class Ingress {
             return (opened, "\(address)")
         }
 
+        frontEnds.append(http)
+        gateway.add(http)
         serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax)
 
         let dns = DNSFrontEnd(zone: configuration.dns?.1, gateway)
@@ -50,6 +52,7 @@ final class Ingress {
             let limits = StreamPort.Limits(connectionsMax: ServerLimits.dnsConnectionsMax, evictsIdle: true)
             ports.append(StreamPort("dns", dns, on: opened, limits: limits, gateway, log: log))
             ports.append(try DNSDatagramPort(dns, beside: opened, at: address, kind: .port(ports.count)))
+            gateway.add(dns)
             log.info("dns_listening", [("address", .text(text))])
         }
         frontEnds.append(dns)
@@ -63,6 +66,7 @@ final class Ingress {
         let zooKeeper = ZooKeeperFrontEnd(settings: settings, gateway)
         if let (opened, text) = opened {
             serve("zookeeper", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax)
+            gateway.add(zooKeeper)
             log.info("zookeeper_listening", [("address", .text(text))])
         }
         frontEnds.append(zooKeeper)

@@ -55,14 +55,14 @@ package final class StreamPort: Port {
     }
 
     package var count: Int { links.count }
-    var hasRunnable: Bool { !queues.runnable.isEmpty }
+    var hasRunnable: Bool { queues.runnableCount > 0 }
 
     var descriptorsMax: Int {
         isAdmin ? 0 : limits.connectionsMax + (limits.evictsIdle ? 0 : ServerLimits.reserveConnectionsMax)
     }
 
     var nextDeadline: UInt64 {
-        if hasRunnable || !handshakes.isEmpty || !queues.dirty.isEmpty { return 0 }
+        if hasRunnable || !handshakes.isEmpty || queues.dirtyCount > 0 { return 0 }
         return min(wheel.nextDeadline ?? .max, listener.resumesAt ?? .max)
     }
 
@@ -149,7 +149,7 @@ package final class StreamPort: Port {
     }
 
     package func runWaiting(scratch: borrowing ScratchBuffer, untilNanoseconds end: UInt64) {
-        for position in 0..<queues.runnable.count {
+        for position in 0..<queues.runnableCount {
             guard position == 0 || SystemClock.monotonicNanoseconds() <= end, let channel = queues.takeRunnable() else {
                 return
             }
@@ -167,18 +167,21 @@ package final class StreamPort: Port {
     // MARK: Output
 
     package func flush(scratch: borrowing ScratchBuffer, nanoseconds budget: UInt64?) {
-        guard !queues.dirty.isEmpty else { return }
+        guard queues.dirtyCount > 0 else { return }
         let end = budget.map { SystemClock.monotonicNanoseconds() + $0 } ?? .max
-        while !queues.dirty.isEmpty {
-            let count = min(queues.dirty.count, EventLoop.readyMax)
+        while queues.dirtyCount > 0 {
+            let count = min(queues.dirtyCount, EventLoop.readyMax)
             if let threads {
                 // The loop then finds the output gone, and does the bookkeeping.
-                let writers = queues.dirty.prefix(count).filter { !$0.output.isEmpty && !$0.isReadPaused }
+                let writers = queues.firstDirty(count).filter { !$0.output.isEmpty && !$0.isReadPaused }
                 threads.run(.send, on: writers.compactMap { links[$0.key] }, scratch: scratch, now: gateway.now)
             }
-            for _ in 0..<count {
-                if let channel = queues.takeDirty(), let link = links[channel.key] { flush(link) }
-                if SystemClock.monotonicNanoseconds() > end { return }
+            for position in 1...count {
+                guard let channel = queues.takeDirty(), let link = links[channel.key] else { continue }
+                // A few small sends take too little time to look at the clock.
+                let isTimed = position % 16 == 0 || channel.output.count > OverloadLimits.smallBytes
+                flush(link)
+                if isTimed, SystemClock.monotonicNanoseconds() > end { return }
             }
         }
     }

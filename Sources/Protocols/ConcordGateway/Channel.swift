@@ -74,7 +74,7 @@ package final class Channel {
     unowned let frontEnd: any FrontEnd
     let queues: ChannelQueues
 
-    /// The output that follows `output`. While there is any, `output` holds at least `OverloadLimits.outputBytesMax`.
+    /// The output that follows `output`.
     private var backlog: ArraySlice<ArraySlice<UInt8>> = []
     private var backlogBytes = 0
 
@@ -90,7 +90,7 @@ package final class Channel {
     package var unsentBytes: Int { output.count + backlogBytes }
 
     /// Whether the next response must wait. Otherwise it may be written to `output` directly.
-    package var isFull: Bool { output.count >= OverloadLimits.outputBytesMax }
+    package var isFull: Bool { !backlog.isEmpty || output.count >= OverloadLimits.outputBytesMax }
 
     /// Adds output of any size, also to a full channel. It is copied only as fast as the client reads it.
     package func append(_ bytes: [UInt8]) {
@@ -101,7 +101,7 @@ package final class Channel {
     }
 
     func refillOutput() {
-        while !backlog.isEmpty, !isFull {
+        while !backlog.isEmpty, output.count < OverloadLimits.outputBytesMax {
             let piece = backlog[backlog.startIndex].prefix(OverloadLimits.outputBytesMax)
             output.append(piece)
             backlogBytes -= piece.count

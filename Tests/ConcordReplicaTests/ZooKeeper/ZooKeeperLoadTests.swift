@@ -79,6 +79,21 @@ import Testing
         #expect(packets.first?.body.prefix(4) == [0, 0, 0x10, 0x04])
     }
 
+    /// An I/O thread can send a channel's output in one turn, and the port get to the channel only in the next.
+    @Test func `a reply does not overtake the rest of a large one`() {
+        let client = harness.connect(at: 0)
+        let large = [UInt8](repeating: 1, count: 2 * OverloadLimits.outputBytesMax)
+        client.channel.append(large)
+        var received = client.channel.output.take(client.channel.output.count)
+        client.send(.ping)
+        harness.gateways[0].advance(harness.cluster.members.replicas[0].state)
+        harness.pass(1)
+        received += client.takeOutput()
+        harness.pass(1)
+        let isWhole = received == large
+        #expect(isWhole && client.takePackets().map(\.summary) == ["reply 1"])
+    }
+
     @Test func `thousands of watches fire for one deletion, before any later change or reply`() {
         createChildren(3000)
         let client = harness.connect(at: 0, timeout: 1000)

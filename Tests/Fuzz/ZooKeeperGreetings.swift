@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordModel
 import ConcordState
+import ConcordGateway
 import ConcordZooKeeper
 
 /// Fuzzes the bytes of a new connection to the ZooKeeper port. Only a connect request may change the state, and a

@@ -24,7 +24,10 @@ extension ClusterSimulation {
         if let request = held.filter(member.answered.contains).map(\.rawValue).min() {
             problem("\(member.name) still holds request \(request), which it has answered")
         }
-        for (name, size) in leftovers where size != 0 { problem("\(member.name) still holds \(size) \(name)") }
+        // The result of a job brings changed locks, which the turn that follows it reports.
+        for (name, size) in leftovers where size != 0 && !(name == "changed locks" && member.turnIsScheduled) {
+            problem("\(member.name) still holds \(size) \(name)")
+        }
     }
 
     /// Applies the plan's limit on pending writes. It ends with the faults, because a healed quorum must serve every

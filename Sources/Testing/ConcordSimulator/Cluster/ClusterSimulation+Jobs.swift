@@ -19,9 +19,9 @@ extension ClusterSimulation {
     }
 
     func finish(_ job: ReplicaJob, of member: SimulatedMember) {
-        // A job that lasts while its member falls behind is the only way for a snapshot to overtake one.
-        let isBehind = member.running?.withReplica { $0.appliesEntryInJob && !$0.hasLeader } == true
-        if healing == nil, plan.slowJobsPercent > 0, isBehind {
+        // In seeds with slow jobs, a job outlasts its member's time without a leader.
+        let isLeaderless = member.running?.withReplica { $0.appliesEntryInJob && !$0.hasLeader } == true
+        if healing == nil, plan.slowJobsPercent > 0, isLeaderless {
             return events.schedule(.job(member, process: member.process, job), at: now + 600_000)
         }
         guard let result = job.run() else { return }

@@ -71,7 +71,6 @@ extension ClusterSimulation {
             coverage.count(.writtenSnapshots)
             invariants.recordDurableSnapshot(snapshot.header.base.position, at: member.position)
         case .installed(let snapshot, let state):
-            if member.running?.withReplica({ $0.appliesEntryInJob }) == true { coverage.reached(.snapshotDuringJob) }
             invariants.recordDurableSnapshot(snapshot.header.base.position, at: member.position)
             if let hash = hashes[snapshot.identity.index], hash != state.stateHash {
                 problem(

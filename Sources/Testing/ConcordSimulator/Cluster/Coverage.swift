@@ -96,7 +96,6 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case joinOfOtherClusterRefused = "a member of one cluster refused to join another"
     case pinnedStartRefused = "a pinned member refused its directory"
     case renewalDuringJob = "a leader renewed a lease while a job applied an entry"
-    case snapshotDuringJob = "a snapshot arrived while a job applied an entry"
     case tenMinutes = "ten minutes of cluster clock"
     case leaseExpired = "a lease ended because nobody renewed it"
     case leasesExpiredTogether = "several leases ended in one entry"

@@ -8,6 +8,7 @@ import Testing
     @Test(arguments: 1...4) func `no other test runs beside a system test`(_: Int) async throws {
         #expect(Self.running.add(1, ordering: .relaxed).oldValue == 0)
         defer { Self.running.subtract(1, ordering: .relaxed) }
+        // This tests how the real process schedules its tests: a parallel run would start another case meanwhile.
         try await Task.sleep(for: .milliseconds(20))
     }
 }

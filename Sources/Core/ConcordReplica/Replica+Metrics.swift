@@ -16,7 +16,22 @@ package struct ReplicaGauges: Sendable {
     package var peers: [(name: String, lag: UInt64, silentMilliseconds: UInt64)] = []
 }
 
+/// What a member's health checks have done since it started, for monitoring.
+package struct ProbeMetrics: Equatable, Sendable {
+    /// This member's finished probes, indexed by `CheckStatus.rawValue`.
+    package var results = [UInt64](repeating: 0, count: CheckStatus.allCases.count)
+    /// This member's probes that told nothing about their targets.
+    package var voidResults: UInt64 = 0
+    package var inFlight = 0
+    /// How long the most overdue round has been waiting to start; 0 on a follower.
+    package var delayMilliseconds: UInt64 = 0
+    /// The changes of a probed check's status that this member has proposed as the leader.
+    package var changes: UInt64 = 0
+}
+
 extension Replica {
+    package var probeMetrics: ProbeMetrics { ProbeMetrics() }
+
     package var gauges: ReplicaGauges {
         var gauges = ReplicaGauges(
             writes: writes.count, writeBytes: writes.bytes, reads: reads.count, keepAlives: keepAlives.count,

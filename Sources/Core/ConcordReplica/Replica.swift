@@ -145,6 +145,7 @@ package struct Replica: Sendable {
         case .joins(let cluster): expectedCluster = cluster
         case .snapshot(let result): handle(result)
         case .jobFinished(let result): jobFinished(result)
+        case .probed: break
         case .diskSpace(let isFull): diskSpace(isFull: isFull)
         case .resign: raft?.resign()
         case .stepDown: stepDown()

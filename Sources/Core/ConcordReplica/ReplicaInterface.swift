@@ -177,6 +177,8 @@ package enum ReplicaInput: Sendable {
     case snapshot(SnapshotResult)
     /// The result of one of `ReplicaEffects.jobs`.
     case jobFinished(ReplicaJobResult)
+    /// The result of one of `ReplicaEffects.probes`.
+    case probed(ProbeID, ProbeResult)
     /// Reports whether the disk is too full for the next log segment.
     case diskSpace(isFull: Bool)
     /// Gives up leadership immediately, without choosing a successor.
@@ -248,6 +250,8 @@ package struct ReplicaEffects: Sendable {
     package var snapshotJobs: [SnapshotJob] = []
     /// Work for other threads, in any order. Each result must come back as `jobFinished`.
     package var jobs: [ReplicaJob] = []
+    /// Probes of health checks to start. Each must come back as exactly one `probed`.
+    package var probes: [(id: ProbeID, probe: Probe)] = []
     /// The log up to this index is no longer needed and may be deleted.
     package var releasedLog: LogIndex?
     package var messages: [(to: MemberID, message: PeerMessage)] = []

@@ -27,9 +27,9 @@ let folders = [
     ],
     "Protocols": [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
-        "ConcordZooKeeper",
+        "ConcordZooKeeper", "ConcordHTTP2", "CConcordHTTP2",
     ],
-    "Server": ["ConcordServer", "ConcordLinux", "CConcordLinux", "concordd"],
+    "Server": ["ConcordServer", "ConcordProbe", "ConcordLinux", "CConcordLinux", "concordd"],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
     "Testing": ["ConcordSimulator", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
@@ -104,6 +104,7 @@ let package = Package(
     ],
     targets: [
         cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
+        cModule("CConcordHTTP2", libraries: ["nghttp2"]),
         cModule("CConcordProcess"),
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
@@ -121,12 +122,14 @@ let package = Package(
             ["ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordGateway", ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
+        module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
         module("ConcordDNS", ["ConcordAPI"]),
         module(
             "ConcordZooKeeper",
             ["ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
+        module("ConcordProbe", ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         module(
             "ConcordEndpoints",
             [
@@ -138,7 +141,7 @@ let package = Package(
             [
                 "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup", "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-                "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway",
+                "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
             ]),
         module(
             "ConcordClient",
@@ -162,6 +165,7 @@ let package = Package(
                 .target(name: "ConcordLinux", condition: socketsOnly),
                 .target(name: "ConcordBytes", condition: socketsOnly),
                 .target(name: "ConcordZooKeeper", condition: socketsOnly),
+                .target(name: "ConcordProbe", condition: socketsOnly),
             ]),
         module(
             "ConcordBench",
@@ -211,7 +215,7 @@ let package = Package(
                 "ConcordModel", "ConcordBytes",
             ]),
         tests("ConcordHTTPTests", ["ConcordHTTP", "ConcordBytes"]),
-        tests("ConcordLinuxTests", ["ConcordLinux", "ConcordBytes"]),
+        tests("ConcordLinuxTests", ["ConcordLinux", "ConcordProbe", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         tests(
             "ConcordReplicaTests",
             [

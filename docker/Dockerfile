@@ -8,11 +8,12 @@
 FROM swift:6.3-bookworm AS build
 
 RUN apt-get update -q \
-    && apt-get install -y -q --no-install-recommends libssl-dev ca-certificates \
+    && apt-get install -y -q --no-install-recommends libssl-dev libnghttp2-dev ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
-    # Put OpenSSL's archives in a directory that the linker searches first, so that they are linked statically.
+    # Put the libraries' archives in a directory that the linker searches first, so that they are linked statically.
     && mkdir /static \
-    && ln -s /usr/lib/*-linux-gnu/libcrypto.a /usr/lib/*-linux-gnu/libssl.a /static/
+    && ln -s /usr/lib/*-linux-gnu/libcrypto.a /usr/lib/*-linux-gnu/libssl.a \
+        /usr/lib/*-linux-gnu/libnghttp2.a /static/
 
 WORKDIR /source
 COPY Package.swift ./

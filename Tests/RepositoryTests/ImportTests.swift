@@ -16,6 +16,8 @@ import Testing
         ],
         "ConcordGateway": ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"],
         "ConcordHTTP": ["ConcordBytes"],
+        "ConcordHTTP2": ["CConcordHTTP2", "ConcordBytes"],
+        "ConcordProbe": ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"],
         "ConcordDNS": ["ConcordAPI"],
         "ConcordZooKeeper": [
             "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes",
@@ -29,7 +31,7 @@ import Testing
         "ConcordServer": [
             "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway",
+            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
         ],
         // HTTP, Linux and Bytes are used only with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],
@@ -40,7 +42,7 @@ import Testing
         "ConcordCommandLine": [],
         "ConcordTool": [
             "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
-            "ConcordLinux", "ConcordBytes", "ConcordZooKeeper",
+            "ConcordLinux", "ConcordBytes", "ConcordZooKeeper", "ConcordProbe",
         ],
         "ConcordBench": ["ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"],
         "ConcordSimulator": [
@@ -67,6 +69,7 @@ import Testing
     static let allowedSystemImports: [String: Set<String>] = [
         "ConcordAPI": ["FoundationEssentials"],
         "ConcordLinux": ["Glibc", "Synchronization"],
+        "ConcordProbe": ["Synchronization"],
         "ConcordServer": ["Synchronization"],
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
         "ConcordTestKit": ["Foundation", "Synchronization"],

@@ -6,7 +6,7 @@ import Testing
     static let pure: Set = [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
         "ConcordBackup", "ConcordHTTP", "ConcordEndpoints", "ConcordAPI", "ConcordSimulator", "ConcordChecker",
-        "ConcordDNS", "ConcordZooKeeper", "ConcordGateway",
+        "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2",
     ]
 
     /// Constructs that use clocks, randomness, I/O, the environment, threads or the per-process hash seed.
@@ -21,7 +21,7 @@ import Testing
     /// The one pure file that may have a lock. It only passes a value to another thread, and decides nothing.
     static let handoverFile = "Sources/Core/ConcordReplica/Jobs/Handover.swift"
 
-    static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux"]
+    static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux", "ConcordHTTP2"]
     static let unsafeFiles: Set = [
         // Writes to the terminal, including on platforms without ConcordLinux.
         "Sources/Tool/ConcordCommandLine/Output/StandardStream.swift",

@@ -151,3 +151,8 @@ int64_t concord_receive(int descriptor, void *bytes, size_t count) {
 }
 
 int concord_shutdown_write(int descriptor) { return answer(shutdown(descriptor, SHUT_WR)); }
+
+int concord_reset_on_close(int descriptor) {
+    struct linger linger = {.l_onoff = 1, .l_linger = 0};
+    return answer(setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &linger, sizeof linger));
+}

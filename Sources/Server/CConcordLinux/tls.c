@@ -211,6 +211,12 @@ concord_tls_session *concord_tls_session_new(concord_tls_context *context, int i
     return session;
 }
 
+void concord_tls_skip_verification(concord_tls_session *session) { SSL_set_verify(session->ssl, SSL_VERIFY_NONE, NULL); }
+
+int concord_tls_offer_only_http2(concord_tls_session *session) {
+    return SSL_set_alpn_protos(session->ssl, (const unsigned char *)"\x02h2", 3) == 0 ? 0 : -1;
+}
+
 void concord_tls_session_free(concord_tls_session *session) {
     if (!session) return;
     sessions_count--;
@@ -278,6 +284,6 @@ concord_certificates *concord_tls_verified_chain(concord_tls_session *session) {
 
 const char *concord_tls_session_error(concord_tls_session *session) {
     if (session->control_messages_left < 0) return "too many control messages";
-    long verdict = SSL_get_verify_result(session->ssl);
+    long verdict = SSL_get_verify_mode(session->ssl) == SSL_VERIFY_NONE ? X509_V_OK : SSL_get_verify_result(session->ssl);
     return verdict == X509_V_OK ? concord_tls_error() : X509_verify_cert_error_string(verdict);
 }

@@ -90,11 +90,14 @@ package struct StreamSocket: ~Copyable, Sendable {
     }
 
     /// Reads available bytes into `scratch` and appends them to `queue`.
-    package func receive(into queue: inout ByteQueue, scratch: borrowing ScratchBuffer) -> SocketIOResult {
+    /// - Parameter limit: at least 1. It does not apply with TLS.
+    package func receive(
+        into queue: inout ByteQueue, scratch: borrowing ScratchBuffer, atMost limit: Int = .max
+    ) -> SocketIOResult {
         if let tls { return receive(through: tls, into: &queue, scratch: scratch) }
         // Safe: the kernel writes at most `buffer.count` bytes, and only the bytes written are copied.
         let buffer = unsafe scratch.buffer
-        let result = unsafe concord_receive(descriptor.number, buffer.baseAddress, buffer.count)
+        let result = unsafe concord_receive(descriptor.number, buffer.baseAddress, min(buffer.count, limit))
         if result > 0 {
             unsafe queue.storage.append(contentsOf: UnsafeRawBufferPointer(rebasing: buffer[..<Int(result)]))
         }
@@ -141,6 +144,9 @@ package struct StreamSocket: ~Copyable, Sendable {
         }
         _ = concord_shutdown_write(descriptor.number)
     }
+
+    /// Makes closing the socket reset the connection, which skips TIME_WAIT and discards unsent bytes.
+    package func resetOnClose() { _ = concord_reset_on_close(descriptor.number) }
 
     func transferred(_ result: Int64, zero: SocketIOResult) -> SocketIOResult {
         if result > 0 { return .moved(Int(result)) }

@@ -40,6 +40,36 @@ package struct SocketAddress: Hashable, Sendable {
     /// The bytes of a `sockaddr_in` or `sockaddr_in6`.
     let bytes: [UInt8]
 
+    private init(bytes: [UInt8]) {
+        self.bytes = bytes
+    }
+
+    /// - Parameter ipBytes: 4 or 16 bytes in network order. An IPv4-mapped address becomes the IPv4 address.
+    package init(ipBytes: [UInt8], port: UInt16) {
+        precondition(ipBytes.count == 4 || ipBytes.count == 16, "an IP address has 4 or 16 bytes")
+        let isIPv4 = ipBytes.count == 4 || ipBytes.starts(with: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF])
+        var bytes = [UInt8](repeating: 0, count: isIPv4 ? SocketAddress.ipv4Bytes : SocketAddress.ipv6Bytes)
+        bytes[0] = UInt8(isIPv4 ? SocketAddress.ipv4Family : SocketAddress.ipv6Family)
+        bytes[2] = UInt8(port >> 8)
+        bytes[3] = UInt8(port & 0xFF)
+        bytes.replaceSubrange(isIPv4 ? 4..<8 : 8..<24, with: ipBytes.suffix(isIPv4 ? 4 : 16))
+        self.bytes = bytes
+    }
+
+    /// The 4 or 16 bytes of the IP address, in network order.
+    package var ipBytes: [UInt8] { Array(bytes[isIPv6 ? 8..<24 : 4..<8]) }
+
+    /// Whether a socket can be bound to the IP address. With `ip_nonlocal_bind`, that is true of every address.
+    package func isOfThisMachine() throws(SystemError) -> Bool {
+        do throws(SystemError) {
+            _ = try DatagramSocket(SocketAddress(ipBytes: ipBytes, port: 0), name: "an address")
+            return true
+        } catch {
+            if error.isAddressUnavailable { return false }
+            throw error
+        }
+    }
+
     package var isIPv6: Bool { bytes.count == SocketAddress.ipv6Bytes }
 
     /// Whether the address is in 127.0.0.0/8 or is ::1.
@@ -85,7 +115,8 @@ package struct SocketAddress: Hashable, Sendable {
         }
     }
 
-    // `AF_INET6` and the sizes of `sockaddr_in` and `sockaddr_in6` are fixed by the Linux ABI.
+    // The families and the sizes of `sockaddr_in` and `sockaddr_in6` are fixed by the Linux ABI.
+    private static let ipv4Family: UInt16 = 2
     private static let ipv6Family: UInt16 = 10
     private static let ipv4Bytes = 16
     private static let ipv6Bytes = 28

@@ -28,11 +28,18 @@ package struct SystemError: Error, Hashable, Sendable, CustomStringConvertible {
     package var isLocked: Bool { code == EWOULDBLOCK }
     package var isConnectionRefused: Bool { code == ECONNREFUSED }
     package var isConnectionReset: Bool { code == ECONNRESET }
+    package var isBrokenPipe: Bool { code == EPIPE }
     package var isAddressInUse: Bool { code == EADDRINUSE }
     package var isTimeout: Bool { code == ETIMEDOUT }
     /// Whether the system ran out of descriptors or socket memory, which may be temporary.
     package var isDescriptorShortage: Bool {
         code == EMFILE || code == ENFILE || code == ENOBUFS || code == ENOMEM
+    }
+    /// Whether this machine lacks the address, or, for a connection, a free port.
+    package var isAddressUnavailable: Bool { code == EADDRNOTAVAIL }
+    /// Whether a connection failed for want of something on this machine, which says nothing about the other side.
+    package var isLocalShortage: Bool {
+        isDescriptorShortage || isAddressUnavailable || isAddressInUse || code == EAGAIN
     }
 
     package static func timeout(_ operation: String) -> SystemError {

@@ -58,6 +58,12 @@ package struct ProbeAllowList: Equatable, Sendable {
         ProbeAllowList.addressBytes(host).flatMap { refusal(of: $0, port: port) }
     }
 
+    /// Returns the 4 bytes of the IPv4 address that an IPv6 address stands for, or else the address itself.
+    package static func unwrapped(_ addressBytes: [UInt8]) -> [UInt8] {
+        guard let address = Network(bytes: addressBytes)?.unwrapped, address.isVersion4 else { return addressBytes }
+        return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: address.bits >> $0) }
+    }
+
     package static let memberPortRefusal = "a member's own port is never probed, whatever --probe-allow says"
 
     /// Refuses a port of a member from now on.
@@ -178,7 +184,7 @@ private struct Network: Equatable {
         guard bits << length == 0 else { throw .init(description: "has address bits beyond its prefix length") }
     }
 
-    private var isVersion4: Bool { length >= 96 && bits >> 32 == 0xFFFF }
+    var isVersion4: Bool { length >= 96 && bits >> 32 == 0xFFFF }
 
     /// An IPv6 network contains no IPv4 address, even if it is `::/0`.
     func contains(_ other: Network) -> Bool {

@@ -51,6 +51,9 @@ enum { CONCORD_TLS_FAILED = -1, CONCORD_TLS_CLOSED = -2 };
 
 // Unless `host` is empty, the server's certificate must be valid for that name or IP address.
 concord_tls_session *concord_tls_session_new(concord_tls_context *context, int is_server, const char *host);
+// These two change a client's session before its handshake.
+void concord_tls_skip_verification(concord_tls_session *session);
+int concord_tls_offer_only_http2(concord_tls_session *session);
 void concord_tls_session_free(concord_tls_session *session);
 // Lends received bytes to the session, until a handshake or read call returns 0 or less. The session fails if they
 // cause more than `control_messages_max` handshake messages and alerts.

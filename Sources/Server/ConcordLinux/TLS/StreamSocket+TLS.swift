@@ -11,8 +11,10 @@ extension StreamSocket {
     package var isHandshaking: Bool { tls?.stage == .handshaking }
 
     /// Starts the client's side of a handshake on a connected socket.
-    package mutating func startTLS(_ context: TLSContext, host: String?) throws(SystemError) {
-        let session = TLSSession(connecting: context, host: host)
+    package mutating func startTLS(
+        _ context: TLSContext, host: String?, options: TLSSession.ClientOptions = .init()
+    ) throws(SystemError) {
+        let session = TLSSession(connecting: context, host: host, options: options)
         tls = session
         if let code = sendControlMessages(of: session) { throw error(code, in: "send") }
     }

@@ -29,6 +29,15 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
         case failed
     }
 
+    package struct ClientOptions: Sendable {
+        /// Whether the server's certificate is checked.
+        package var verifies = true
+        /// Whether ALPN offers `h2` instead of HTTP/1.1.
+        package var offersOnlyHTTP2 = false
+
+        package init() {}
+    }
+
     package private(set) var stage = Stage.handshaking
     package private(set) var failure: TLSFailure?
     /// Set when the handshake completes, if the other side has presented a certificate.
@@ -54,7 +63,7 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
     /// Starts a handshake, whose first message is then in the output.
     /// - Parameter host: the name or IP address that the server's certificate must cover. Members pass `nil` and check
     ///   `peer` instead.
-    package init(connecting context: TLSContext, host: String?) {
+    package init(connecting context: TLSContext, host: String?, options: ClientOptions = ClientOptions()) {
         self.context = context
         allowsPlaintext = false
         // Certificates have their names without the dot that ends an absolute one.
@@ -65,6 +74,11 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
             return
         }
         guard start(isServer: false, host: name ?? "") else { return }
+        if !options.verifies { unsafe concord_tls_skip_verification(handle) }
+        if options.offersOnlyHTTP2, unsafe concord_tls_offer_only_http2(handle) < 0 {
+            fail(.rejected(OpenSSL.lastError))
+            return
+        }
         unsafe concord_tls_lend_input(handle, nil, 0, TLSLimits.controlMessagesMax)
         continueHandshake()
     }

@@ -1,0 +1,37 @@
+#pragma once
+
+// An HTTP/2 connection of libnghttp2, on memory only. This header hides that library's, so no importer needs them.
+
+#include <stddef.h>
+#include <stdint.h>
+
+typedef struct concord_http2 concord_http2;
+
+enum { CONCORD_HTTP2_HEADER, CONCORD_HTTP2_DATA, CONCORD_HTTP2_END, CONCORD_HTTP2_CLOSED };
+
+// The pointers are valid only during the call. A header has both; data has only `value`.
+typedef struct {
+    int kind;
+    int32_t stream;
+    uint32_t error_code;
+    const uint8_t *name, *value;
+    size_t name_count, value_count;
+} concord_http2_event;
+
+// Returns 0, or anything else to fail the connection.
+typedef int (*concord_http2_handler)(void *context, const concord_http2_event *event);
+// Fills `bytes` with the next part of a stream's body, and returns its length.
+typedef size_t (*concord_http2_source)(void *context, int32_t stream, uint8_t *bytes, size_t capacity, int *is_last);
+
+// Returns NULL if memory is short. The preface and the settings are the first output.
+concord_http2 *concord_http2_client_new(concord_http2_handler handler, concord_http2_source source, void *context);
+void concord_http2_free(concord_http2 *session);
+// `text` holds the name and the value of each header in turn, and `lengths` their lengths. Returns the stream, or a
+// negative number.
+int32_t concord_http2_request(concord_http2 *session, const uint8_t *text, const size_t *lengths, size_t headers_count);
+// Returns 0, or a negative number if the connection has failed.
+int concord_http2_receive(concord_http2 *session, const uint8_t *bytes, size_t count);
+// Returns the length of the next output, which is valid until the next call; 0 if there is none, or a negative number.
+int64_t concord_http2_output(concord_http2 *session, const uint8_t **bytes);
+// Whether the connection has ended, by GOAWAY from either side.
+int concord_http2_is_finished(concord_http2 *session);

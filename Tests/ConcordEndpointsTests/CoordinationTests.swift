@@ -23,6 +23,7 @@ extension EndpointFixture {
         case .pathGuard: return .pathGuard(lock: key("/x"))
         case .instances: return .instances([])
         case .services: return .services([ServiceView(name: Array("web".utf8), instancesCount: 2)])
+        case .serviceChanges: return .serviceChanges([])
         case .registry:
             func instance(_ id: String, _ document: String, isDraining: Bool = false) -> RegisteredInstance {
                 RegisteredInstance(

@@ -102,7 +102,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         return .answer(.history(HistoryPage(events: [], oldestRevision: Revision(1), next: nil)))
     case .write(.pathGuard, _, _): return applied(OperationResult(status: .guardChanged, key: .root, node: nil))
     case .write(.service(let service), _, _):
-        let node = ApiFixture.node(service.instance.key)
+        let node = ApiFixture.node(service.instance?.key ?? .root)
         return applied(OperationResult(status: .created, key: node.key, node: node))
     case .read(.coordination(let query), _, _): return .answer(.coordination(answer(query)))
     case .keepAlive(let keepAlive):
@@ -144,6 +144,7 @@ private func answer(_ query: CoordinationQuery) -> CoordinationAnswer {
     case .pathGuard(let key): return .pathGuard(lock: key)
     case .instances: return .instances([instance])
     case .services: return .services([ServiceView(name: [0x73], instancesCount: 1)])
+    case .serviceChanges: return .serviceChanges([])
     case .registry: return .registry([RegisteredInstance(service: [0x73], instance: instance)])
     }
 }

@@ -35,7 +35,7 @@ extension Replica {
         sizes.append(("settled lock claims", state.takeSettledClaims().count))
         if backlog.isEmpty { sizes.append(("bytes of applied entries", backlog.bytes)) }
         if raft?.raftStatus.role == .leader, leaseExpiry.isTracking(in: raftTerm), appliedIndex == lastIndex,
-            state.leasesCount == 0
+            state.leasesCount == 0, state.hiddenLeasesCount == 0
         {
             sizes += leaseExpiry.leftovers
         }

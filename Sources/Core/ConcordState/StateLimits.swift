@@ -30,6 +30,8 @@ package enum StateLimits {
     package static let labelSpellingsMax = 8
     /// The maximum number of instances of all services, so that one query can list them (`stepsPerAnswerMax`).
     package static let instancesMax: UInt64 = 20_000
+    /// The events that one query of a service's changes reads: four for each change of the largest page.
+    package static let eventsPerServiceChangesMax = 4000
     package static let waitersPerLockMax: UInt64 = 10_000
     /// The maximum number of guards, bounded because a recursive delete checks every guard below its path.
     package static let guardsMax: UInt64 = 10_000

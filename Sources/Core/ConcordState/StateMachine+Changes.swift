@@ -50,6 +50,7 @@ extension StateMachine {
             }
             return revision.rawValue + 1 < tree.history.floor
         case .children, .subtree:
+            if panicMayHaveChanged(subject, since: revision) { return true }
             guard revision.rawValue + 1 >= tree.history.floor else { return true }
             var number = tree.history.firstNumber(after: revision.rawValue)
             var scannedCount = 0
@@ -124,9 +125,11 @@ extension StateMachine {
         return found
     }
 
-    /// Returns the subjects that changed after `revision`, or `nil` if the events are too many or compacted.
+    /// Returns the subjects that changed after `revision`, or `nil` if the events are too many or compacted, or if a
+    /// setting may have changed the lists of services.
     package func subjectsChanged(since revision: Revision) -> Set<WatchSubject>? {
         guard revision.rawValue + 1 >= tree.history.floor else { return nil }
+        guard tree.services.endangered.count == 0 || tree.services.panicSettingRevision <= revision else { return nil }
         var subjects: Set<WatchSubject> = []
         var number = tree.history.firstNumber(after: revision.rawValue)
         guard tree.history.next - number <= UInt64(StateMachine.scannedEventsMax) else { return nil }

@@ -1,7 +1,7 @@
 import ConcordBytes
 import ConcordModel
 
-// Applies commands for leases, locks, guards and service instances.
+// Applies commands for leases, locks and guards.
 
 extension StateMachine {
     /// The bytes counted towards `stateBytesMax`.
@@ -51,6 +51,7 @@ extension StateMachine {
         case .expire(let leases):
             let living = leases.filter { tree.leases.record($0) != nil }
             endLeases(living, .leaseExpired, wallMilliseconds: wallMilliseconds)
+            expireChecks(of: leases, wallMilliseconds: wallMilliseconds)
             return outcome(.leaseEnded, number: UInt64(living.count))
         case .evict(let lease, let ttlMilliseconds):
             try requireLease(lease)
@@ -130,56 +131,5 @@ extension StateMachine {
     func outcome(_ status: OperationResult.Status, number: UInt64?) -> Outcome {
         let result = OperationResult(status: status, key: .root, node: nil, number: number.map { Int64(clamping: $0) })
         return Outcome(revision: revision, verdict: .applied([result]))
-    }
-}
-
-// MARK: - Services
-
-extension Tree {
-    /// The number of instances of all services.
-    var instancesCount: UInt64 {
-        let (lower, upper) = Tree.range(below: Key(Array(ServiceInstanceKey.root.dropLast())))
-        return nodes.count(from: lower, before: upper)
-    }
-
-    /// Applies a service operation. An instance is stored as a node whose value is a draining flag byte and the
-    /// document.
-    mutating func perform(
-        _ operation: ServiceOperation, _ settings: ReplicatedSettings, _ change: ChangeContext
-    ) throws(RefusalError) -> NodeWriteResult {
-        guard operation.instance.isWellFormed else { throw RefusalError(.invalidRequest) }
-        let key = operation.instance.key
-        let present = nodes.record(key.bytes)?.body
-        switch operation {
-        case .register(_, let lease, let document):
-            guard present != nil || instancesCount < StateLimits.instancesMax else {
-                throw RefusalError(.limitExceeded, number: StateLimits.instancesMax)
-            }
-            let isDraining = present?.lease == lease && present?.value?.first == 1
-            var result = try put(
-                PutOperation(
-                    key: key, value: [isDraining ? 1 : 0] + document, needsParent: false, owner: .lease(lease)),
-                settings, change)
-            result.number = isDraining ? 1 : 0
-            return result
-        case .setDraining(_, let lease, let isDraining):
-            let document = try value(of: present, ownedBy: lease).dropFirst()
-            return try put(
-                PutOperation(
-                    key: key, value: [isDraining ? 1 : 0] + document, needsParent: false, owner: .lease(lease)),
-                settings, change)
-        case .deregister(_, let lease):
-            _ = try value(of: present, ownedBy: lease)
-            return NodeWriteResult(status: .deleted, node: remove(key, change), number: 1)
-        }
-    }
-
-    /// Returns an instance's value if `lease` owns it, so that a replaced process cannot modify its successor's entry.
-    private func value(of instance: Body?, ownedBy lease: LeaseID) throws(RefusalError) -> [UInt8] {
-        guard let instance, let value = instance.value else { throw RefusalError(.notFound) }
-        guard instance.lease == lease else {
-            throw RefusalError(.ownedByNewerLease, number: instance.lease?.rawValue)
-        }
-        return value
     }
 }

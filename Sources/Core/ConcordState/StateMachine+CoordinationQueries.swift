@@ -11,7 +11,7 @@ extension StateMachine {
     ) throws(StepBudgetExceeded) -> CoordinationAnswer {
         switch query {
         case .lease(let lease):
-            guard let view = leaseView(lease, withOwned: true) else {
+            guard !lease.isHidden, let view = leaseView(lease, withOwned: true) else {
                 return lease.rawValue <= revision.rawValue ? .leaseExpired : .leaseNotFound
             }
             return .lease(view)
@@ -32,18 +32,20 @@ extension StateMachine {
             let prefix = ServiceInstanceKey.prefix(of: service)
             return .instances(try instances(below: prefix, &budget).map { $0.instance })
         case .services: return .services(try services(&budget))
-        case .registry:
-            return .registry(
-                try instances(below: ServiceInstanceKey.root, &budget).map {
-                    RegisteredInstance(service: $0.service, instance: $0.instance)
-                })
+        case .registry: return .registry(try instances(below: ServiceInstanceKey.root, &budget))
+        case .serviceChanges(let service, let limit):
+            return .serviceChanges(try changes(ofService: service, limit: limit, &budget))
         }
     }
 
     // MARK: Leases
 
-    /// Returns a lease's details, or `nil` if the lease does not exist.
+    /// Returns a lease's details, or `nil` if the lease does not exist. The lease may be a hidden one.
     package func leaseView(_ lease: LeaseID, withOwned: Bool = false) -> LeaseView? {
+        if let hidden = tree.services.hiddenLease(lease) {
+            return LeaseView(
+                id: lease, ttlMilliseconds: hidden.position, isRenewable: true, changeRevision: .zero, ownedCount: 1)
+        }
         guard let record = tree.leases.record(lease) else { return nil }
         var view = leaseView(record)
         if withOwned {
@@ -65,7 +67,7 @@ extension StateMachine {
 
     package var leasesCount: UInt64 { tree.leases.records.count }
 
-    /// The TTLs of all leases, from which a new leader initializes its deadlines.
+    /// The TTLs of all leases that clients were granted.
     package var leaseTTLs: [(lease: LeaseID, ttlMilliseconds: UInt64)] {
         var found: [(lease: LeaseID, ttlMilliseconds: UInt64)] = []
         found.reserveCapacity(Int(leasesCount))
@@ -125,41 +127,6 @@ extension StateMachine {
 
     /// The earliest lock wait deadline on the cluster clock; `nil` if there are no waiters.
     package var nextWaitDeadline: UInt64? { locks.nextDeadline }
-
-    // MARK: Services
-
-    private func instances(
-        below prefix: [UInt8], _ budget: inout StepBudget
-    ) throws(StepBudgetExceeded) -> [(service: [UInt8], instance: ServiceInstanceView)] {
-        var found: [(service: [UInt8], instance: ServiceInstanceView)] = []
-        var cursor = tree.nodes.seek(prefix)
-        while let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: prefix) {
-            try budget.spend(StateLimits.stepsPerNode)
-            tree.nodes.advance(&cursor)
-            guard let value = record.body.value, let lease = record.body.lease else { continue }
-            let names = record.body.key.bytes[ServiceInstanceKey.root.count...].split(separator: Key.separator)
-            // A restored image may contain keys here that are not valid instance keys.
-            guard names.count == 2 else { continue }
-            let instance = ServiceInstanceView(
-                id: Array(names[1]), document: Array(value.dropFirst()), isDraining: value.first == 1, lease: lease,
-                revision: Revision(record.modifyRevision))
-            found.append((Array(names[0]), instance))
-        }
-        return found
-    }
-
-    private func services(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [ServiceView] {
-        var found: [ServiceView] = []
-        var cursor = tree.nodes.seek(ServiceInstanceKey.root)
-        while let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: ServiceInstanceKey.root) {
-            try budget.spend(StateLimits.stepsPerNode)
-            tree.nodes.advance(&cursor)
-            let name = record.body.key.bytes[ServiceInstanceKey.root.count...].prefix { $0 != Key.separator }
-            if found.last?.name != Array(name) { found.append(ServiceView(name: Array(name), instancesCount: 0)) }
-            if record.body.value?.first != 1 { found[found.count - 1].instancesCount += 1 }
-        }
-        return found
-    }
 }
 
 package enum LockClaimStatus: Equatable, Sendable {

@@ -40,6 +40,7 @@ package struct StateMachine: Sendable {
         (featureLevel, epoch, clock) = (globals.featureLevel, Epoch(globals.epoch), globals.clock)
         revision = Revision(globals.revision)
         locks.lastFreed = globals.revision
+        tree.services.panicSettingRevision = revision
         tree.history.restore(floor: globals.floor)
         membership = globals.membership
     }
@@ -200,7 +201,7 @@ extension StateMachine {
             case .increment(let increment): done = try tree.increment(increment, settings, change)
             case .delete(let delete): done = try tree.delete(delete, settings, change)
             case .changeSettings(let values):
-                try settings.change(values)
+                try changeSettings(values)
                 return .outcome(settingsChanged)
             case .raiseFeatureLevel(let level):
                 guard level >= featureLevel else {
@@ -226,7 +227,7 @@ extension StateMachine {
             case .expireNodes:
                 let count = removeNodes(dueAt: clock, wallMilliseconds: command.wallMilliseconds)
                 return .outcome(outcome(.nodesExpired, number: count))
-            case .service(let service): done = try tree.perform(service, settings, change)
+            case .service(let service): return .outcome(try perform(service, wallMilliseconds: change.wallMilliseconds))
             }
             revision = Revision(change.revision)
             return .nodeWrite(done)

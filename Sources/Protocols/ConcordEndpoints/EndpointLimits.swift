@@ -28,6 +28,8 @@ package enum EndpointLimits {
         paths: [Resource.transaction.template, Resource.nodeImport.template], bytesMax: ParsedTransaction.bytesMax)
     /// Proxies reject a weight of 0 and sum weights in 32 bits.
     static let instanceWeights: ClosedRange<UInt64> = 1...1_000_000
+    /// The number of changes that `?changes` returns without a `limit`.
+    static let serviceChangesDefault = 100
     /// The most nodes that `?recursive&batch` deletes per revision. This equals the default limit for one command.
     package static let batchNodesMax: UInt32 = 10_000
     /// The width of a sequential node's suffix, enough for any 64-bit number.

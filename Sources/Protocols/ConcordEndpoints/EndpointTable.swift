@@ -28,6 +28,7 @@ enum Resource: UInt8, Sendable {
     case service
     case instance
     case draining
+    case check
     case identity, accessInit, roles, role, tokens, token, rotation
     case transaction
     case nodeImport
@@ -62,6 +63,7 @@ enum Resource: UInt8, Sendable {
         case .service: "/v1/services/{name}"
         case .instance: "/v1/services/{name}/{instance}"
         case .draining: "/v1/services/{name}/{instance}/drain"
+        case .check: "/v1/services/{name}/{instance}/checks/{check}"
         case .identity: "/v1/auth/whoami"
         case .accessInit: "/v1/auth/init"
         case .roles: "/v1/auth/roles"
@@ -117,6 +119,7 @@ enum Resource: UInt8, Sendable {
             case 1: self = .service
             case 2: self = .instance
             case 3 where names.last?.equals("drain") == true: self = .draining
+            case 4 where names.dropLast().last?.equals("checks") == true: self = .check
             default: return nil
             }
         } else {
@@ -167,6 +170,7 @@ enum Action: UInt8, Sendable {
     case register
     case drain
     case deregister
+    case report
     case readService
     case listServices
     case watch
@@ -180,7 +184,7 @@ enum Action: UInt8, Sendable {
         case .readAccess, .removeAccess: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
-            .importNodes:
+            .importNodes, .report:
             true
         case .readNode, .deleteNode, .readCluster, .cancelMemberChange, .readSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .evictLease,
@@ -264,9 +268,13 @@ struct Endpoint: Sendable {
         Endpoint(.put, .instance, .register, .inState(.services, .write), [.timeout]),
         Endpoint(.delete, .instance, .deregister, .inState(.services, .write), [.lease, .timeout]),
         Endpoint(.put, .draining, .drain, .inState(.services, .write), [.lease, .timeout]),
+        Endpoint(.put, .check, .report, .inState(.services, .write), [.lease, .timeout]),
         Endpoint(
             .get, .service, .readService, .inState(.services, .read),
-            [.tag, .zone, .draining, .wait, .after, .watch, .progress, .consistency, .minRevision, .timeout]),
+            [
+                .tag, .zone, .draining, .all, .changes, .limit, .wait, .after, .watch, .progress, .consistency,
+                .minRevision, .timeout,
+            ]),
         Endpoint(.get, .services, .listServices, .inState(.services, .read), [.format, .consistency, .timeout]),
         Endpoint(
             .get, .watch, .watch, .inState(.kv, .read),

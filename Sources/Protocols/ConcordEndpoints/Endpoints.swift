@@ -82,7 +82,7 @@ package struct Endpoints: Sendable {
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
             .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
-            .listServices, .watch, .watchMany:
+            .report, .listServices, .watch, .watchMany:
             return try coordinate(endpoint.action, request, parameters)
         }
     }

@@ -43,7 +43,7 @@ extension Operation {
         case 32...34, 54: self = .lease(try LeaseOperation(kind: kind, decoding: &reader))
         case 35...37: self = .lock(try LockOperation(kind: kind, decoding: &reader))
         case 38...39: self = .pathGuard(try GuardOperation(kind: kind, decoding: &reader))
-        case 40...42: self = .service(try ServiceOperation(kind: kind, decoding: &reader))
+        case 40...42, 55...57: self = .service(try ServiceOperation(kind: kind, decoding: &reader))
         case 43: self = .transaction(try Transaction(decoding: &reader))
         case 44...47: self = .topic(try TopicOperation(kind: kind, decoding: &reader))
         case 48:

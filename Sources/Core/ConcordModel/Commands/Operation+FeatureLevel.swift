@@ -11,6 +11,9 @@ extension Operation {
         case .memberInfo: 2
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
+        case .service(.registerWithHealth), .service(.report), .service(.changeHealth),
+            .service(.setDraining(_, nil, _)), .service(.deregister(_, nil)):
+            HealthLimits.featureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper: 3
         }
     }
@@ -26,7 +29,7 @@ extension Operation {
     package var isLeaderOnly: Bool {
         switch self {
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire),
-            .expireNodes:
+            .expireNodes, .service(.changeHealth):
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
             .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper:
@@ -39,7 +42,9 @@ extension Operation {
         switch self {
         case .delete(let delete): delete.recursive
         case .transaction(let transaction): transaction.stepsCount > 1 || transaction.containsWrite(where: \.isBulk)
-        case .lease(.expire), .lease(.revoke), .lease(.evict), .expireNodes, .zooKeeper(.closeSession): true
+        case .lease(.expire), .lease(.revoke), .lease(.evict), .expireNodes, .zooKeeper(.closeSession),
+            .service(.changeHealth):
+            true
         case .zooKeeper(let operation): operation.stepsCount > 1
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
             .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access:
@@ -63,7 +68,7 @@ extension Operation {
         case .transaction(let transaction): transaction.containsWrite(where: \.needsDiskSpace)
         case .zooKeeper(let operation): operation.needsDiskSpace
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard(.set),
-            .service(.register), .topic(.publish):
+            .service(.register), .service(.registerWithHealth), .topic(.publish):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
             .lock, .pathGuard, .service, .topic, .access, .expireNodes:

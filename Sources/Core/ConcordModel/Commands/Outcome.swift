@@ -49,6 +49,8 @@ package struct OperationResult: Equatable, Sendable {
         case nodesImported = 28
         /// `number` is the count of nodes.
         case nodesExpired = 29
+        /// `number` is the count of reports or health changes that took a revision.
+        case healthChanged = 30
     }
 
     package var status: Status
@@ -133,6 +135,8 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case messageTooLarge = 35
     /// The session has been resumed on another connection.
     case sessionMoved = 36
+    /// A service operation does not fit the instance or exceeds a limit; `number` is the `ServiceRule`.
+    case serviceRule = 37
     /// The caller has no valid token. This outcome and the next are not stored under the client's idempotency token.
     case unauthenticated = 43
     case forbidden = 44

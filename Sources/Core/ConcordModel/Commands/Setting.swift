@@ -16,6 +16,7 @@ package enum Setting: UInt16, CaseIterable, Sendable {
     case clientKeptMilliseconds = 13
     case clientOpenMax = 14
     case leaseTTLMillisecondsMin = 15
+    case servicePanicPercent = 16
 
     /// The name in `PUT /v1/cluster/settings`; the unit comes last.
     package var name: String {
@@ -35,6 +36,7 @@ package enum Setting: UInt16, CaseIterable, Sendable {
         case .clientKeptMilliseconds: "client_kept_ms"
         case .clientOpenMax: "client_open_max"
         case .leaseTTLMillisecondsMin: "lease_ttl_min_ms"
+        case .servicePanicPercent: "service_panic_percent"
         }
     }
 
@@ -56,6 +58,7 @@ package enum Setting: UInt16, CaseIterable, Sendable {
         case .clientKeptMilliseconds: 600_000
         case .clientOpenMax: 1024
         case .leaseTTLMillisecondsMin: 1000
+        case .servicePanicPercent: 1
         }
     }
 
@@ -75,6 +78,7 @@ package enum Setting: UInt16, CaseIterable, Sendable {
         case .idempotencyKeptMilliseconds, .clientKeptMilliseconds: 1...86_400_000
         case .clientOpenMax: 1...65_536
         case .leaseTTLMillisecondsMin: 100...ModelLimits.leaseTTLMillisecondsMax
+        case .servicePanicPercent: 0...100
         }
     }
 
@@ -87,6 +91,7 @@ package enum Setting: UInt16, CaseIterable, Sendable {
             .idempotencyKeptMilliseconds, .clientKeptMilliseconds, .clientOpenMax:
             1
         case .leaseTTLMillisecondsMin: 3
+        case .servicePanicPercent: HealthLimits.featureLevel
         }
     }
 }
@@ -99,7 +104,7 @@ extension Setting {
         case .idempotencyKeptMilliseconds, .clientKeptMilliseconds: defaultValue...range.upperBound
         case .valueBytesMax, .keyBytesMax, .keyLevelsMax, .nodesChangedMax, .stateBytesMax, .stateNodesMax,
             .historyBytesMax, .historyRevisionsMax, .clientsMax, .idempotencyKeysMax, .idempotencyBytesMax,
-            .clientOpenMax, .leaseTTLMillisecondsMin:
+            .clientOpenMax, .leaseTTLMillisecondsMin, .servicePanicPercent:
             range
         }
     }

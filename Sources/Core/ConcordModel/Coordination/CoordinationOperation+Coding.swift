@@ -1,6 +1,6 @@
 import ConcordBytes
 
-// The log encoding of lease, lock, guard and service operations; see docs/formats.md for the byte layout. As with tree
+// The log encoding of lease, lock and guard operations; see docs/formats.md for the byte layout. As with tree
 // operations, each body starts with 16 flag bits.
 
 extension LeaseOperation {
@@ -132,42 +132,6 @@ extension GuardOperation {
         _ = try Operation.readFlags(&reader, known: 0)
         let path = try reader.readKey()
         self = kind == 38 ? .set(path, lock: try reader.readKey()) : .remove(path)
-    }
-}
-
-extension ServiceOperation {
-    var kindByte: UInt8 {
-        switch self {
-        case .register: 40
-        case .setDraining: 41
-        case .deregister: 42
-        }
-    }
-
-    func encodeBody(into writer: inout ByteWriter) {
-        var flags: UInt16 = 0
-        if case .setDraining(_, _, true) = self { flags = 1 }
-        writer.write(flags)
-        writer.write(key: Key(instance.service))
-        writer.write(key: Key(instance.id))
-        switch self {
-        case .register(_, let lease, let document):
-            writer.write(lease.rawValue)
-            writer.write(value: document)
-        case .setDraining(_, let lease, _), .deregister(_, let lease): writer.write(lease.rawValue)
-        }
-    }
-
-    init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 41 ? 1 : 0)
-        let instance = ServiceInstanceKey(service: try reader.readKey().bytes, id: try reader.readKey().bytes)
-        let lease = LeaseID(try reader.readUInt64())
-        switch kind {
-        case 40: self = .register(instance, lease, document: try reader.readBytes(limit: ModelLimits.valueBytesMax))
-        case 41: self = .setDraining(instance, lease, flags & 1 != 0)
-        case 42: self = .deregister(instance, lease)
-        default: throw .invalid
-        }
     }
 }
 

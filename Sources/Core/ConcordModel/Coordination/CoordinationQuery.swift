@@ -7,11 +7,13 @@ package enum CoordinationQuery: Equatable, Sendable {
     /// Lists the locks at and below a path, sorted by path.
     case locks(Key, after: Key?, limit: Int)
     case pathGuard(Key)
-    /// All instances of a service, including draining ones.
+    /// All instances of a service, including those that are not listed.
     case instances(service: [UInt8])
     case services
     /// All instances of all services.
     case registry
+    /// The latest changes to a service's instances, as far as the history reaches.
+    case serviceChanges(service: [UInt8], limit: Int)
 }
 
 package enum CoordinationAnswer: Equatable, Sendable {
@@ -29,6 +31,8 @@ package enum CoordinationAnswer: Equatable, Sendable {
     case services([ServiceView])
     /// Sorted by service name.
     case registry([RegisteredInstance])
+    /// Newest first.
+    case serviceChanges([InstanceChange])
 }
 
 package struct LeaseView: Equatable, Sendable {
@@ -97,43 +101,5 @@ package struct LockView: Equatable, Sendable {
         self.queue = queue
         self.waitersCount = waitersCount
         self.changeRevision = changeRevision
-    }
-}
-
-package struct ServiceInstanceView: Equatable, Sendable {
-    package var id: [UInt8]
-    package var document: [UInt8]
-    package var isDraining: Bool
-    package var lease: LeaseID
-    package var revision: Revision
-
-    package init(id: [UInt8], document: [UInt8], isDraining: Bool, lease: LeaseID, revision: Revision) {
-        self.id = id
-        self.document = document
-        self.isDraining = isDraining
-        self.lease = lease
-        self.revision = revision
-    }
-}
-
-/// An instance with its service.
-package struct RegisteredInstance: Equatable, Sendable {
-    package var service: [UInt8]
-    package var instance: ServiceInstanceView
-
-    package init(service: [UInt8], instance: ServiceInstanceView) {
-        self.service = service
-        self.instance = instance
-    }
-}
-
-package struct ServiceView: Equatable, Sendable {
-    package var name: [UInt8]
-    /// The number of instances that are not draining.
-    package var instancesCount: Int
-
-    package init(name: [UInt8], instancesCount: Int) {
-        self.name = name
-        self.instancesCount = instancesCount
     }
 }

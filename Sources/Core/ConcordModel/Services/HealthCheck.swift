@@ -18,6 +18,27 @@ package struct CheckDefinition: Hashable, Sendable {
         self.source = source
         self.initialStatus = initialStatus
     }
+
+    package var probe: Probe? { if case .probed(let probe, _) = source { probe } else { nil } }
+
+    package var isProbed: Bool { if case .probed = source { true } else { false } }
+
+    package var ttlMilliseconds: UInt64? { if case .reported(let ttl) = source { ttl } else { nil } }
+
+    package var isWellFormed: Bool {
+        guard CheckDefinition.isName(name), initialStatus != .unreachable else { return false }
+        guard case .probed(let probe, let schedule) = source else {
+            return ttlMilliseconds.map(HealthLimits.ttlMilliseconds.contains) ?? true
+        }
+        return probe.isWellFormed && HealthLimits.intervalMilliseconds.contains(schedule.intervalMilliseconds)
+            && HealthLimits.rounds.contains(schedule.fall) && HealthLimits.rounds.contains(schedule.rise)
+    }
+
+    /// A name is a segment of a URL that needs no escaping.
+    package static func isName(_ name: String) -> Bool {
+        (1...HealthLimits.checkNameBytesMax).contains(name.utf8.count) && name.utf8.first != UInt8(ascii: ".")
+            && name.utf8.allSatisfy { $0.isLetterOrDigit || "-_.:".utf8.contains($0) }
+    }
 }
 
 /// How often a check is probed, and how many rounds in a row change its status.
@@ -48,6 +69,10 @@ package struct HealthCheck: Equatable, Sendable {
     package var hasResult = false
     /// When the status last changed, on the cluster clock.
     package var changedAt: UInt64
+    /// The same moment in milliseconds since 1970, for display only.
+    package var changedWallMilliseconds: UInt64 = 0
+    /// Set exactly if `needsHiddenLease`. Every change of status replaces it, so renewing it confirms the status.
+    package var hiddenLease: LeaseID?
 
     package init(definition: CheckDefinition, definedAt: Revision, changedAt: UInt64) {
         self.definition = definition
@@ -55,6 +80,28 @@ package struct HealthCheck: Equatable, Sendable {
         status = definition.initialStatus
         self.changedAt = changedAt
     }
+
+    /// A `failing` check needs none, because expiry would not change it.
+    package var needsHiddenLease: Bool { definition.ttlMilliseconds != nil && status.isGood }
+
+    package static let expiredReason = "no report arrived within the ttl"
+
+    /// Cuts a reason to `HealthLimits.reasonBytesMax` at the boundary of a Unicode scalar.
+    package static func shortened(_ reason: String) -> String {
+        guard reason.utf8.count > HealthLimits.reasonBytesMax else { return reason }
+        let bytes = Array(reason.utf8.prefix(HealthLimits.reasonBytesMax + 1))
+        return String(decoding: bytes[..<(bytes.lastIndex { $0 & 0xC0 != 0x80 } ?? 0)], as: UTF8.self)
+    }
+}
+
+extension LeaseID {
+    /// Creates the id of the hidden lease that a revision grants to the check at `position`. It lies above every
+    /// revision, and only the check records it, so no operation on leases finds it.
+    package init(hiddenAt revision: Revision, position: Int) {
+        self.init(1 << 63 | (revision.rawValue << 3 | UInt64(position)) & (1 << 62 - 1))
+    }
+
+    package var isHidden: Bool { rawValue >> 62 == 2 }
 }
 
 /// The health of a service instance.
@@ -67,6 +114,18 @@ package struct InstanceHealth: Equatable, Sendable {
     package var unreachableSince: UInt64?
 
     package init() {}
+
+    /// The worst status of the checks; `passing` if there are none.
+    package var status: CheckStatus { checks.reduce(.passing) { max($0, $1.status) } }
+
+    /// When `HealthChange.endGrace` becomes valid, on the cluster clock.
+    package var graceEndsAt: UInt64? { unreachableSince.map { $0 + HealthLimits.panicGraceMilliseconds } }
+
+    /// When `HealthChange.remove` becomes valid, on the cluster clock.
+    package var removalDueAt: UInt64? {
+        guard let removeAfterMilliseconds else { return nil }
+        return checks.filter { $0.status == .failing }.map { $0.changedAt + removeAfterMilliseconds }.min()
+    }
 }
 
 /// A change of an instance's health that only the leader proposes.

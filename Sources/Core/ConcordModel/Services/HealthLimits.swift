@@ -8,6 +8,16 @@ package enum HealthLimits {
     package static let probedChecksMax = 10_000
     /// Each probe in flight holds a descriptor.
     package static let probesInFlightMax = 4096
+    /// One for each possible instance. The leader keeps a deadline for each, as it does for a lease.
+    package static let ttlChecksMax = 20_000
+    /// An entry with this many changes is about as much work as one with the most lease expiries.
+    package static let changesPerCommandMax = 1000
+    /// This leaves room in a node for the checks and their reasons, whatever the settings say.
+    package static let documentBytesMax = 1 << 20
+    /// A request's head stays well below what HTTP servers accept.
+    package static let headersMax = 16
+    /// The longest host, path, header name, header value or gRPC service. It fits a bearer token.
+    package static let probeTextBytesMax = 2048
     package static let checkNameBytesMax = 64
     package static let reasonBytesMax = 256
     /// A probe reads no more than this from its target.
@@ -18,6 +28,10 @@ package enum HealthLimits {
     package static let defaultTimeoutMilliseconds: UInt64 = 2000
     /// A longer timeout would let a few silent targets occupy all probes in flight.
     package static let timeoutMilliseconds: ClosedRange<UInt64> = 50...60_000
+    /// The range of a lease's TTL at the default settings.
+    package static let ttlMilliseconds: ClosedRange<UInt64> = 1000...ModelLimits.leaseTTLMillisecondsMax
+    /// From a second to a year.
+    package static let removeAfterMilliseconds: ClosedRange<UInt64> = 1000...31_536_000_000
     package static let defaultFall = 3
     package static let defaultRise = 2
     /// The range of `fall` and `rise`. Damping doubles `rise` up to the same bound.

@@ -9,6 +9,21 @@ package enum CheckStatus: UInt8, Comparable, CaseIterable, Sendable {
     /// Whether the status keeps an instance listed.
     package var isGood: Bool { self <= .warning }
 
+    /// The status's name in the API.
+    package var name: String {
+        switch self {
+        case .passing: "passing"
+        case .warning: "warning"
+        case .unreachable: "unreachable"
+        case .failing: "failing"
+        }
+    }
+
+    package init?(name: String) {
+        guard let status = CheckStatus.allCases.first(where: { $0.name == name }) else { return nil }
+        self = status
+    }
+
     package static func < (left: CheckStatus, right: CheckStatus) -> Bool { left.rawValue < right.rawValue }
 }
 
@@ -29,6 +44,16 @@ package struct Probe: Hashable, Sendable {
         package init(name: String, value: String) {
             self.name = name
             self.value = value
+        }
+
+        /// Whether the name is a token (RFC 9110 §5.6.2).
+        package var hasValidName: Bool {
+            (1...HealthLimits.probeTextBytesMax).contains(name.utf8.count)
+                && name.utf8.allSatisfy { $0.isLetterOrDigit || "!#$%&'*+-.^_`|~".utf8.contains($0) }
+        }
+
+        package var hasValidValue: Bool {
+            value.utf8.count <= HealthLimits.probeTextBytesMax && value.utf8.allSatisfy { (0x20...0x7E).contains($0) }
         }
     }
 
@@ -58,6 +83,30 @@ package struct Probe: Hashable, Sendable {
         self.tls = tls
         self.timeoutMilliseconds = timeoutMilliseconds
     }
+
+    /// Whether the probe is within its limits, and none of its texts could split a request.
+    package var isWellFormed: Bool {
+        guard !host.isEmpty, Probe.isWord(host), Probe.isWord(tls?.serverName ?? ""), port > 0,
+            HealthLimits.timeoutMilliseconds.contains(timeoutMilliseconds)
+        else { return false }
+        switch kind {
+        case .tcp: return tls == nil
+        case .http(_, let target, let headers):
+            return target.utf8.first == Key.separator && Probe.isWord(target)
+                && headers.count <= HealthLimits.headersMax
+                && headers.allSatisfy { $0.hasValidName && $0.hasValidValue }
+        case .grpc(let service): return Probe.isWord(service)
+        }
+    }
+
+    /// Whether the text is short enough and consists of visible ASCII characters.
+    package static func isWord(_ text: String) -> Bool {
+        text.utf8.count <= HealthLimits.probeTextBytesMax && text.utf8.allSatisfy { (0x21...0x7E).contains($0) }
+    }
+}
+
+extension UInt8 {
+    var isLetterOrDigit: Bool { (0x30...0x39).contains(self) || (0x61...0x7A).contains(self | 0x20) }
 }
 
 /// Identifies a probe in flight. Unique within one boot of a member.

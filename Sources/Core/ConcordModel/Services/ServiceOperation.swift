@@ -2,15 +2,76 @@
 package enum ServiceOperation: Equatable, Sendable {
     /// Registers an instance or replaces its registration. An instance never moves to an older lease.
     case register(ServiceInstanceKey, LeaseID, document: [UInt8])
-    /// A draining instance stays registered but is hidden from normal listings.
-    case setDraining(ServiceInstanceKey, LeaseID, Bool)
-    case deregister(ServiceInstanceKey, LeaseID)
+    /// Like `register`, for an instance that is permanent or has checks. It takes no revision if nothing differs.
+    indirect case registerWithHealth(ServiceInstanceKey, InstanceRegistration)
+    /// A draining instance stays registered but is hidden from normal listings. A permanent one has no lease.
+    case setDraining(ServiceInstanceKey, LeaseID?, Bool)
+    case deregister(ServiceInstanceKey, LeaseID?)
+    /// Sets the status of a reported check. A member keeps a report out of the log if it only repeats the status.
+    indirect case report(ServiceInstanceKey, CheckReport)
+    /// Each valid change takes a revision, and the others are ignored. Never proposed by a client.
+    case changeHealth([HealthChange])
 
-    package var instance: ServiceInstanceKey {
+    /// `nil` for `changeHealth`.
+    package var instance: ServiceInstanceKey? {
         switch self {
-        case .register(let instance, _, _), .setDraining(let instance, _, _), .deregister(let instance, _): instance
+        case .register(let instance, _, _), .registerWithHealth(let instance, _), .setDraining(let instance, _, _),
+            .deregister(let instance, _), .report(let instance, _):
+            instance
+        case .changeHealth: nil
         }
     }
+}
+
+/// What a client says about an instance that is permanent or has checks.
+package struct InstanceRegistration: Equatable, Sendable {
+    /// `nil` for a permanent instance.
+    package var lease: LeaseID?
+    package var document: [UInt8]
+    package var checks: [CheckDefinition]
+    package var removeAfterMilliseconds: UInt64?
+
+    package init(
+        lease: LeaseID?, document: [UInt8], checks: [CheckDefinition] = [], removeAfterMilliseconds: UInt64? = nil
+    ) {
+        self.lease = lease
+        self.document = document
+        self.checks = checks
+        self.removeAfterMilliseconds = removeAfterMilliseconds
+    }
+
+    package var isWellFormed: Bool {
+        document.count <= HealthLimits.documentBytesMax && checks.count <= HealthLimits.checksPerInstanceMax
+            && checks.allSatisfy(\.isWellFormed) && Set(checks.map(\.name)).count == checks.count
+            && removeAfterMilliseconds.map(HealthLimits.removeAfterMilliseconds.contains) ?? true
+    }
+}
+
+/// A client's statement about a reported check.
+package struct CheckReport: Equatable, Sendable {
+    package var check: String
+    /// Anything but `unreachable`.
+    package var status: CheckStatus
+    package var reason: String
+    /// If set, the report is refused unless this lease owns the instance.
+    package var lease: LeaseID?
+
+    package init(check: String, status: CheckStatus, reason: String = "", lease: LeaseID? = nil) {
+        self.check = check
+        self.status = status
+        self.reason = HealthCheck.shortened(reason)
+        self.lease = lease
+    }
+}
+
+/// Why a service operation was refused with `RefusalCode.serviceRule`. Raw values are stored on disk.
+package enum ServiceRule: UInt64, CaseIterable, Sendable {
+    case instanceIsLeased = 1
+    case instanceIsPermanent = 2
+    case noSuchCheck = 3
+    case checkIsProbed = 4
+    case probedChecksLimit = 5
+    case ttlChecksLimit = 6
 }
 
 /// Identifies a service instance. Instances are stored as nodes, so they have a history and are deleted with their
@@ -23,6 +84,14 @@ package struct ServiceInstanceKey: Hashable, Sendable {
     package init(service: [UInt8], id: [UInt8]) {
         self.service = service
         self.id = id
+    }
+
+    /// Returns `nil` if the key is not that of an instance.
+    package init?(_ key: Key) {
+        guard key.bytes.starts(with: ServiceInstanceKey.root) else { return nil }
+        let names = key.bytes[ServiceInstanceKey.root.count...].split(separator: Key.separator)
+        guard names.count == 2 else { return nil }
+        self.init(service: Array(names[0]), id: Array(names[1]))
     }
 
     package var key: Key { Key(ServiceInstanceKey.prefix(of: service) + id) }

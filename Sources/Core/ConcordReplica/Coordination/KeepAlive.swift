@@ -32,6 +32,9 @@ package struct KeepAlive: Equatable, Sendable {
     package var renews: Bool
     /// Copied from the request by the member that receives it, and checked by the leader.
     package var principal = Principal.anonymous
+    /// Whether this stands for a repeated report, whose member has checked the caller. It renews only hidden leases,
+    /// and no other keep-alive does.
+    package var isReport = false
 
     package init(leases: [LeaseID], renews: Bool) {
         self.leases = leases
@@ -48,6 +51,8 @@ struct KeepAliveTable: Sendable {
         var request: RequestID
         var deadline: UInt64
         var keepAlive: KeepAlive
+        /// The report that this stands for, which is written if its hidden lease has ended.
+        var report: ReplicaRequest?
         /// When the keep-alive was sent to the leader; `nil` while it waits to be sent.
         var askedAt: UInt64?
     }
@@ -62,9 +67,10 @@ struct KeepAliveTable: Sendable {
 
     var count: Int { pending.count }
 
-    mutating func append(_ request: RequestID, _ keepAlive: KeepAlive, deadline: UInt64) {
+    mutating func append(_ request: RequestID, _ keepAlive: KeepAlive, deadline: UInt64, report: ReplicaRequest? = nil)
+    {
         lastID += 1
-        pending[lastID] = Pending(request: request, deadline: deadline, keepAlive: keepAlive)
+        pending[lastID] = Pending(request: request, deadline: deadline, keepAlive: keepAlive, report: report)
     }
 
     /// Returns the unsent keep-alives in arrival order and marks them as sent.

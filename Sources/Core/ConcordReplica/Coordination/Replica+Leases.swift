@@ -34,6 +34,9 @@ extension Replica {
     /// expired could still be alive.
     mutating func keepAliveAnswered(_ id: UInt64, _ renewals: [LeaseRenewal], _ revision: Revision, _ epoch: Epoch) {
         guard let asked = keepAlives.remove(id) else { return }
+        if let report = asked.report {
+            return reportAnswered(report, renewals.first, deadline: asked.deadline, revision, epoch)
+        }
         if let denial = renewals.first?.denial, renewals.allSatisfy({ $0.denial != nil }) {
             return reply(asked.request, .failed(.denied(denial)))
         }
@@ -57,6 +60,7 @@ extension Replica {
     /// Starts tracking deadlines once the first entry of the term is applied, giving every lease its full TTL. With
     /// jobs, that is spread over several turns. A lease cannot expire before its turn has come.
     mutating func startTrackingLeases() {
+        followHiddenLeases()
         guard raftStatus.role == .leader else { return leaseExpiry.end() }
         if !tracksLeases, let start = raft?.leadershipStart, appliedIndex >= start {
             leaseExpiry.begin(raftStatus.term, stepMax: leaseStepMax, now: now)

@@ -128,8 +128,8 @@ extension QueryResult {
         case .node(let node): node.value?.count ?? 0
         case .page(let page): page.nodes.reduce(0) { $0 + ($1.value?.count ?? 0) }
         case .history(let page): page.events.reduce(0) { $0 + ($1.value?.count ?? 0) }
-        case .coordination(.instances(let instances)): instances.reduce(0) { $0 + $1.document.count }
-        case .coordination(.registry(let registry)): registry.reduce(0) { $0 + $1.instance.document.count }
+        case .coordination(.instances(let instances)): instances.reduce(0) { $0 + $1.bytesCount }
+        case .coordination(.registry(let registry)): registry.reduce(0) { $0 + $1.instance.bytesCount }
         default: 0
         }
     }

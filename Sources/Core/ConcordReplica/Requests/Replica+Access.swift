@@ -84,11 +84,12 @@ extension Replica {
         // Principals stay out of the log below their feature level, but this member may not know the level yet.
         let isTooEarly = !principal.bytes.isEmpty && state.featureLevel < AccessLimits.featureLevel
         if !isCurrent,
-            denial != nil || isTooEarly || lacksFeatureLevel(request.body) || needsCurrentRights(request.body)
+            denial != nil || isTooEarly || lacksFeatureLevel(request.body) || needsCurrentState(request.body)
         {
             return reads.append(pendingRead(request, deadline: deadline, .admission(request)))
         }
         if let denial { return reply(request.id, .failed(.denied(denial))) }
+        if takeRepeatedReport(request, deadline: deadline) { return }
         if isTooEarly { principal = .anonymous }
         if case .write(let operation, let retry, let tokens) = request.body {
             enqueue(
@@ -109,9 +110,9 @@ extension Replica {
         keepAlives.append(request.id, keepAlive, deadline: deadline)
     }
 
-    /// A transfer is not logged, so nothing checks it a second time.
-    private func needsCurrentRights(_ body: ReplicaRequest.Body) -> Bool {
-        guard case .transferLeadership = body else { return false }
+    /// A transfer is not logged, so nothing checks it a second time. Neither is a report that repeats the status.
+    private func needsCurrentState(_ body: ReplicaRequest.Body) -> Bool {
+        guard case .transferLeadership = body else { return body.isReport }
         return state.isAccessEnabled
     }
 
@@ -169,7 +170,8 @@ extension Replica {
 
     /// Checks one lease of a keep-alive on the leader.
     func refusal(of keepAlive: KeepAlive, for lease: LeaseID) -> LeaseRenewal? {
-        guard state.isAccessEnabled else { return nil }
+        guard lease.isHidden == keepAlive.isReport else { return LeaseRenewal(lease: lease, status: .notFound) }
+        guard state.isAccessEnabled, !keepAlive.isReport else { return nil }
         let denial =
             keepAlive.renews
             ? state.denial(renewing: lease, to: keepAlive.principal, clock: accessClock)

@@ -82,14 +82,21 @@ extension StateMachine {
         case .pathGuard(.remove(let path)): missing(Right(.admin, node: path), caller)
         case .service(.register(let instance, let lease, _)):
             missing(Right(.write, service: instance.service), caller) ?? missing(toUse: lease, caller)
-        case .service(.setDraining(let instance, let lease, _)), .service(.deregister(let instance, let lease)):
+        case .service(.registerWithHealth(let instance, let registration)):
+            missing(Right(.write, service: instance.service), caller)
+                ?? registration.lease.flatMap { missing(toUse: $0, caller) }
+        case .service(.setDraining(let instance, nil, _)), .service(.deregister(let instance, nil)),
+            .service(.report(let instance, _)):
+            missing(Right(.write, service: instance.service), caller)
+        case .service(.setDraining(let instance, let lease?, _)), .service(.deregister(let instance, let lease?)):
             missing(toEnd: Right(.write, service: instance.service), of: lease, caller)
         case .topic(.publish(let topic, _)): missing(Right(.topics, .write, topic), caller)
         case .topic(.retain(let topic, _)), .topic(.delete(let topic)): missing(Right(.topics, .admin, topic), caller)
         case .changeSettings, .changeMembers, .cancelMemberChange: missing(Right(.cluster, .admin), caller)
         case .access: missing(Right(.auth, .admin), caller)
         // No role lets a client send what only the leader may propose.
-        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .expireNodes:
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .expireNodes,
+            .service(.changeHealth):
             Right(.cluster, .admin)
         }
     }
@@ -174,7 +181,8 @@ extension StateMachine {
         case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)):
             missing(Right(.locks, .read, path), caller)
         case .coordination(.pathGuard(let path)): missing(Right(.read, node: path), caller)
-        case .coordination(.instances(let service)): missing(Right(.read, service: service), caller)
+        case .coordination(.instances(let service)), .coordination(.serviceChanges(let service, _)):
+            missing(Right(.read, service: service), caller)
         case .coordination(.services), .coordination(.registry): missing(Right(.services, .read), caller)
         case .topic(.messages(let read)): missing(Right(.topics, .read, read.topic), caller)
         case .topic(.list(let path, _, _)): missing(Right(.topics, .read, path), caller)

@@ -18,6 +18,8 @@ enum OperationTarget {
     case holder(LeaseID)
     /// A lease that ends or is evicted, with all that it owns.
     case wholeLease(LeaseID)
+    /// An instance whose checks are decoded and written again.
+    case health(Key)
     case topic(TopicOperation)
     case settings([SettingValue])
     /// The containers and TTL nodes whose time is up.
@@ -52,10 +54,7 @@ extension Operation {
         case .lock(.release(_, let lease, _)): visit(.holder(lease))
         case .lock(.expireWaits(let waits)): for wait in waits { visit(.lease(wait.lease)) }
         case .pathGuard(let change): visit(.guards(change.path))
-        case .service(.register(let instance, let lease, let document)):
-            visit(.node(instance.key, valueBytes: document.count))
-            visit(.lease(lease))
-        case .service(let change): visit(.node(change.instance.key, valueBytes: 0))
+        case .service(let operation): operation.forEachTarget(visit)
         case .transaction(let transaction):
             for case .write(let step, _) in [transaction.success, transaction.failure].joined() {
                 step.forEachTarget(visit)
@@ -64,6 +63,22 @@ extension Operation {
         case .access: visit(.tokens)
         case .expireNodes: visit(.dueNodes)
         case .zooKeeper(let operation): operation.forEachTarget(visit)
+        }
+    }
+}
+
+extension ServiceOperation {
+    fileprivate func forEachTarget(_ visit: (OperationTarget) -> Void) {
+        switch self {
+        case .register(let instance, let lease, let document):
+            visit(.node(instance.key, valueBytes: document.count))
+            visit(.lease(lease))
+        case .registerWithHealth(let instance, let registration):
+            visit(.node(instance.key, valueBytes: registration.document.count))
+            visit(.lease(registration.lease))
+        case .setDraining(let instance, _, _), .deregister(let instance, _): visit(.node(instance.key, valueBytes: 0))
+        case .report(let instance, _): visit(.health(instance.key))
+        case .changeHealth(let changes): for change in changes { visit(.health(change.instance.key)) }
         }
     }
 }

@@ -22,7 +22,7 @@ package struct PendingLeaseChanges: Sendable {
         operation.forEachTarget { target in
             count += 1
             switch target {
-            case .node(let key, _):
+            case .node(let key, _), .health(let key):
                 if let lease = state.tree.nodes.record(key.bytes)?.body.lease { leases.insert(lease) }
             case .descendants(let key, _): addDescendants(of: key, in: state.tree)
             case .lease(let lease?): leases.insert(lease)
@@ -31,6 +31,11 @@ package struct PendingLeaseChanges: Sendable {
                 passesLocksOn = true
             case .wholeLease(let lease):
                 leases.insert(lease)
+                if let instance = state.tree.services.hiddenLease(lease)?.path,
+                    let owner = state.tree.nodes.record(instance.bytes)?.body.lease
+                {
+                    leases.insert(owner)
+                }
                 if !state.tree.leases.paths(of: lease, .claim, limit: 1).isEmpty { passesLocksOn = true }
             case .tokens: changesTokens = true
             case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes: break
@@ -66,13 +71,18 @@ package struct PendingLeaseChanges: Sendable {
 }
 
 extension StateMachine {
-    /// Returns the TTLs of the first `limit` leases whose id is at least `first`.
+    /// Returns the TTLs of the first `limit` leases whose id is at least `first`. The hidden ones come last.
     package func leaseTTLs(from first: LeaseID, limit: Int) -> [(lease: LeaseID, ttlMilliseconds: UInt64)] {
         var found: [(lease: LeaseID, ttlMilliseconds: UInt64)] = []
         var cursor = tree.leases.records.seek(first.recordKey)
         while found.count < limit, let record = tree.leases.records.record(at: cursor) {
             found.append((record.id, record.ttlMilliseconds))
             tree.leases.records.advance(&cursor)
+        }
+        var hidden = tree.services.hiddenLeases.seek(first.recordKey)
+        while found.count < limit, let record = tree.services.hiddenLeases.record(at: hidden) {
+            found.append((LeaseID(recordKey: record.key[...]), record.position))
+            tree.services.hiddenLeases.advance(&hidden)
         }
         return found
     }

@@ -38,7 +38,12 @@ extension StateMachine {
             let (lower, upper) = Tree.range(below: key)
             estimate.changes += Int(guards.records.count(from: lower, before: upper))
         case .lease, .holder, .tokens: estimate.changes += 1
+        case .health(let key):
+            // Decoding the checks and updating the service's index cost about as much as the write.
+            estimate.changes += 1
+            add(.node(key, valueBytes: 0), to: &estimate)
         case .wholeLease(let lease):
+            if let hidden = tree.services.hiddenLease(lease) { return add(.health(hidden.path), to: &estimate) }
             // Each of them changes the lease's record as well.
             estimate.changes += 1 + Int(tree.leases.record(lease)?.ownedCount ?? 0)
             guard estimate.left >= 0 else { return }

@@ -65,6 +65,8 @@ extension StateMachine {
         case .instances(let service):
             let (lower, upper) = Tree.range(below: Key(Array(ServiceInstanceKey.prefix(of: service).dropLast())))
             return Int(tree.nodes.count(from: lower, before: upper)) * StateMachine.nodesPerView
+        case .serviceChanges(let service, let limit):
+            return estimatedWork(of: .instances(service: service)) + min(limit, 1000) * 4 * StateMachine.nodesPerView
         case .services, .registry: return Int(tree.instancesCount) * StateMachine.nodesPerView
         }
     }

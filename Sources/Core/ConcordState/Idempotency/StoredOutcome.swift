@@ -113,7 +113,7 @@ extension Operation {
         case .lock(.acquire(let request)): request.lock
         case .lock(.release(let lock, _, _)): lock
         case .pathGuard(let change): change.path
-        case .service(let change): change.instance.key
+        case .service(let change): change.instance?.key
         case .topic(let change): change.topic
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
             .lock(.expireWaits), .transaction, .expireNodes, .zooKeeper:
@@ -131,7 +131,7 @@ extension OperationResult.Status {
             .leaseEnded, .lockGranted, .lockHeldAlready, .lockQueued, .lockReleased, .guardChanged, .accessChanged,
             .comparisonsHeld,
             .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
-            .topicDeleted, .sessionResumed, .sessionWritten, .nodesImported, .nodesExpired:
+            .topicDeleted, .sessionResumed, .sessionWritten, .nodesImported, .nodesExpired, .healthChanged:
             true
         }
     }
@@ -173,7 +173,8 @@ extension StateMachine {
             } else if !status.isWithoutNode {
                 (result.node, outcome.valuesOmitted) =
                     status == .deleted
-                    ? deletedNode(key, at: revision, &budget) : node(key, at: revision, withValue: false, &budget)
+                    ? deletedNode(key, at: revision, &budget)
+                    : node(key, at: revision, withValue: operation.returnsValue, &budget)
             }
             outcome.verdict = .applied([result] + steps)
         case .refused(let code):

@@ -151,6 +151,9 @@ package struct StateImageReader: Sendable {
         guard !node.body.hasAttributes || state.featureLevel >= ZNodeLimits.featureLevel else {
             throw .inconsistent("a node that needs a higher feature level")
         }
+        guard
+            state.featureLevel >= HealthLimits.featureLevel || InstanceSummary(node.body)?.healthRange.isEmpty != false
+        else { throw .inconsistent("an instance that needs a higher feature level") }
         try state.tree.restore(node, after: lastNode, revision: state.revision)
         lastNode = node
     }

@@ -23,6 +23,7 @@ extension Tree {
         digest &+= node.digest
         bytes += node.countedBytes
         if let lease = node.body.lease { leases.link(.node, node.body.key, to: lease) }
+        if node.body.mayBeInstance { services.count(node.body, by: 1) }
         nodes.append(node)
     }
 

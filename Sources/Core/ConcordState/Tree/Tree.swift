@@ -12,6 +12,7 @@ struct Tree: Sendable {
     /// The leases, with the nodes, service instances and lock claims they own.
     var leases = LeaseTable()
     var deadlines = NodeDeadlines()
+    @Indirect var services = ServiceIndex()
     /// The sum of `countedBytes` over all live nodes except the root.
     var bytes: UInt64 = 0
     /// The number of nodes that are not included in a parent's child counters.
@@ -82,6 +83,7 @@ extension Tree {
         bytes += record.countedBytes
         if !isCounted { uncountedNodes += 1 }
         nodes.insert(record)
+        if body.mayBeInstance { services.replace(nil, with: body) }
         if attributes?.lifetime != nil { updateDeadline(of: key, change) }
         if isCounted, membership?.before.childrenCount == 0 { updateDeadline(ofParentOf: key, change) }
 
@@ -115,6 +117,7 @@ extension Tree {
         digest = digest &- old.digest &+ new.digest
         bytes = bytes - old.countedBytes + new.countedBytes
         nodes.update(location) { $0 = new }
+        if old.body.mayBeInstance { services.replace(old.body, with: new.body) }
         if old.body.hasAttributes || attributes != nil, NodeAttributes(of: old).restartsCountdown(becoming: attributes)
         {
             updateDeadline(of: key, change)
@@ -146,6 +149,7 @@ extension Tree {
         if !old.isCounted { uncountedNodes -= 1 }
         tombstones.insert(TombstoneRecord(body: old.body, lastEvent: number))
         if old.body.hasAttributes { deadlines.remove(key) }
+        if old.body.mayBeInstance { services.replace(old.body, with: nil) }
         if old.isCounted, membership?.before.childrenCount == 1 { updateDeadline(ofParentOf: key, change) }
 
         var event = HistoryEvent(

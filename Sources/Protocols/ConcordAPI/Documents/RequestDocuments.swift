@@ -3,6 +3,12 @@ import FoundationEssentials
 /// A JSON request body. It is validated strictly, and fields not listed in `members` are rejected.
 package protocol RequestDocument: Codable {
     static var members: [String] { get }
+    /// A member that is an array of objects, and the members that these may have.
+    static var elementMembers: (array: String, members: [String])? { get }
+}
+
+extension RequestDocument {
+    package static var elementMembers: (array: String, members: [String])? { nil }
 }
 
 /// The body of `PATCH /v1/kv/{path}`.
@@ -50,13 +56,12 @@ package enum JSONDocument {
             throw Problem(.invalidRequest, error.detail)
         }
         let decoder = JSONDecoder()
-        guard let names = try? decoder.decode(MemberNames.self, from: Data(bytes)).names else {
+        guard let object = try? decoder.decode(MemberNames.self, from: Data(bytes)) else {
             throw Problem(.invalidRequest, "the body must be a JSON object")
         }
-        for name in names.sorted() where !Document.members.contains(name) {
-            let known = Document.members.map { "\"\($0)\"" }.joined(separator: ", ")
-            let shown = UTF8Text.quoted([UInt8](name.utf8)[...])
-            throw Problem(.invalidRequest, "the body has the unknown member \(shown); it may have \(known)")
+        try refuseUnknown(object.names, of: "the body", known: Document.members)
+        if let (array, members) = Document.elementMembers {
+            try refuseUnknown(object.names(inElementsOf: array), of: "an element of \(array)", known: members)
         }
         do {
             return try decoder.decode(type, from: Data(bytes))
@@ -64,6 +69,14 @@ package enum JSONDocument {
             throw Problem(.invalidRequest, describe(error))
         } catch {
             throw Problem(.invalidRequest, "the body does not match this request's schema")
+        }
+    }
+
+    private static func refuseUnknown(_ names: [String], of subject: String, known members: [String]) throws(Problem) {
+        for name in names.sorted() where !members.contains(name) {
+            let known = members.map { "\"\($0)\"" }.joined(separator: ", ")
+            let shown = UTF8Text.quoted([UInt8](name.utf8)[...])
+            throw Problem(.invalidRequest, "\(subject) has the unknown member \(shown); it may have \(known)")
         }
     }
 
@@ -89,7 +102,9 @@ package enum JSONDocument {
 
 /// The keys of a JSON object.
 private struct MemberNames: Decodable {
-    var names: [String]
+    private let members: KeyedDecodingContainer<AnyName>
+
+    var names: [String] { members.allKeys.map(\.stringValue) }
 
     private struct AnyName: CodingKey {
         var stringValue: String
@@ -100,6 +115,12 @@ private struct MemberNames: Decodable {
     }
 
     init(from decoder: any Decoder) throws {
-        names = try decoder.container(keyedBy: AnyName.self).allKeys.map(\.stringValue)
+        members = try decoder.container(keyedBy: AnyName.self)
+    }
+
+    /// Returns nothing if the member is not an array of objects, which decoding the document then reports.
+    func names(inElementsOf array: String) -> [String] {
+        guard let key = AnyName(stringValue: array) else { return [] }
+        return (try? members.decode([MemberNames].self, forKey: key))?.flatMap(\.names) ?? []
     }
 }

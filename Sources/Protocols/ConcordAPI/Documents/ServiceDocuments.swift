@@ -1,6 +1,6 @@
 /// The body of `PUT /v1/services/{name}/{instance}`.
 package struct RegistrationRequest: RequestDocument, Equatable, Sendable {
-    /// 16 hexadecimal digits.
+    /// 16 hexadecimal digits, or `none` for a permanent instance.
     package var lease: String
     package var address: String
     package var port: UInt16
@@ -9,12 +9,23 @@ package struct RegistrationRequest: RequestDocument, Equatable, Sendable {
     /// Defaults to 1.
     package var weight: UInt64?
     package var metadata: [String: String]?
+    package var checks: [CheckRequest]?
+    /// A duration such as `24h`.
+    package var removeAfter: String?
 
-    package static var members: [String] { ["lease", "address", "port", "tags", "zone", "weight", "metadata"] }
+    /// The `lease` of a permanent instance. Replies use it too, because released clients fail on `null`.
+    package static let noLease = "none"
+
+    package static var members: [String] { CodingKeys.allCases.map(\.rawValue) }
+
+    package static var elementMembers: (array: String, members: [String])? {
+        ("checks", CheckRequest.CodingKeys.allCases.map(\.rawValue))
+    }
 
     package init(
         lease: String, address: String, port: UInt16, tags: [String]? = nil, zone: String? = nil,
-        weight: UInt64? = nil, metadata: [String: String]? = nil
+        weight: UInt64? = nil, metadata: [String: String]? = nil, checks: [CheckRequest]? = nil,
+        removeAfter: String? = nil
     ) {
         self.lease = lease
         self.address = address
@@ -23,6 +34,13 @@ package struct RegistrationRequest: RequestDocument, Equatable, Sendable {
         self.zone = zone
         self.weight = weight
         self.metadata = metadata
+        self.checks = checks
+        self.removeAfter = removeAfter
+    }
+
+    private enum CodingKeys: String, CodingKey, CaseIterable {
+        case lease, address, port, tags, zone, weight, metadata, checks
+        case removeAfter = "remove_after"
     }
 }
 
@@ -48,9 +66,17 @@ package struct InstanceDocument: Codable, Equatable, Sendable {
     package var metadata: [String: String]
     /// A draining instance is listed only with `?draining`.
     package var draining: Bool
-    /// 16 hexadecimal digits.
+    /// 16 hexadecimal digits, or `none` for a permanent instance.
     package var lease: String
     package var revision: UInt64
+    /// The worst status of the checks. Both are absent if there are none.
+    package var status: String?
+    package var checks: [CheckDocument]?
+    /// Present if the instance is listed only because its service is in panic.
+    package var panic: Bool?
+    package var removeAfter: String?
+    /// Present only with `?all`.
+    package var listed: Bool?
 
     package init(
         id: String, address: String, port: UInt16, tags: [String] = [], zone: String? = nil, weight: UInt64 = 1,
@@ -80,10 +106,16 @@ package struct InstanceDocument: Codable, Equatable, Sendable {
         try members.encode(draining, forKey: .draining)
         try members.encode(lease, forKey: .lease)
         try members.encode(revision, forKey: .revision)
+        try members.encodeIfPresent(status, forKey: .status)
+        try members.encodeIfPresent(checks, forKey: .checks)
+        try members.encodeIfPresent(panic, forKey: .panic)
+        try members.encodeIfPresent(removeAfter, forKey: .removeAfter)
+        try members.encodeIfPresent(listed, forKey: .listed)
     }
 
     private enum CodingKeys: String, CodingKey {
-        case id, address, port, tags, zone, weight, metadata, draining, lease, revision
+        case id, address, port, tags, zone, weight, metadata, draining, lease, revision, status, checks, panic, listed
+        case removeAfter = "remove_after"
     }
 }
 
@@ -105,12 +137,18 @@ package struct ServiceDocument: Codable, Equatable, Sendable {
 package struct ServiceListDocument: Codable, Equatable, Sendable {
     package struct Entry: Codable, Equatable, Sendable {
         package var name: String
-        /// The number of instances that are not draining.
+        /// The number of instances that are listed.
         package var instances: UInt64
+        /// The number of undrained instances with a `failing` or `unreachable` check; absent if there are none.
+        package var unhealthy: UInt64?
+        /// Present if the service is in panic.
+        package var panic: Bool?
 
-        package init(name: String, instances: UInt64) {
+        package init(name: String, instances: UInt64, unhealthy: UInt64? = nil, panic: Bool? = nil) {
             self.name = name
             self.instances = instances
+            self.unhealthy = unhealthy
+            self.panic = panic
         }
     }
 

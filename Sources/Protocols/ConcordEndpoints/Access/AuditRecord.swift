@@ -49,6 +49,8 @@ package final class AuditRecord: Sendable {
         case .zooKeeper(.importNodes(let nodes, let overwrites)):
             guard result.revision != nil || result.steps == nil else { return [] }
             return nodes.map { "\(overwrites ? "overwrite" : "import") \($0.key.text)" }
+        case .service(.registerWithHealth(_, let registration)):
+            return registration.checks.map { "check \($0.name) \($0.probe?.shownTarget ?? "report")" }
         case .access(.initialize(let id, _, let start)): return ["\(start) \(String(decoding: id, as: UTF8.self))"]
         case .access(.setRole(let role)): return role.rights.map(\.text)
         case .access(.createToken(_, .certificate(let name), let settings)):

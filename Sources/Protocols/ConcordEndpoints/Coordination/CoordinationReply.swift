@@ -16,10 +16,11 @@ enum CoordinationReply: Equatable, Sendable {
     /// `lock` is the lock being set as the guard, or `nil` for a read.
     case pathGuard(lock: Key?)
     case removedGuard
-    case instance(ServiceInstanceKey, InstanceContent?, LeaseID)
+    case instance(ServiceInstanceKey, InstanceContent?, LeaseID?)
     /// `ifNoneMatch` holds the entity tags that the client has cached.
     case service(name: [UInt8], InstanceFilter, ifNoneMatch: [[UInt8]])
     case services(ServicesFormat)
+    case serviceChanges(name: [UInt8])
 }
 
 /// Selects the instances to include in a service listing.
@@ -27,6 +28,7 @@ struct InstanceFilter: Equatable, Sendable {
     var tag: [UInt8]?
     var zone: [UInt8]?
     var isDraining: Bool
+    var includesUnlisted = false
 }
 
 /// The output format of the service list.
@@ -66,10 +68,11 @@ struct InstanceContent: Codable, Equatable, Sendable {
         metadata = request.metadata
     }
 
-    func document(id: [UInt8], isDraining: Bool, lease: LeaseID, revision: Revision) -> InstanceDocument {
+    func document(id: [UInt8], isDraining: Bool, lease: LeaseID?, revision: Revision) -> InstanceDocument {
         InstanceDocument(
             id: String(decoding: id, as: UTF8.self), address: address, port: port, tags: tags ?? [], zone: zone,
-            weight: weight ?? 1, metadata: metadata ?? [:], draining: isDraining, lease: lease.text,
+            weight: weight ?? 1, metadata: metadata ?? [:], draining: isDraining,
+            lease: lease?.text ?? RegistrationRequest.noLease,
             revision: revision.rawValue)
     }
 }

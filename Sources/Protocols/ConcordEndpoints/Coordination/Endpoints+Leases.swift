@@ -28,6 +28,7 @@ extension Endpoints {
         case .register: return try register(request, parameters)
         case .drain: return try drain(request, parameters)
         case .deregister: return try deregister(request, parameters)
+        case .report: return try report(request, parameters)
         case .readService: return try readService(request, parameters)
         case .listServices: return try listServices(request, parameters)
         case .watch: return try watch(request, parameters)

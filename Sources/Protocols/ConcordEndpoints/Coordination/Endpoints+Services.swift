@@ -17,11 +17,33 @@ extension Endpoints {
         guard document.port > 0, document.weight.map(EndpointLimits.instanceWeights.contains) ?? true else {
             throw Problem(.invalidRequest, "an instance has a port from 1 to 65535 and a weight from 1 to 1000000")
         }
-        let lease = try LeaseID(document.lease)
         let content = InstanceContent(document)
+        let registration = InstanceRegistration(
+            lease: document.lease == RegistrationRequest.noLease ? nil : try LeaseID(document.lease),
+            document: JSONDocument.encode(content), checks: try document.checkDefinitions(),
+            removeAfterMilliseconds: try document.removeAfterMilliseconds())
+        var operation = ServiceOperation.registerWithHealth(instance, registration)
+        if let lease = registration.lease, registration.checks.isEmpty {
+            operation = .register(instance, lease, document: registration.document)
+        }
         return try write(
-            .service(.register(instance, lease, document: JSONDocument.encode(content))),
-            .coordination(.instance(instance, content, lease)), instance.key, request, parameters)
+            .service(operation), .coordination(.instance(instance, content, registration.lease)), instance.key, request,
+            parameters)
+    }
+
+    func report(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+        let names = try names(of: request)
+        let instance = ServiceInstanceKey(service: names[0], id: names[1])
+        try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.registrationBytesMax)
+        let document = try JSONDocument.decodeRequest(ReportRequest.self, from: request.body)
+        let check = String(decoding: names[3], as: UTF8.self)
+        guard CheckDefinition.isName(check) else { throw Problem(ServiceRule.noSuchCheck, path: instance.key.text) }
+        let report = CheckReport(
+            check: check, status: try CheckStatus(reported: document.status), reason: document.reason ?? "",
+            lease: parameters.owner == .unspecified ? nil : try lease(of: parameters))
+        return try write(
+            .service(.report(instance, report)), .coordination(.instance(instance, nil, report.lease)), instance.key,
+            request, parameters)
     }
 
     func drain(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
@@ -45,8 +67,11 @@ extension Endpoints {
     func readService(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let name = try names(of: request)[0]
         let filter = InstanceFilter(
-            tag: parameters.tag, zone: parameters.zone, isDraining: parameters.flags.contains(.draining))
+            tag: parameters.tag, zone: parameters.zone, isDraining: parameters.flags.contains(.draining),
+            includesUnlisted: parameters.flags.contains(.all))
         let key = Key(ServiceInstanceKey.prefix(of: name).dropLast())
+        if parameters.flags.contains(.changes) { return try readChanges(of: name, key, request, parameters) }
+        guard parameters.limit == nil else { throw Problem(.invalidRequest, "the parameter limit needs changes") }
         let reply = CoordinationReply.service(
             name: name, filter, ifNoneMatch: try EntityTags.opaque(request.headers))
         if parameters.flags.contains(.watch) {
@@ -56,6 +81,18 @@ extension Endpoints {
         return try read(
             .coordination(.instances(service: name)), .children(key), parameters,
             PendingReply(.coordination(reply), key, request))
+    }
+
+    private func readChanges(
+        of name: [UInt8], _ key: Key, _ request: HTTPRequest, _ parameters: QueryParameters
+    ) throws(Problem) -> EndpointDecision {
+        guard parameters.present.isDisjoint(with: [.tag, .zone, .draining, .all, .watch, .progress]) else {
+            throw Problem(.invalidRequest, "changes covers all instances; leave out tag, zone, draining, all and watch")
+        }
+        let limit = parameters.limit == nil ? EndpointLimits.serviceChangesDefault : try pageLimit(parameters)
+        return try read(
+            .coordination(.serviceChanges(service: name, limit: limit)), .children(key), parameters,
+            PendingReply(.coordination(.serviceChanges(name: name)), key, request))
     }
 
     func listServices(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
@@ -72,9 +109,13 @@ extension Endpoints {
             PendingReply(.coordination(.services(format)), .root, request))
     }
 
-    private func lease(of parameters: QueryParameters) throws(Problem) -> LeaseID {
+    /// Returns `nil` for `?lease=none`.
+    private func lease(of parameters: QueryParameters) throws(Problem) -> LeaseID? {
+        if parameters.owner == .permanent { return nil }
         guard case .lease(let lease) = parameters.owner else {
-            throw Problem(.invalidRequest, "only the owning lease can change an instance: send ?lease=ID")
+            throw Problem(
+                .invalidRequest,
+                "only the owning lease can change an instance: send ?lease=ID, or ?lease=none for a permanent one")
         }
         return lease
     }

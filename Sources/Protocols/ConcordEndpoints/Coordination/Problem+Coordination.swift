@@ -1,7 +1,7 @@
 import ConcordAPI
 import ConcordModel
 
-// Error responses for lease, lock and guard refusals.
+// Error responses for lease, lock, guard and service refusals.
 
 extension Problem {
     static let leaseExpiredDetail =
@@ -38,8 +38,26 @@ extension Problem {
                 .conflict,
                 "it belongs to the newer lease \(HexadecimalText.text(number ?? 0)): another process took over",
                 path: path)
+        case .serviceRule: self.init(ServiceRule(rawValue: number ?? 0) ?? .instanceIsLeased, path: path)
         default:
             self.init(.conflict, "the parent is attached to a lease, so it cannot have children", path: path)
         }
+    }
+
+    init(_ rule: ServiceRule, path: String) {
+        let (code, detail): (ErrorCode, String) =
+            switch rule {
+            case .instanceIsLeased:
+                (.conflict, "the instance has a lease; name that lease, or remove the instance to make it permanent")
+            case .instanceIsPermanent:
+                (.conflict, "the instance is permanent; name the lease none, or remove the instance to give it a lease")
+            case .noSuchCheck: (.notFound, "the instance has no check of this name")
+            case .checkIsProbed: (.conflict, "the members probe this check, so it takes no reports")
+            case .probedChecksLimit:
+                (.limitExceeded, "a cluster has at most \(HealthLimits.probedChecksMax) tcp, http and grpc checks")
+            case .ttlChecksLimit:
+                (.limitExceeded, "a cluster has at most \(HealthLimits.ttlChecksMax) checks with a ttl")
+            }
+        self.init(code, detail, path: path)
     }
 }

@@ -7,7 +7,7 @@ import ConcordReplica
 // Encodes responses to lease, lock, guard and service requests.
 
 extension ReplyWriter {
-    private func write(_ status: Int, _ document: some Encodable, into writer: inout ByteWriter) {
+    func write(_ status: Int, _ document: some Encodable, into writer: inout ByteWriter) {
         begin(status, into: &writer)
         write(json: JSONDocument.encode(document), into: &writer)
     }
@@ -38,13 +38,9 @@ extension ReplyWriter {
             write(200, GuardDocument(path: key.text, lock: lock?.text ?? "", revision: revision), into: &writer)
         case .removedGuard: write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
         case .instance(let instance, let content, let lease):
-            guard let content else {
-                return write(200, InstanceEndDocument(instance, revision: revision), into: &writer)
-            }
-            let document = content.document(
-                id: instance.id, isDraining: result.number == 1, lease: lease, revision: outcome.revision)
-            write(result.status == .created ? 201 : 200, document, into: &writer)
-        case .keepAlive, .lease, .leases, .lock, .locks, .service, .services: writeMismatch(into: &writer)
+            write(result, of: instance, content, lease, into: &writer)
+        case .keepAlive, .lease, .leases, .lock, .locks, .service, .services, .serviceChanges:
+            writeMismatch(into: &writer)
         }
     }
 
@@ -139,63 +135,19 @@ extension ReplyWriter {
                 return write(Problem(.notFound, "the path itself has no guard", path: key.text), into: &writer)
             }
             write(200, GuardDocument(path: key.text, lock: lock.text, revision: revision.rawValue), into: &writer)
-        case (.services(let views), .services):
-            let entries = views.map {
-                ServiceListDocument.Entry(
-                    name: String(decoding: $0.name, as: UTF8.self), instances: UInt64($0.instancesCount))
-            }
-            write(200, ServiceListDocument(revision: revision.rawValue, services: entries), into: &writer)
+        case (.services(let views), .services): write(views, into: &writer)
         case (.registry(let instances), .services(let format)):
             begin(200, into: &writer)
             write(json: ServiceRegistry(instances).document(for: format), into: &writer)
         case (.instances(let views), .service(let name, let filter, let known)):
             let list = InstanceList(views.compactMap { StoredInstance($0) }, filter)
-            let tag = list.entityTag
-            let isKnown = known.contains(tag) || known.contains([UInt8(ascii: "*")])
-            begin(isKnown ? 304 : 200, into: &writer)
-            writer.writeRaw("ETag: W/\"")
-            writer.writeRaw(tag)
-            writer.writeRaw("\"\r\n")
-            if isKnown { return writer.writeNoBody() }
-            write(json: list.document(service: name, revision: revision), into: &writer)
+            write(list, of: name, ifNoneMatch: known, into: &writer)
+        case (.serviceChanges(let changes), .serviceChanges(let name)): write(changes, of: name, into: &writer)
         case (.lock(let view), .lock): write(200, LockDocument(view), into: &writer)
         case (.lease, _), (.leases, _), (.lock, _), (.locks, _), (.pathGuard, _), (.instances, _), (.services, _),
-            (.registry, _):
+            (.registry, _), (.serviceChanges, _):
             writeMismatch(into: &writer)
         }
-    }
-}
-
-/// The instances of one service that match a filter.
-struct InstanceList {
-    private let instances: [StoredInstance]
-
-    init(_ all: [StoredInstance], _ filter: InstanceFilter) { instances = all.filter { $0.matches(filter) } }
-
-    /// A hash of the instances. The tag is weak because the response also contains the revision of the read.
-    var entityTag: [UInt8] {
-        var hash = SipHashStream()
-        for instance in instances {
-            hash.add(instance.view.id, from: 0, count: instance.view.id.count)
-            hash.add(instance.view.revision.rawValue)
-        }
-        return [UInt8](HexadecimalText.text(UInt64(truncatingIfNeeded: hash.finish())).utf8)
-    }
-
-    /// Encodes the list as a `ServiceDocument`.
-    func document(service: [UInt8], revision: Revision) -> [UInt8] {
-        var writer = ByteWriter()
-        writer.writeRaw("{\"instances\":[")
-        for (position, instance) in instances.enumerated() {
-            if position > 0 { writer.writeRaw(",") }
-            instance.write(into: &writer)
-        }
-        writer.writeRaw("],\"revision\":")
-        writer.writeJSONNumber(revision.rawValue)
-        writer.writeRaw(",\"service\":")
-        writer.writeJSONStringLossy(service)
-        writer.writeRaw("}")
-        return writer.bytes
     }
 }
 
@@ -214,18 +166,5 @@ extension LockDocument {
             path: view.lock.text, revision: view.changeRevision.rawValue,
             holder: view.holder.map { LockHolderDocument($0) }, queue: view.queue.map(\.text),
             waiting: view.waitersCount)
-    }
-}
-
-/// The response to draining or deregistering an instance.
-private struct InstanceEndDocument: Encodable {
-    var service: String
-    var id: String
-    var revision: UInt64
-
-    init(_ instance: ServiceInstanceKey, revision: UInt64) {
-        service = String(decoding: instance.service, as: UTF8.self)
-        id = String(decoding: instance.id, as: UTF8.self)
-        self.revision = revision
     }
 }

@@ -2,7 +2,7 @@ import ConcordAPI
 import ConcordBytes
 import ConcordModel
 
-/// Exports all services in the formats of Prometheus and Traefik. Draining instances are omitted.
+/// Exports the listed instances of all services in the formats of Prometheus and Traefik.
 struct ServiceRegistry {
     /// The instances, grouped by service.
     private let entries: [(service: [UInt8], instance: StoredInstance)]

@@ -39,8 +39,8 @@ struct StoredInstance {
 
     /// Returns `nil` unless an unfiltered list of the service contains the instance.
     init?(listed view: ServiceInstanceView) {
+        guard view.isListed else { return nil }
         self.init(view)
-        guard matches(InstanceFilter(isDraining: false)) else { return nil }
     }
 
     var tags: [Escaped] { Array(sequence(state: tagsArray, next: Self.takeString)) }
@@ -54,11 +54,16 @@ struct StoredInstance {
     }
 
     func matches(_ filter: InstanceFilter) -> Bool {
-        view.isDraining == filter.isDraining
+        isSelected(by: filter)
             && filter.zone.map { wanted in zone.map { Self.equals($0, wanted) } ?? false } ?? true
             && filter.tag.map { wanted in
                 sequence(state: tagsArray, next: Self.takeString).contains { Self.equals($0, wanted) }
             } ?? true
+    }
+
+    private func isSelected(by filter: InstanceFilter) -> Bool {
+        guard filter.isDraining else { return view.isListed || filter.includesUnlisted }
+        return view.isDraining && (view.status.isGood || filter.includesUnlisted)
     }
 
     /// Compares without allocating, because every filter of a watched service is tried on every instance.
@@ -67,13 +72,13 @@ struct StoredInstance {
     }
 
     /// Writes the instance as an `InstanceDocument`.
-    func write(into writer: inout ByteWriter) {
+    func write(showsListed: Bool, into writer: inout ByteWriter) {
         writer.writeRaw("{\"address\":\"")
         writer.writeRaw(address)
         writer.writeRaw(view.isDraining ? "\",\"draining\":true,\"id\":" : "\",\"draining\":false,\"id\":")
         writer.writeJSONStringLossy(view.id)
         writer.writeRaw(",\"lease\":\"")
-        writer.writeHexadecimal(view.lease.rawValue)
+        if let lease = view.lease { writer.writeHexadecimal(lease.rawValue) } else { writer.writeRaw("none") }
         writer.writeRaw("\",\"metadata\":")
         if metadataObject.isEmpty { writer.writeRaw("{}") } else { writer.writeRaw(metadataObject) }
         writer.writeRaw(",\"port\":")
@@ -84,6 +89,9 @@ struct StoredInstance {
         if tagsArray.isEmpty { writer.writeRaw("[]") } else { writer.writeRaw(tagsArray) }
         writer.writeRaw(",\"weight\":")
         if weight.isEmpty { writer.writeRaw("1") } else { writer.writeRaw(weight) }
+        if showsListed { writer.writeRaw(view.isListed ? ",\"listed\":true" : ",\"listed\":false") }
+        if view.isInPanic { writer.writeRaw(",\"panic\":true") }
+        view.health?.write(into: &writer)
         guard let zone else { return writer.writeRaw(",\"zone\":null}") }
         writer.writeRaw(",\"zone\":\"")
         writer.writeRaw(zone)

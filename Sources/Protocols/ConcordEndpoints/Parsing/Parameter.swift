@@ -34,6 +34,8 @@ enum Parameter: UInt8, CaseIterable, Sendable {
     case follow
     case ttl
     case container
+    case all
+    case changes
     // This name is reserved.
     case kind
 
@@ -74,6 +76,8 @@ enum Parameter: UInt8, CaseIterable, Sendable {
         case .from: "from"
         case .initial: "initial"
         case .progress: "progress"
+        case .all: "all"
+        case .changes: "changes"
         }
     }
 }
@@ -121,6 +125,8 @@ struct ParameterSet: OptionSet, Sendable {
     static let progress = ParameterSet(.progress)
     static let history = ParameterSet(.history)
     static let follow = ParameterSet(.follow)
+    static let all = ParameterSet(.all)
+    static let changes = ParameterSet(.changes)
 
     /// The parameters accepted when reading a node or listing its children.
     static let reading: ParameterSet = [

@@ -162,7 +162,7 @@ extension Problem {
                     + "build that does (GET /v1/cluster shows them)",
                 retryable: true, retryAfterMilliseconds: 1000, path: path)
         case .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
-            .ownedByNewerLease, .parentIsEphemeral:
+            .ownedByNewerLease, .parentIsEphemeral, .serviceRule:
             self.init(ofCoordination: refusal, path: path)
         case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
         case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal)

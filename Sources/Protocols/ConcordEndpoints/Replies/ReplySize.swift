@@ -23,8 +23,10 @@ extension QueryResult {
         case .page(let page): size(of: page.nodes) { $0.bytesCount }
         case .history(let page): size(of: page.events) { $0.key.bytes.count + ($0.value?.count ?? 0) }
         case .topic(.page(let page)): size(of: page.messages) { $0.value.count }
-        case .coordination(.instances(let views)): size(of: views) { $0.document.count }
+        case .coordination(.instances(let views)): size(of: views) { $0.document.count + 2 * $0.encodedHealth.count }
         case .coordination(.registry(let entries)): size(of: entries) { $0.instance.document.count }
+        case .coordination(.serviceChanges(let changes)):
+            size(of: changes) { $0.id.count + HealthLimits.reasonBytesMax }
         // Foundation encodes the remaining lists, at several times the cost.
         case .topic(.topics(let views, _)): 4 * size(of: views) { _ in 0 }
         case .coordination(.services(let views)): 4 * size(of: views) { $0.name.count }

@@ -84,21 +84,67 @@ extension LogDump {
     }
 
     static func write(_ operation: ServiceOperation, into writer: inout ByteWriter) {
-        let lease: LeaseID
+        let lease: LeaseID?
         switch operation {
         case .register(_, let owner, _):
             begin("register_instance", into: &writer)
             lease = owner
+        case .registerWithHealth(_, let registration):
+            begin("register_instance", into: &writer)
+            writeList("checks", registration.checks, into: &writer) { check, writer in
+                writer.writeRaw("{\"name\":")
+                writer.writeJSONStringLossy(Array(check.name.utf8))
+                writeText("kind", Array((check.probe?.kindName ?? "report").utf8), into: &writer)
+                if let probe = check.probe { writeText("target", Array(probe.shownTarget.utf8), into: &writer) }
+                if let ttl = check.ttlMilliseconds { writeNumber("ttl_ms", ttl, into: &writer) }
+                writer.writeRaw("}")
+            }
+            if let time = registration.removeAfterMilliseconds { writeNumber("remove_after_ms", time, into: &writer) }
+            lease = registration.lease
         case .setDraining(_, let owner, let isDraining):
             begin(isDraining ? "drain_instance" : "undrain_instance", into: &writer)
             lease = owner
         case .deregister(_, let owner):
             begin("deregister_instance", into: &writer)
             lease = owner
+        case .report(let instance, let report):
+            begin("report_check", into: &writer)
+            write(instance, into: &writer)
+            write(report.status, ofCheck: report.check, reason: report.reason, into: &writer)
+            if let lease = report.lease { write(lease, into: &writer) }
+            return
+        case .changeHealth(let changes):
+            begin("change_health", into: &writer)
+            return writeList("changes", changes, into: &writer) { write($0, into: &$1) }
         }
-        writeText("service", operation.instance.service, into: &writer)
-        writeText("instance", operation.instance.id, into: &writer)
-        write(lease, into: &writer)
+        if let instance = operation.instance { write(instance, into: &writer) }
+        write(lease.map { NodeOwner.lease($0) } ?? .permanent, into: &writer)
+    }
+
+    private static func write(_ change: HealthChange, into writer: inout ByteWriter) {
+        switch change.kind {
+        case .status(let check, let definedAt, let status, let reason):
+            writer.writeRaw("{\"change\":\"status\"")
+            write(status, ofCheck: check, reason: reason, into: &writer)
+            writeNumber("defined_at", definedAt.rawValue, into: &writer)
+        case .endGrace: writer.writeRaw("{\"change\":\"end_grace\"")
+        case .remove: writer.writeRaw("{\"change\":\"remove\"")
+        }
+        write(change.instance, into: &writer)
+        writer.writeRaw("}")
+    }
+
+    private static func write(_ instance: ServiceInstanceKey, into writer: inout ByteWriter) {
+        writeText("service", instance.service, into: &writer)
+        writeText("instance", instance.id, into: &writer)
+    }
+
+    private static func write(
+        _ status: CheckStatus, ofCheck check: String, reason: String, into writer: inout ByteWriter
+    ) {
+        writeText("check", Array(check.utf8), into: &writer)
+        writeText("status", Array(status.name.utf8), into: &writer)
+        writeText("reason", Array(reason.utf8), into: &writer)
     }
 
     static func write(_ operation: TopicOperation, into writer: inout ByteWriter) {

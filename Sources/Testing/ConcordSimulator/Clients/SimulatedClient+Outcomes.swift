@@ -167,7 +167,7 @@ extension SimulatedClient {
             .memberNotFound, .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow,
             .memberInfoOutdated, .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken,
             .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
-            .unauthenticated, .forbidden, .accessRule, .sessionMoved:
+            .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule:
             return .problem("\(operation) was refused: \(refusal)")
         }
         return .answered(HistoryTerm.refused(word), revision: outcome.revision, shown: shown)
@@ -314,7 +314,7 @@ extension ClientObservations.Answer {
                 .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow, .memberInfoOutdated,
                 .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
                 .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
-                .unauthenticated, .forbidden, .accessRule, .sessionMoved:
+                .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule:
                 .impossible
             }
     }

@@ -265,7 +265,7 @@ extension Operation {
     fileprivate var recordedWithLease: (function: String, key: Key, argument: HistoryValue)? {
         switch self {
         case .service(.deregister(let instance, _)): return ("delete", instance.key, .null)
-        case .service(.register(let instance, let lease, _)), .service(.setDraining(let instance, let lease, _)):
+        case .service(.register(let instance, let lease, _)), .service(.setDraining(let instance, let lease?, _)):
             return ("put", instance.key, .map([HistoryTerm.lease: lease.history]))
         case .put(let put):
             guard var recorded else { return nil }

@@ -214,8 +214,8 @@ extension Operation {
         case .lock(.acquire(let request)): request.lease
         case .lock(.release(_, let lease, _)): lease
         case .put(let put): if case .lease(let lease) = put.owner { lease } else { nil }
-        case .service(.register(_, let lease, _)), .service(.setDraining(_, let lease, _)),
-            .service(.deregister(_, let lease)):
+        case .service(.register(_, let lease, _)), .service(.setDraining(_, let lease?, _)),
+            .service(.deregister(_, let lease?)):
             lease
         default: nil
         }
@@ -228,7 +228,7 @@ extension Operation {
         case .increment(let increment): increment.key
         case .createSequential(let create): Key(create.parent.bytes + [Key.separator])
         case .delete(let delete): delete.key
-        case .service(let service): service.instance.key
+        case .service(let service): service.instance?.key
         default: nil
         }
     }

@@ -75,7 +75,7 @@ struct HolderNodes {
 
     /// The first byte of an instance's value is its draining flag.
     private mutating func perform(_ operation: ServiceOperation, at revision: Revision) -> String? {
-        let key = operation.instance.key
+        guard let key = operation.instance?.key else { return nil }
         let present = nodes[key]
         switch operation {
         case .register(_, let lease, let document):
@@ -90,6 +90,7 @@ struct HolderNodes {
         case .deregister(_, let lease):
             delete(key, recursive: false, at: revision)
             return present?.lease == lease ? nil : "somebody else's instance was removed"
+        case .registerWithHealth, .report, .changeHealth: return nil
         }
     }
 

@@ -85,7 +85,8 @@ struct TenantRights {
         case .history(let query): Right(.kv, .read, query.key)
         case .topic(.messages(let read)): Right(.topics, .read, read.topic)
         case .coordination(.lock(let lock)): Right(.locks, .read, lock)
-        case .coordination(.instances(let service)): Right(.services, .read, Key([Key.separator] + service))
+        case .coordination(.instances(let service)), .coordination(.serviceChanges(let service, _)):
+            Right(.services, .read, Key([Key.separator] + service))
         case .access: Right(.auth, .read)
         default: Right(.cluster, .read)
         }

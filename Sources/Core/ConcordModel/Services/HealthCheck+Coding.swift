@@ -1,0 +1,156 @@
+package import ConcordBytes
+
+// The encoding of probes and checks in the log, in an instance's value and between members; see docs/formats.md for the
+// byte layout. It is canonical. Decoding checks lengths only, and `isWellFormed` checks the rest.
+
+extension CheckStatus {
+    package init(decoding reader: inout ByteReader) throws(ByteError) {
+        guard let status = CheckStatus(rawValue: try reader.readUInt8()) else { throw .invalid }
+        self = status
+    }
+}
+
+extension Probe {
+    package func encode(into writer: inout ByteWriter) {
+        switch kind {
+        case .tcp: writer.write(UInt8(1))
+        case .http(let isHead, let target, let headers):
+            precondition(headers.count <= HealthLimits.headersMax, "too many headers to encode")
+            writer.write(UInt8(isHead ? 3 : 2))
+            writer.write(target, limit: HealthLimits.probeTextBytesMax)
+            writer.write(UInt32(headers.count))
+            for header in headers {
+                writer.write(header.name, limit: HealthLimits.probeTextBytesMax)
+                writer.write(header.value, limit: HealthLimits.probeTextBytesMax)
+            }
+        case .grpc(let service):
+            writer.write(UInt8(4))
+            writer.write(service, limit: HealthLimits.probeTextBytesMax)
+        }
+        writer.write(host, limit: HealthLimits.probeTextBytesMax)
+        writer.write(port)
+        writer.write(timeoutMilliseconds)
+        guard let tls else { return writer.write(UInt8(0)) }
+        writer.write(UInt8(1 | (tls.verifies ? 2 : 0) | (tls.serverName == nil ? 0 : 4)))
+        if let name = tls.serverName { writer.write(name, limit: HealthLimits.probeTextBytesMax) }
+    }
+
+    package init(decoding reader: inout ByteReader) throws(ByteError) {
+        let limit = HealthLimits.probeTextBytesMax
+        switch try reader.readUInt8() {
+        case 1: kind = .tcp
+        case let byte where byte == 2 || byte == 3:
+            let target = try reader.readString(limit: limit)
+            var headers: [Header] = []
+            for _ in 0..<(try reader.readCount(limit: HealthLimits.headersMax, bytesEach: 8)) {
+                let name = try reader.readString(limit: limit)
+                headers.append(Header(name: name, value: try reader.readString(limit: limit)))
+            }
+            kind = .http(isHead: byte == 3, target: target, headers: headers)
+        case 4: kind = .grpc(service: try reader.readString(limit: limit))
+        default: throw .invalid
+        }
+        host = try reader.readString(limit: limit)
+        port = try reader.readUInt16()
+        timeoutMilliseconds = try reader.readUInt64()
+        let flags = try reader.readUInt8()
+        guard flags != 0 else { return }
+        guard flags < 8, flags & 1 != 0 else { throw .invalid }
+        tls = TLS(serverName: flags & 4 == 0 ? nil : try reader.readString(limit: limit), verifies: flags & 2 != 0)
+    }
+}
+
+extension CheckDefinition {
+    func encode(into writer: inout ByteWriter) {
+        writer.write(name, limit: HealthLimits.checkNameBytesMax)
+        writer.write(initialStatus.rawValue)
+        switch source {
+        case .probed(let probe, let schedule):
+            writer.write(UInt8(1))
+            probe.encode(into: &writer)
+            writer.write(schedule.intervalMilliseconds)
+            writer.write(UInt8(clamping: schedule.fall))
+            writer.write(UInt8(clamping: schedule.rise))
+        case .reported(nil): writer.write(UInt8(2))
+        case .reported(let ttlMilliseconds?):
+            writer.write(UInt8(3))
+            writer.write(ttlMilliseconds)
+        }
+    }
+
+    init(decoding reader: inout ByteReader) throws(ByteError) {
+        name = try reader.readString(limit: HealthLimits.checkNameBytesMax)
+        initialStatus = try CheckStatus(decoding: &reader)
+        switch try reader.readUInt8() {
+        case 1:
+            let probe = try Probe(decoding: &reader)
+            let schedule = ProbeSchedule(
+                intervalMilliseconds: try reader.readUInt64(), fall: Int(try reader.readUInt8()),
+                rise: Int(try reader.readUInt8()))
+            source = .probed(probe, schedule)
+        case 2: source = .reported(ttlMilliseconds: nil)
+        case 3: source = .reported(ttlMilliseconds: try reader.readUInt64())
+        default: throw .invalid
+        }
+    }
+}
+
+extension InstanceHealth {
+    package func encode(into writer: inout ByteWriter) {
+        precondition(checks.count <= HealthLimits.checksPerInstanceMax, "too many checks to encode")
+        writer.write(optional: removeAfterMilliseconds)
+        writer.write(optional: unreachableSince)
+        writer.write(UInt32(checks.count))
+        for check in checks {
+            check.definition.encode(into: &writer)
+            writer.write(check.definedAt.rawValue)
+            writer.write(check.status.rawValue)
+            writer.write(check.reason, limit: HealthLimits.reasonBytesMax)
+            writer.write(check.hasResult)
+            writer.write(check.changedAt)
+            writer.write(check.changedWallMilliseconds)
+            writer.write(optional: check.hiddenLease?.rawValue)
+        }
+    }
+
+    /// Refuses anything that `apply` would not have stored, so that users of the result need not check it again.
+    package init(decoding reader: inout ByteReader) throws(ByteError) {
+        self.init()
+        removeAfterMilliseconds = try reader.readOptionalNumber()
+        unreachableSince = try reader.readOptionalNumber()
+        for _ in 0..<(try reader.readCount(limit: HealthLimits.checksPerInstanceMax, bytesEach: 37)) {
+            var check = HealthCheck(
+                definition: try CheckDefinition(decoding: &reader), definedAt: Revision(try reader.readUInt64()),
+                changedAt: 0)
+            check.status = try CheckStatus(decoding: &reader)
+            check.reason = try reader.readString(limit: HealthLimits.reasonBytesMax)
+            check.hasResult = try reader.readBool()
+            check.changedAt = try reader.readUInt64()
+            check.changedWallMilliseconds = try reader.readUInt64()
+            check.hiddenLease = try reader.readOptionalNumber().map { LeaseID($0) }
+            guard check.definition.isWellFormed, check.changedAt <= Int64.max,
+                check.hiddenLease.map({ $0.isHidden && check.needsHiddenLease }) ?? !check.needsHiddenLease
+            else { throw .invalid }
+            checks.append(check)
+        }
+        guard removeAfterMilliseconds.map(HealthLimits.removeAfterMilliseconds.contains) ?? true,
+            unreachableSince.map({ $0 <= Int64.max && status == .unreachable }) ?? true
+        else { throw .invalid }
+    }
+}
+
+extension ByteWriter {
+    mutating func write(_ text: String, limit: Int) {
+        precondition(text.utf8.count <= limit, "the text is too long to encode")
+        writeString(text)
+    }
+
+    mutating func write(optional number: UInt64?) {
+        write(number != nil)
+        if let number { write(number) }
+    }
+}
+
+extension ByteReader {
+    mutating func readOptionalNumber() throws(ByteError) -> UInt64? { try readBool() ? try readUInt64() : nil }
+}

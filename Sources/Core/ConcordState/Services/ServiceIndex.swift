@@ -1,0 +1,98 @@
+import ConcordModel
+
+/// The numbers of a service's instances.
+struct ServiceTally: IndexedRecord {
+    /// The service's name and a slash, so that tallies sort like the keys of their instances.
+    let key: [UInt8]
+    var registered = 0
+    var undrained = 0
+    var listed = 0
+    var listedInPanic = 0
+
+    var keyBytes: [UInt8] { key }
+    var keyCount: Int { key.count }
+    var name: [UInt8] { Array(key.dropLast()) }
+
+    /// Whether panic would add an instance to the list.
+    var mayPanic: Bool { listedInPanic > listed }
+
+    func isInPanic(_ settings: ReplicatedSettings) -> Bool {
+        mayPanic && listed * 100 < Int(settings[.servicePanicPercent]) * undrained
+    }
+}
+
+/// What the instances' nodes add up to. The tree reports every change of such a node, whatever its cause, so a hidden
+/// lease cannot outlive its check. All of this is derived, so neither hashed nor serialized.
+struct ServiceIndex: Sendable {
+    private(set) var tallies = OrderedIndex<ServiceTally>()
+    /// The tallies for which `mayPanic` holds.
+    private(set) var endangered = OrderedIndex<ServiceTally>()
+    /// The key is a hidden lease's id followed by its instance's key, and the position is its TTL.
+    private(set) var hiddenLeases = OrderedIndex<OwnedRecord>()
+    private(set) var probedChecksCount = 0
+    private(set) var ttlChecksCount = 0
+    /// The undrained instances, by the raw value of their status.
+    private(set) var statusCounts = [Int](repeating: 0, count: CheckStatus.allCases.count)
+    private(set) var drainingCount = 0
+    /// The hidden leases that began or ended since the replica last asked.
+    var changedLeases: [LeaseID] = []
+    /// The changes of status that this copy of the state has applied.
+    var statusChangesCount: UInt64 = 0
+    /// `service_panic_percent` has not changed after this revision.
+    var panicSettingRevision = Revision.zero
+
+    mutating func replace(_ old: Body?, with new: Body?) {
+        let before = old.map { count($0, by: -1) } ?? []
+        let after = new.map { count($0, by: 1) } ?? []
+        changedLeases += before.filter { !after.contains($0) } + after.filter { !before.contains($0) }
+    }
+
+    /// Adds or subtracts a node.
+    /// - Returns: its hidden leases.
+    @discardableResult
+    mutating func count(_ body: Body, by step: Int) -> [LeaseID] {
+        guard let summary = InstanceSummary(body) else { return [] }
+        count(summary, of: Array(body.bytes[summary.service]) + [Key.separator], by: step)
+        var leases: [LeaseID] = []
+        for check in summary.health(in: body)?.checks ?? [] {
+            if check.definition.isProbed { probedChecksCount += step }
+            guard let ttl = check.definition.ttlMilliseconds else { continue }
+            ttlChecksCount += step
+            guard let lease = check.hiddenLease, !leases.contains(lease) else { continue }
+            leases.append(lease)
+            let key = lease.recordKey + [LeaseTable.Kind.node.rawValue] + body.key.bytes
+            hiddenLeases.remove(key)
+            if step > 0 { hiddenLeases.insert(OwnedRecord(key: key, position: ttl)) }
+        }
+        return leases
+    }
+
+    private mutating func count(_ summary: InstanceSummary, of service: [UInt8], by step: Int) {
+        var tally = tallies.remove(service) ?? ServiceTally(key: service)
+        if tally.mayPanic { endangered.remove(service) }
+        tally.registered += step
+        if summary.isDraining {
+            drainingCount += step
+        } else {
+            tally.undrained += step
+            statusCounts[Int(summary.status.rawValue)] += step
+        }
+        if summary.isListed(inPanic: false) { tally.listed += step }
+        if summary.isListed(inPanic: true) { tally.listedInPanic += step }
+        guard tally.registered > 0 else { return }
+        tallies.insert(tally)
+        if tally.mayPanic { endangered.insert(tally) }
+    }
+
+    func hiddenLease(_ lease: LeaseID) -> OwnedRecord? {
+        guard lease.isHidden, let record = hiddenLeases.record(at: hiddenLeases.seek(lease.recordKey)),
+            record.key.starts(with: lease.recordKey)
+        else { return nil }
+        return record
+    }
+}
+
+extension Body {
+    /// A test that is cheap enough for every write: the keys of the tree API start with a slash.
+    @inline(__always) var mayBeInstance: Bool { bytes.first == UInt8(ascii: "s") }
+}

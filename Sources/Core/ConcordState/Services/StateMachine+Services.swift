@@ -1,0 +1,273 @@
+package import ConcordModel
+
+// Applies registrations, reports and the leader's health changes. An instance is one node; see `InstanceValue`.
+
+/// An instance as it is stored.
+private struct Instance {
+    let key: Key
+    let lease: LeaseID?
+    var value: InstanceValue
+}
+
+extension StateMachine {
+    mutating func perform(_ operation: ServiceOperation, wallMilliseconds: UInt64) throws(RefusalError) -> Outcome {
+        guard operation.instance?.isWellFormed ?? true else { throw RefusalError(.invalidRequest) }
+        let change = change(.client, wallMilliseconds: wallMilliseconds)
+        let done: NodeWriteResult
+        switch operation {
+        case .register(let name, let lease, let document):
+            done = try register(name.key, InstanceRegistration(lease: lease, document: document), change)
+        case .registerWithHealth(let name, let registration):
+            guard registration.isWellFormed else { throw RefusalError(.invalidRequest) }
+            done = try register(name.key, registration, change)
+        case .setDraining(let name, let lease, let isDraining):
+            var instance = try instance(at: name.key, ownedBy: lease)
+            instance.value.isDraining = isDraining
+            done = try put(instance, change)
+        case .deregister(let name, let lease):
+            _ = try instance(at: name.key, ownedBy: lease)
+            done = NodeWriteResult(status: .deleted, node: tree.remove(name.key, change), number: 1)
+            revision = Revision(change.revision)
+        case .report(let name, let report):
+            return outcome(.healthChanged, number: try apply(report, to: name.key, change) ? 1 : 0)
+        case .changeHealth(let changes):
+            var count: UInt64 = 0
+            for change in changes where apply(change, wallMilliseconds: wallMilliseconds) { count += 1 }
+            return outcome(.healthChanged, number: count)
+        }
+        let key = operation.instance?.key ?? .root
+        let node = done.node?.node(key: key, withValue: Operation.service(operation).returnsValue)
+        let result = OperationResult(status: done.status, key: key, node: node, number: done.number)
+        return Outcome(revision: revision, verdict: .applied([result]))
+    }
+
+    private func instance(at key: Key) -> Instance? {
+        guard let body = tree.nodes.record(key.bytes)?.body, let value = InstanceValue(body) else { return nil }
+        return Instance(key: key, lease: body.lease, value: value)
+    }
+
+    /// Returns an instance if `lease` owns it, so that a replaced process cannot modify its successor's entry.
+    private func instance(at key: Key, ownedBy lease: LeaseID?) throws(RefusalError) -> Instance {
+        guard let instance = instance(at: key) else { throw RefusalError(.notFound) }
+        try instance.checkKind(lease)
+        guard instance.lease == lease else {
+            throw RefusalError(.ownedByNewerLease, number: instance.lease?.rawValue)
+        }
+        return instance
+    }
+
+    private mutating func put(_ instance: Instance, _ change: ChangeContext) throws(RefusalError) -> NodeWriteResult {
+        let put = PutOperation(
+            key: instance.key, value: instance.value.bytes, needsParent: false,
+            owner: instance.lease.map { .lease($0) } ?? .permanent)
+        let result = try tree.put(put, settings, change)
+        revision = Revision(change.revision)
+        return result
+    }
+
+    /// Stores a change of health. No quota refuses it, or a full cluster would go on listing a dead instance.
+    private mutating func rewrite(_ instance: Instance, _ change: ChangeContext) {
+        guard let location = tree.nodes.find(instance.key.bytes) else {
+            preconditionFailure("changed the health of an instance that does not exist")
+        }
+        tree.replace(
+            location, instance.key, value: instance.value.bytes, lease: instance.lease, attributes: nil, change)
+        revision = Revision(change.revision)
+    }
+
+    // MARK: Registrations
+
+    private mutating func register(
+        _ key: Key, _ registration: InstanceRegistration, _ change: ChangeContext
+    ) throws(RefusalError) -> NodeWriteResult {
+        let (present, lease) = (instance(at: key), registration.lease)
+        guard present != nil || tree.instancesCount < StateLimits.instancesMax else {
+            throw RefusalError(.limitExceeded, number: StateLimits.instancesMax)
+        }
+        try present?.checkKind(lease)
+        let isDraining = present?.lease == lease && present?.value.isDraining == true
+        var value = InstanceValue(isDraining: isDraining, document: registration.document)
+        if lease == nil || !registration.checks.isEmpty {
+            try checkLimits(adding: registration.checks, replacing: present?.value.health?.checks ?? [])
+            value.health = health(of: registration, replacing: present, change)
+            if present?.lease == lease, present?.value == value {
+                if let lease { try tree.leases.checkAlive(lease, change) }
+                let node = tree.currentVersion(key.bytes, key.bytes.count)
+                return NodeWriteResult(status: .replaced, node: node, number: isDraining ? 1 : 0)
+            }
+        }
+        var result = try put(Instance(key: key, lease: lease, value: value), change)
+        result.number = isDraining ? 1 : 0
+        return result
+    }
+
+    private func checkLimits(adding new: [CheckDefinition], replacing old: [HealthCheck]) throws(RefusalError) {
+        func growth(_ counts: (CheckDefinition) -> Bool) -> Int {
+            new.count(where: counts) - old.count { counts($0.definition) }
+        }
+        guard probedChecksCount + growth(\.isProbed) <= HealthLimits.probedChecksMax else {
+            throw RefusalError(ServiceRule.probedChecksLimit)
+        }
+        guard tree.services.ttlChecksCount + growth({ $0.ttlMilliseconds != nil }) <= HealthLimits.ttlChecksMax else {
+            throw RefusalError(ServiceRule.ttlChecksLimit)
+        }
+    }
+
+    /// An unchanged check keeps its status, except that a new lease does not inherit the reports of the old process.
+    private func health(
+        of registration: InstanceRegistration, replacing present: Instance?, _ change: ChangeContext
+    ) -> InstanceHealth {
+        var health = InstanceHealth()
+        health.removeAfterMilliseconds = registration.removeAfterMilliseconds
+        for (position, definition) in registration.checks.enumerated() {
+            if let kept = present?.value.health?.checks.first(where: { $0.definition.name == definition.name }),
+                kept.definition.source == definition.source,
+                definition.isProbed || present?.lease == registration.lease
+            {
+                health.checks.append(kept)
+                continue
+            }
+            var check = HealthCheck(definition: definition, definedAt: Revision(change.revision), changedAt: clock)
+            check.changedWallMilliseconds = change.wallMilliseconds
+            check.replaceHiddenLease(position: position, change)
+            health.checks.append(check)
+        }
+        if health.status == .unreachable { health.unreachableSince = present?.value.health?.unreachableSince }
+        return health
+    }
+
+    // MARK: Statuses
+
+    /// Stores a result of the check at `position`.
+    private mutating func setStatus(
+        _ status: CheckStatus, reason: String, ofCheck position: Int, of instance: Instance, _ change: ChangeContext
+    ) {
+        guard var health = instance.value.health else { return }
+        let wasListed = !instance.value.isDraining && health.status.isGood
+        var check = health.checks[position]
+        if check.status != status {
+            check.changedAt = clock
+            check.changedWallMilliseconds = change.wallMilliseconds
+            tree.services.statusChangesCount += 1
+        }
+        if check.status != status || !check.hasResult { check.reason = HealthCheck.shortened(reason) }
+        check.status = status
+        check.hasResult = true
+        check.replaceHiddenLease(position: position, change)
+        health.checks[position] = check
+        if health.status != .unreachable {
+            health.unreachableSince = nil
+        } else if wasListed {
+            health.unreachableSince = clock
+        }
+        var instance = instance
+        instance.value.health = health
+        rewrite(instance, change)
+    }
+
+    /// - Returns: whether the change was valid and took a revision.
+    private mutating func apply(_ proposed: HealthChange, wallMilliseconds: UInt64) -> Bool {
+        guard var instance = instance(at: proposed.instance.key), let health = instance.value.health else {
+            return false
+        }
+        let change = change(proposed.kind == .remove ? .ttl : .client, wallMilliseconds: wallMilliseconds)
+        switch proposed.kind {
+        case .status(let name, let definedAt, let status, let reason):
+            guard let position = health.checks.firstIndex(where: { $0.definition.name == name }) else { return false }
+            let check = health.checks[position]
+            guard check.definition.isProbed, check.definedAt == definedAt else { return false }
+            let isNews = status != check.status && (check.status != .failing || status != .unreachable)
+            guard isNews || !check.hasResult else { return false }
+            setStatus(status, reason: reason, ofCheck: position, of: instance, change)
+        case .endGrace:
+            guard let end = health.graceEndsAt, end <= clock else { return false }
+            instance.value.health?.unreachableSince = nil
+            rewrite(instance, change)
+        case .remove:
+            guard let due = health.removalDueAt, due <= clock else { return false }
+            tree.remove(instance.key, change)
+            revision = Revision(change.revision)
+        }
+        return true
+    }
+
+    // MARK: Reports
+
+    /// A report in the log always replaces the hidden lease, because the leader may have proposed its expiry already.
+    /// - Returns: whether the report took a revision.
+    private mutating func apply(_ report: CheckReport, to key: Key, _ change: ChangeContext) throws(RefusalError)
+        -> Bool
+    {
+        let (instance, position, check) = try subject(of: report, at: key)
+        guard !check.isRepeated(by: report) || check.hiddenLease != nil else { return false }
+        setStatus(report.status, reason: report.reason, ofCheck: position, of: instance, change)
+        return true
+    }
+
+    private func subject(of report: CheckReport, at key: Key) throws(RefusalError) -> (Instance, Int, HealthCheck) {
+        guard report.status != .unreachable else { throw RefusalError(.invalidRequest) }
+        guard let instance = report.lease == nil ? instance(at: key) : try instance(at: key, ownedBy: report.lease)
+        else { throw RefusalError(.notFound) }
+        let checks = instance.value.health?.checks ?? []
+        guard let position = checks.firstIndex(where: { $0.definition.name == report.check }) else {
+            throw RefusalError(ServiceRule.noSuchCheck)
+        }
+        guard !checks[position].definition.isProbed else { throw RefusalError(ServiceRule.checkIsProbed) }
+        return (instance, position, checks[position])
+    }
+
+    /// Returns the check if the report is valid and only repeats its status, so that it need not enter the log.
+    package func check(repeatedBy report: CheckReport, of instance: ServiceInstanceKey) -> HealthCheck? {
+        guard let (_, _, check) = try? subject(of: report, at: instance.key), check.isRepeated(by: report) else {
+            return nil
+        }
+        return check
+    }
+
+    /// Makes the checks of expired hidden leases `failing`, with one revision for each.
+    mutating func expireChecks(of leases: [LeaseID], wallMilliseconds: UInt64) {
+        for lease in leases {
+            guard let record = tree.services.hiddenLease(lease), let instance = instance(at: record.path),
+                let position = instance.value.health?.checks.firstIndex(where: { $0.hiddenLease == lease })
+            else { continue }
+            let change = change(.leaseExpired, wallMilliseconds: wallMilliseconds)
+            setStatus(.failing, reason: HealthCheck.expiredReason, ofCheck: position, of: instance, change)
+        }
+    }
+}
+
+extension Instance {
+    /// Refuses to treat a permanent instance as a leased one, or the reverse.
+    fileprivate func checkKind(_ named: LeaseID?) throws(RefusalError) {
+        guard (lease == nil) != (named == nil) else { return }
+        throw RefusalError(lease == nil ? ServiceRule.instanceIsPermanent : .instanceIsLeased)
+    }
+}
+
+extension HealthCheck {
+    /// The first `failing` report is news even if the check starts as `failing`, because it brings the reason.
+    fileprivate func isRepeated(by report: CheckReport) -> Bool {
+        report.status == status && (hasResult || status.isGood)
+    }
+
+    fileprivate mutating func replaceHiddenLease(position: Int, _ change: ChangeContext) {
+        hiddenLease = needsHiddenLease ? LeaseID(hiddenAt: Revision(change.revision), position: position) : nil
+    }
+}
+
+extension RefusalError {
+    fileprivate init(_ rule: ServiceRule) { self.init(.serviceRule, number: rule.rawValue) }
+}
+
+extension Operation {
+    /// Whether the result's node has its value, from which the reply takes the statuses of the checks.
+    var returnsValue: Bool { if case .service(.registerWithHealth) = self { true } else { false } }
+}
+
+extension Tree {
+    /// The number of instances of all services.
+    var instancesCount: UInt64 {
+        let (lower, upper) = Tree.range(below: Key(Array(ServiceInstanceKey.root.dropLast())))
+        return nodes.count(from: lower, before: upper)
+    }
+}

@@ -148,6 +148,21 @@ import Testing
                     info: MemberInfo(
                         boot: 5, peerAddress: "h:1", clientURL: "http://h:2", featureLevel: 3, build: "1")))
         ),
+        (
+            "probes to repeat",
+            .probeRequests([
+                ProbeRequest(
+                    round: ProbeID(7), probe: Probe(kind: .tcp, host: "h", port: 80, timeoutMilliseconds: 2000))
+            ])
+        ),
+        (
+            "results of probes",
+            .probeReports([
+                ProbeReport(round: ProbeID(7), result: .void),
+                ProbeReport(round: ProbeID(8), result: .answered(.warning, reason: "429")),
+                ProbeReport(round: ProbeID(9), result: .unanswered(.unreachable, reason: "")),
+            ])
+        ),
     ]
 
     @Test func `peer messages match their golden bytes`() throws {

@@ -26,6 +26,8 @@ extension PeerMessage {
         static let keepAliveRequest: UInt8 = 21
         static let keepAliveResponse: UInt8 = 22
         static let memberMet: UInt8 = 23
+        static let probeRequests: UInt8 = 24
+        static let probeReports: UInt8 = 25
     }
 
     private var tag: UInt8 {
@@ -50,6 +52,8 @@ extension PeerMessage {
         case .keepAliveRequest: Tag.keepAliveRequest
         case .keepAliveResponse: Tag.keepAliveResponse
         case .memberMet: Tag.memberMet
+        case .probeRequests: Tag.probeRequests
+        case .probeReports: Tag.probeReports
         }
     }
 
@@ -106,6 +110,10 @@ extension PeerMessage {
             writer.write(epoch.rawValue)
         case .memberMet(let reported):
             reported.encode(into: &writer)
+        case .probeRequests(let requests):
+            ProbeRequest.encode(requests, into: &writer)
+        case .probeReports(let reports):
+            ProbeReport.encode(reports, into: &writer)
         }
     }
 
@@ -149,6 +157,8 @@ extension PeerMessage {
                 id: try reader.readUInt64(), try LeaseRenewal.decodeList(&reader), Revision(try reader.readUInt64()),
                 Epoch(try reader.readUInt64()))
         case Tag.memberMet: self = .memberMet(try MemberInfoOperation(decoding: &reader))
+        case Tag.probeRequests: self = .probeRequests(try ProbeRequest.decodeList(&reader))
+        case Tag.probeReports: self = .probeReports(try ProbeReport.decodeList(&reader))
         default: throw .invalid
         }
         try reader.finish()

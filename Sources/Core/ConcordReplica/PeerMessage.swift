@@ -40,6 +40,9 @@ package enum PeerMessage: Equatable, Sendable {
     case keepAliveResponse(id: UInt64, [LeaseRenewal], Revision, Epoch)
     /// Gives the leader a restarted member's info, which it may not have seen. The leader must support level 3.
     case memberMet(MemberInfoOperation)
+    /// Asks a voter to repeat probes that got no answer at the leader. Requires feature level 4.
+    case probeRequests([ProbeRequest])
+    case probeReports([ProbeReport])
 }
 
 /// A member's replication progress as seen by the leader.

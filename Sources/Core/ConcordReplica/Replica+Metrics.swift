@@ -30,7 +30,11 @@ package struct ProbeMetrics: Equatable, Sendable {
 }
 
 extension Replica {
-    package var probeMetrics: ProbeMetrics { ProbeMetrics() }
+    package var probeMetrics: ProbeMetrics {
+        var metrics = probes.metrics
+        metrics.delayMilliseconds = healthMonitor?.rounds.delay(now: now) ?? 0
+        return metrics
+    }
 
     package var gauges: ReplicaGauges {
         var gauges = ReplicaGauges(

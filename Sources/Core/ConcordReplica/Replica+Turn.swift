@@ -11,6 +11,7 @@ extension Replica {
             followLeadership()
             submitRequests()
             advanceState()
+            checkHealth()
             leadCluster()
             exchangeSnapshots()
             answerRequests()
@@ -31,10 +32,12 @@ extension Replica {
     }
 
     /// Hands the turn's requests to Raft or to the leader. A keep-alive that arrived in time prevents an expiry, and
-    /// expiries precede writes so that load cannot starve them. The barrier is last, since keep-alives share it.
+    /// expiries and health changes precede writes so that load cannot starve them. The barrier is last, since
+    /// keep-alives share it.
     private mutating func submitRequests() {
         dispatchKeepAlives()
         proposeExpiries()
+        proposeHealthChanges()
         dispatchWrites()
         beginBarrier()
         processRaftOutput()

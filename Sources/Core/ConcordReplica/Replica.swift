@@ -64,6 +64,11 @@ package struct Replica: Sendable {
     /// Set during shutdown, when long polls and lock waits return immediately.
     var endsWaits = false
 
+    // Health checks.
+    var probes: ProbeTable
+    /// `nil` unless this member leads a cluster that has checks.
+    var healthMonitor: HealthMonitor?
+
     // Applying.
     var backlog = ApplyBacklog()
     @Indirect var entryJob: EntryJob?
@@ -116,6 +121,7 @@ package struct Replica: Sendable {
         reads = ReadTable(boot: start.record.boot)
         transfers = TransferTable(boot: start.record.boot)
         keepAlives = KeepAliveTable(boot: start.record.boot)
+        probes = ProbeTable(boot: start.record.boot)
         lastPositionsID = start.record.boot << 32
         raftStatus = RaftStatus(role: .follower, term: start.hardState.term, leader: nil)
         outage = Outage(since: start.now)
@@ -145,7 +151,7 @@ package struct Replica: Sendable {
         case .joins(let cluster): expectedCluster = cluster
         case .snapshot(let result): handle(result)
         case .jobFinished(let result): jobFinished(result)
-        case .probed: break
+        case .probed(let id, let result): probed(id, result)
         case .diskSpace(let isFull): diskSpace(isFull: isFull)
         case .resign: raft?.resign()
         case .stepDown: stepDown()
@@ -161,7 +167,7 @@ package struct Replica: Sendable {
         if !backlog.isEmpty && entryJob == nil || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
         var deadline = min(
             raft?.nextDeadline ?? UInt64.max, writes.nextDeadline, nextBarrierAt ?? UInt64.max)
-        deadline = min(deadline, nextStateCheck, nextExpiryDeadline)
+        deadline = min(deadline, nextStateCheck, nextExpiryDeadline, nextHealthDeadline)
         deadline = min(
             deadline, snapshotTransfers.nextDeadline, transfers.nextAsk(after: now) ?? UInt64.max)
         deadline = min(deadline, space.nextDeadline, snapshots.nextDeadline(after: now))
@@ -196,6 +202,7 @@ package struct Replica: Sendable {
         self.now = max(self.now, now)
         self.wallMilliseconds = wallMilliseconds
         leaseExpiry.advance(to: self.now)
+        probes.advance(to: self.now)
         raft?.allowForStall(now: self.now)
         raft?.tick(now: self.now)
         noteClusterClock()
@@ -314,6 +321,8 @@ package struct Replica: Sendable {
         case .keepAliveResponse(let id, let renewals, let revision, let epoch):
             keepAliveAnswered(id, renewals, revision, epoch)
         case .memberMet(let report): receive(met: report)
+        case .probeRequests(let requests): receive(requests, from: sender)
+        case .probeReports(let reports): receive(reports, from: sender)
         }
     }
 

@@ -93,6 +93,24 @@ package enum ReplicaLimits {
     static let tickMilliseconds: UInt64 = 10
     /// The change budget of one expiry entry, small enough to apply in a turn. A lease is never split across entries.
     static let expiredChangesPerEntry = 500
+    /// Rounds of health checks start only at multiples of this time, so that many share a turn and a wake-up.
+    package static let roundGridMilliseconds: UInt64 = 20
+    /// The rounds that one turn starts. It also bounds the prober's burst of connections.
+    static let roundsPerTurn = 256
+    /// The instances that one turn reads from the state, or one entry changes. With 8 checks, a removal and the end of
+    /// a grace for each, an entry stays within `HealthLimits.changesPerCommandMax`.
+    static let checkedInstancesPerTurn = 100
+    /// The probes or results in one peer message, which keeps it below 1 MiB even with the largest headers.
+    package static let probesPerMessageMax = 12
+    /// While probes are in flight, a member wakes this often to look for overdue ones and to notice a stall.
+    static let probeSweepMilliseconds: UInt64 = 100
+    /// A gap between two turns that is this long is a stall.
+    static let probeStallMilliseconds = 2 * probeSweepMilliseconds
+    /// How long after its timeout a probe without a result gives up its place. Only a broken prober is this late.
+    package static let probeOverdueMilliseconds: UInt64 = 5000
+    /// How long after a probe's timeout the leader still waits for a voter's result. It covers a round trip, and is
+    /// less than the shortest interval, so that a void round costs no more than one interval and two timeouts.
+    package static let confirmationSlackMilliseconds: UInt64 = 500
     /// The retry delay suggested to clients when there is no leader: about the duration of an election.
     package static let noLeaderRetryMilliseconds: UInt64 = 200
 }

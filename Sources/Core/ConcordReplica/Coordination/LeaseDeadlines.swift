@@ -36,7 +36,7 @@ struct LeaseDeadlines: Sendable {
     /// Starts tracking a lease, or resets it to its full TTL.
     mutating func renew(_ lease: LeaseID, ttlMilliseconds: UInt64) {
         let deadline = deadline(after: ttlMilliseconds)
-        if deadlines.updateValue(deadline, forKey: lease) == nil { queue.insert(deadline, lease) }
+        if deadlines.updateValue(deadline, forKey: lease) == nil { queue.insert(deadline, lease.rawValue) }
     }
 
     /// Moves a lease's deadline forward if it has more time left. The lease must not be renewed afterwards.
@@ -44,7 +44,7 @@ struct LeaseDeadlines: Sendable {
         let deadline = deadline(after: min(toMilliseconds, ModelLimits.leaseTTLMillisecondsMax))
         guard let present = deadlines[lease], deadline < present else { return }
         deadlines[lease] = deadline
-        queue.insert(deadline, lease)
+        queue.insert(deadline, lease.rawValue)
     }
 
     /// The 3% margin allows for clock drift: 1% for this clock, 1% for the client's and 1% in reserve.
@@ -55,11 +55,12 @@ struct LeaseDeadlines: Sendable {
         var found: [LeaseID] = []
         var seen: Set<LeaseID> = []
         for _ in 0..<ReplicaLimits.deadlinesPerTurn {
-            guard let (queued, lease) = queue.first, queued <= inputReadUntil else { break }
+            guard let (queued, id) = queue.first, queued <= inputReadUntil else { break }
+            let lease = LeaseID(id)
             queue.removeFirst()
             guard let deadline = deadlines[lease] else { continue }
             if deadline > inputReadUntil {
-                queue.insert(deadline, lease)
+                queue.insert(deadline, lease.rawValue)
             } else if seen.insert(lease).inserted {
                 // A shortened lease has several entries, and only one is kept.
                 found.append(lease)
@@ -72,7 +73,7 @@ struct LeaseDeadlines: Sendable {
     /// - Parameter behindOthers: whether the other overdue leases come first, which it would otherwise hide.
     mutating func putBack(_ lease: LeaseID, behindOthers: Bool) {
         guard let deadline = deadlines[lease] else { return }
-        queue.insert(behindOthers ? inputReadUntil + 1 : deadline, lease)
+        queue.insert(behindOthers ? inputReadUntil + 1 : deadline, lease.rawValue)
     }
 
     /// Stops tracking a lease that expired or was revoked.
@@ -80,7 +81,7 @@ struct LeaseDeadlines: Sendable {
         deadlines[lease] = nil
         // A revoked lease's entry stays queued until its deadline, so rebuild the heap when most entries are stale.
         if queue.count > 2 * deadlines.count + 1024 {
-            queue = DeadlineHeap(deadlines.map { ($0.value, $0.key) })
+            queue = DeadlineHeap(deadlines.map { ($0.value, $0.key.rawValue) })
         }
     }
 
@@ -91,53 +92,5 @@ struct LeaseDeadlines: Sendable {
     /// The lease time until the earliest possible expiry.
     var untilNext: UInt64? {
         queue.first.map { $0.0 - min($0.0, time) }
-    }
-}
-
-/// A binary min-heap of leases by deadline. Ties are broken by id to keep the order deterministic.
-private struct DeadlineHeap: Sendable {
-    private var entries: [(deadline: UInt64, lease: LeaseID)] = []
-
-    var first: (UInt64, LeaseID)? { entries.first }
-    var count: Int { entries.count }
-
-    init() {}
-
-    init(_ entries: [(UInt64, LeaseID)]) {
-        self.entries = entries
-        for parent in (0..<entries.count / 2).reversed() { siftDown(from: parent) }
-    }
-
-    private func precedes(_ left: Int, _ right: Int) -> Bool {
-        (entries[left].deadline, entries[left].lease.rawValue)
-            < (entries[right].deadline, entries[right].lease.rawValue)
-    }
-
-    mutating func insert(_ deadline: UInt64, _ lease: LeaseID) {
-        entries.append((deadline, lease))
-        var child = entries.count - 1
-        while child > 0, precedes(child, (child - 1) / 2) {
-            entries.swapAt(child, (child - 1) / 2)
-            child = (child - 1) / 2
-        }
-    }
-
-    mutating func removeFirst() {
-        entries.swapAt(0, entries.count - 1)
-        entries.removeLast()
-        siftDown(from: 0)
-    }
-
-    private mutating func siftDown(from position: Int) {
-        var parent = position
-        while true {
-            var least = parent
-            for child in [2 * parent + 1, 2 * parent + 2] where child < entries.count && precedes(child, least) {
-                least = child
-            }
-            guard least != parent else { return }
-            entries.swapAt(parent, least)
-            parent = least
-        }
     }
 }

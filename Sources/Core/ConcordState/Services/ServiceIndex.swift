@@ -29,6 +29,7 @@ struct ServiceIndex: Sendable {
     private(set) var endangered = OrderedIndex<ServiceTally>()
     /// The key is a hidden lease's id followed by its instance's key, and the position is its TTL.
     private(set) var hiddenLeases = OrderedIndex<OwnedRecord>()
+    private(set) var checksCount = 0
     private(set) var probedChecksCount = 0
     private(set) var ttlChecksCount = 0
     /// The undrained instances, by the raw value of their status.
@@ -55,6 +56,7 @@ struct ServiceIndex: Sendable {
         count(summary, of: Array(body.bytes[summary.service]) + [Key.separator], by: step)
         var leases: [LeaseID] = []
         for check in summary.health(in: body)?.checks ?? [] {
+            checksCount += step
             if check.definition.isProbed { probedChecksCount += step }
             guard let ttl = check.definition.ttlMilliseconds else { continue }
             ttlChecksCount += step

@@ -144,6 +144,8 @@ extension StateMachine {
 
     // MARK: Counts
 
+    package var checksCount: Int { tree.services.checksCount }
+
     package var probedChecksCount: Int { tree.services.probedChecksCount }
 
     package var hiddenLeasesCount: UInt64 { tree.services.hiddenLeases.count }

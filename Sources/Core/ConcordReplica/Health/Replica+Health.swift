@@ -1,0 +1,120 @@
+import ConcordModel
+import ConcordRaft
+import ConcordState
+import ConcordStorage
+
+// Health checks. The leader probes, a voter confirms a failure, and only a change of status is logged, with a command
+// that is valid only in the leader's term. See docs/protocol.md#health-checks.
+
+extension Replica {
+    private var instancesPerTurn: Int { min(start.appliedCommandsPerTurn, ReplicaLimits.checkedInstancesPerTurn) }
+
+    // MARK: Inputs
+
+    mutating func probed(_ id: ProbeID, _ result: ProbeResult) {
+        guard let (purpose, result) = probes.end(id, result) else { return }
+        switch purpose {
+        case .round(let check): healthMonitor?.rounds.probed(check, round: id, result, now: now)
+        case .confirmation(let round, let leader): probes.report(result, of: round, to: leader)
+        case .abandoned: break
+        }
+    }
+
+    /// Repeats the leader's probes. A request beyond this member's limit voids its round.
+    mutating func receive(_ requests: [ProbeRequest], from sender: MemberID) {
+        guard raftStatus.leader == sender else { return }
+        for request in requests {
+            guard probes.room > 0, request.probe.isWellFormed else {
+                probes.report(.void, of: request.round, to: sender)
+                continue
+            }
+            begin(request.probe, for: .confirmation(round: request.round, leader: sender))
+        }
+    }
+
+    mutating func receive(_ reports: [ProbeReport], from sender: MemberID) {
+        for report in reports { healthMonitor?.rounds.receive(report, from: sender, now: now) }
+    }
+
+    private mutating func begin(_ probe: Probe, for purpose: ProbeTable.Purpose) {
+        effects.probes.append((probes.begin(probe, for: purpose), probe))
+    }
+
+    // MARK: The end of a turn
+
+    /// Follows the state just applied, and moves all rounds on.
+    mutating func checkHealth() {
+        let monitors = state.checksCount > 0 && tracksLeases && !isStateDiverged
+        guard monitors || healthMonitor != nil || !probes.isIdle else { return }
+        if healthMonitor != nil, !monitors || healthMonitor?.term != raftStatus.term {
+            probes.abandonRounds()
+            release(healthMonitor.take())
+        }
+        if let overdue = probes.sweep() {
+            for id in overdue { probed(id, .void) }
+            healthMonitor?.rounds.endOverdue(now: now)
+        }
+        sendReports()
+        guard monitors else { return }
+        if healthMonitor == nil { healthMonitor = HealthMonitor(term: raftStatus.term, revision: state.revision) }
+        let limit = instancesPerTurn
+        healthMonitor?.follow(state, limit: limit, now: now)
+        if healthMonitor?.rounds.needsVoters == true { askVoters() }
+        let room = min(probes.room, ReplicaLimits.roundsPerTurn)
+        for (check, probe) in healthMonitor?.startRounds(state, limit: room, now: now) ?? [] {
+            begin(probe, for: .round(check: check))
+        }
+        healthMonitor?.collect(clock: raft?.clusterClock ?? 0, limit: limit)
+    }
+
+    private mutating func sendReports() {
+        let reports = probes.takeReports(for: raftStatus.leader)
+        guard let leader = raftStatus.leader else { return }
+        for first in stride(from: 0, to: reports.count, by: ReplicaLimits.probesPerMessageMax) {
+            send(.probeReports(Array(reports[first...].prefix(ReplicaLimits.probesPerMessageMax))), to: leader)
+        }
+    }
+
+    private mutating func askVoters() {
+        let others = raft?.configuration.members.filter { $0.role != .learner && $0.id != record.id }.map(\.id) ?? []
+        let heard = liveMembers.map(\.id).filter(others.contains)
+        let batches = healthMonitor?.rounds.ask(others.isEmpty ? nil : heard, now: now) ?? []
+        for (voter, requests) in zip(heard, batches) {
+            for first in stride(from: 0, to: requests.count, by: ReplicaLimits.probesPerMessageMax) {
+                send(.probeRequests(Array(requests[first...].prefix(ReplicaLimits.probesPerMessageMax))), to: voter)
+            }
+        }
+    }
+
+    /// Proposes the changes that are due. Like expiries, they need no free disk space: a list that stands still would
+    /// soon name only dead instances.
+    mutating func proposeHealthChanges() {
+        guard let due = healthMonitor?.nextChange(applied: appliedIndex), let clock = raft?.clusterClock, due <= clock,
+            healthMonitor?.term == raftStatus.term, mayShareState, raft?.transferTarget == nil
+        else { return }
+        let limit = instancesPerTurn
+        healthMonitor?.collect(clock: clock, limit: limit)
+        let changes = healthMonitor?.changes(state, clock: clock, limit: limit, now: now) ?? []
+        guard !changes.isEmpty else { return healthMonitor?.proposed(limit: limit, at: nil) ?? () }
+        var batch = CommandBatch()
+        batch.append(
+            Command(
+                operation: .service(.changeHealth(changes)), requiredEpoch: Epoch(raftStatus.term.rawValue),
+                featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds))
+        guard case .accepted(let index, _) = raft?.propose(batch.payload()) else { return }
+        healthMonitor?.proposed(limit: limit, at: index)
+        probes.countChanges(changes.count { if case .status = $0.kind { true } else { false } })
+    }
+
+    /// When rounds, probes or changes next need a turn. A result or a commit brings its own turn.
+    var nextHealthDeadline: UInt64 {
+        var deadline = probes.isIdle ? .max : probes.nextSweep
+        guard let monitor = healthMonitor else { return deadline }
+        if monitor.isBehind(state.revision) { return now }
+        if monitor.rounds.awaitsVoters { deadline = probes.nextSweep }
+        if probes.room > 0 { deadline = min(deadline, monitor.rounds.nextStart) }
+        let due = monitor.nextChange(applied: appliedIndex)
+        guard due < .max, mayShareState, let clock = raft?.clusterClock else { return deadline }
+        return min(deadline, now + max(due - min(due, clock), ReplicaLimits.tickMilliseconds))
+    }
+}

@@ -27,6 +27,7 @@ import Testing
             return ("PUT \(path)", "{\(lease),\"address\":\"h\",\"port\":80}")
         case (.put, "/v1/services/{name}/{instance}/drain"):
             return ("PUT \(path)?lease=\(EndpointTableTests.lease)", "{\"draining\":true}")
+        case (.put, "/v1/services/{name}/{instance}/checks/{check}"): return ("PUT \(path)", #"{"status":"passing"}"#)
         case (.put, "/v1/auth/roles/{name}"): return ("PUT \(path)", #"{"rights":[]}"#)
         case (.put, "/v1/auth/tokens/{id}"): return ("PUT \(path)", #"{"roles":["r"],"certificate":"c"}"#)
         case (.patch, "/v1/auth/tokens/{id}"): return ("PATCH \(path)", #"{"ttl":"1h"}"#)

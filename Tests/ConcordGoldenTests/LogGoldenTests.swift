@@ -73,7 +73,35 @@ import Testing
         ] + coordination + access + zooKeeper + [
             ("grant a lease to a process", .lease(.grant(ttlMilliseconds: 10_000, process: [0x70]))),
             ("evict a lease", .lease(.evict(LeaseID(258), ttlMilliseconds: 1000))),
+        ] + health
+
+    static let registration: InstanceRegistration = {
+        func probed(_ name: String, _ kind: Probe.Kind, _ tls: Probe.TLS? = nil) -> CheckDefinition {
+            let probe = Probe(kind: kind, host: "h", port: 80, tls: tls, timeoutMilliseconds: 258)
+            return CheckDefinition(name: name, source: .probed(probe, ProbeSchedule()), initialStatus: .passing)
+        }
+        let checks = [
+            probed("t", .tcp), probed("h", .http(isHead: true, target: "/", headers: [.init(name: "a", value: "b")])),
+            probed("g", .grpc(service: "s"), Probe.TLS(serverName: "n")),
+            CheckDefinition(name: "r", source: .reported(ttlMilliseconds: nil), initialStatus: .warning),
+            CheckDefinition(name: "l", source: .reported(ttlMilliseconds: 1000), initialStatus: .passing),
         ]
+        return InstanceRegistration(lease: nil, document: [0x7B, 0x7D], checks: checks, removeAfterMilliseconds: 1000)
+    }()
+
+    private static let health: [(name: String, value: ConcordModel.Operation)] = {
+        let kinds: [HealthChange.Kind] = [
+            .status(check: "t", definedAt: Revision(9), .unreachable, reason: "x"), .endGrace, .remove,
+        ]
+        let report = CheckReport(check: "r", status: .failing, reason: "x", lease: LeaseID(258))
+        return [
+            ("register a permanent instance with checks", .service(.registerWithHealth(instance, registration))),
+            ("drain a permanent instance", .service(.setDraining(instance, nil, true))),
+            ("deregister a permanent instance", .service(.deregister(instance, nil))),
+            ("report a status", .service(.report(instance, report))),
+            ("change health", .service(.changeHealth(kinds.map { HealthChange(instance, $0) }))),
+        ]
+    }()
 
     private static let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
     private static let coordination: [(name: String, value: ConcordModel.Operation)] = [

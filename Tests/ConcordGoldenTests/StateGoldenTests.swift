@@ -170,6 +170,31 @@ import Testing
         }
     }
 
+    /// An unreachable instance in its grace, with a hidden lease, under a changed `service_panic_percent`.
+    private static var healthState: StateMachine {
+        var state = StateMachine()
+        state.beginEntry(epoch: Epoch(1), clock: 5)
+        let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
+        let result = HealthChange.Kind.status(check: "t", definedAt: Revision(1), .unreachable, reason: "x")
+        let operations: [Operation] = [
+            .raiseFeatureLevel(4), .service(.registerWithHealth(instance, LogGoldenTests.registration)),
+            .service(.changeHealth([HealthChange(instance, result)])),
+            .changeSettings([SettingValue(.servicePanicPercent, 50), SettingValue(.historyRevisionsMax, 0)]),
+        ]
+        for operation in operations { _ = state.apply(Command(operation: operation, wallMilliseconds: 1000)) }
+        return state
+    }
+
+    @Test func `an image with health checks matches its golden bytes`() throws {
+        try GoldenFile("health-image").verify(
+            [("checks", Self.healthState.stateHash)], write: { _ in image(of: Self.healthState) }
+        ) { bytes in
+            var reader = StateImageReader()
+            try reader.read(bytes)
+            return try reader.finish().stateHash
+        }
+    }
+
     @Test func `the golden state contains every kind of record`() {
         var kinds: Set<UInt8> = []
         for state in [Self.state(level: 3), Self.topicsState, Self.accessState, Self.zooKeeperState] {

@@ -20,6 +20,7 @@ import Testing
             (.clientKeptMilliseconds, 13, "client_kept_ms", 600_000),
             (.clientOpenMax, 14, "client_open_max", 1024),
             (.leaseTTLMillisecondsMin, 15, "lease_ttl_min_ms", 1000),
+            (.servicePanicPercent, 16, "service_panic_percent", 1),
         ]
         #expect(known.count == Setting.allCases.count)
         for (setting, number, name, defaultValue) in known {

@@ -30,6 +30,7 @@ import Testing
         [Right(.locks, .write, path), lease], [Right(.services, .write, path), lease]
     )
     private static let instance = #" {"lease":"LEASE","address":"h","port":1}"#
+    private static let checks = #","checks":[{"name":"a","report":true,"ttl":"1h","status":"passing"}]}"#
 
     private static let samples: [String: [Sample]] = [
         "GET /v1/kv/{path}": ["", "?raw", "?children", "?history", "?consistency=local", "?wait=1s&after=1"],
@@ -66,10 +67,17 @@ import Testing
         "PUT /v1/guards/{path}": [Sample(#"/h {"lock":"/a"}"#, needs: [Right(.kv, .admin, path), readLock])],
         "GET /v1/guards/{path}": ["/guarded"],
         "DELETE /v1/guards/{path}": [Sample("/unguarded", status: 404)],
-        "PUT /v1/services/{name}/{instance}": [Sample(instance, needs: service)],
-        "DELETE /v1/services/{name}/{instance}": [Sample("?lease=LEASE", needs: service)],
+        "PUT /v1/services/{name}/{instance}": [
+            Sample(instance, needs: service),
+            Sample(#" {"lease":"LEASE","address":"h","port":1,"checks":[{"name":"b","report":true}]}"#, needs: service),
+            Sample(#" {"lease":"none","address":"h","port":1}"#, status: 409),
+        ],
+        "PUT /v1/services/{name}/{instance}/checks/{check}": [#" {"status":"passing"}"#, #" {"status":"failing"}"#],
+        "DELETE /v1/services/{name}/{instance}": [
+            Sample("?lease=LEASE", needs: service), Sample("?lease=none", status: 409),
+        ],
         "PUT /v1/services/{name}/{instance}/drain": [Sample(#"?lease=LEASE {"draining":true}"#, needs: service)],
-        "GET /v1/services/{name}": ["", "?watch", "?wait=1s&after=1"],
+        "GET /v1/services/{name}": ["", "?all", "?changes", "?watch", "?wait=1s&after=1"],
         "GET /v1/services": ["", "?format=prometheus"].map { Sample($0, needs: [Right(.services, .read)]) },
         "POST /v1/topics/{name}": [" message"],
         "GET /v1/topics/{name}": ["", "?follow", "?wait=1s"],
@@ -116,7 +124,7 @@ import Testing
         for request in [
             "DELETE /v1/auth/tokens/revoked", "PUT /v1/kv/a CLASSIFIED", "PUT /v1/kv/a/old CLASSIFIED",
             "POST /v1/topics/a CLASSIFIED", #"POST /v1/locks/a {"lease":"LEASE","value":"CLASSIFIED"}"#,
-            "PUT /v1/services/a/a" + Self.instance, #"PUT /v1/guards/a/guarded {"lock":"/a"}"#,
+            "PUT /v1/services/a/a" + Self.instance.dropLast() + Self.checks, #"PUT /v1/guards/a/guarded {"lock":"/a"}"#,
             #"PUT /v1/auth/roles/a {"rights":[]}"#, #"PUT /v1/auth/tokens/a {"roles":["user"]}"#,
         ] {
             try cluster.arrange(request.replacing("LEASE", with: leaseID))

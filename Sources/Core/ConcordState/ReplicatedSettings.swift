@@ -21,6 +21,13 @@ struct ReplicatedSettings: Equatable, Sendable {
         Self.sorted.filter { $0.featureLevel <= featureLevel }.map { SettingValue($0, self[$0]) }
     }
 
+    /// Whether the setting is hashed and stored. States of level 4 exist without `servicePanicPercent`, so its default
+    /// value adds nothing to them.
+    @inline(__always) func isStored(_ setting: Setting, at featureLevel: UInt16) -> Bool {
+        setting.featureLevel <= featureLevel
+            && (setting != .servicePanicPercent || self[setting] != setting.defaultValue)
+    }
+
     /// Updates the given settings atomically. Throws if one is out of range or listed twice.
     mutating func change(_ changes: [SettingValue]) throws(RefusalError) {
         var changed = values

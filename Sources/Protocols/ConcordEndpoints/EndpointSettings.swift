@@ -1,3 +1,5 @@
+package import ConcordAPI
+
 /// API settings that are fixed at startup.
 package struct EndpointSettings: Sendable {
     /// Host names (without a port) that are allowed in `Host`, in addition to IP literals and `localhost`.
@@ -6,6 +8,8 @@ package struct EndpointSettings: Sendable {
     package var schemes = ["http"]
     /// Whether requests are refused until access control is on, because other machines can reach this member.
     package var requiresTokens = false
+    /// A registration is refused if one of its checks names an IP address that this list refuses.
+    package var probeAllowList = ProbeAllowList.none
     /// The version reported by `GET /v1/version`.
     package var version: String
     package var build: String

@@ -159,11 +159,44 @@ struct SampleCommands {
 
     private mutating func serviceOperation() -> ServiceOperation {
         let instance = ServiceInstanceKey(service: bytes(0...9), id: bytes(0...9))
-        switch random.below(3) {
+        let owner = random.chance(percent: 50) ? lease() : nil
+        switch random.below(6) {
         case 0: return .register(instance, lease(), document: bytes(0...40))
-        case 1: return .setDraining(instance, lease(), random.chance(percent: 50))
-        default: return .deregister(instance, lease())
+        case 1: return .setDraining(instance, owner, random.chance(percent: 50))
+        case 2: return .deregister(instance, owner)
+        case 3:
+            let registration = InstanceRegistration(
+                lease: owner, document: bytes(0...40), checks: (0..<random.below(4)).map { _ in check() },
+                removeAfterMilliseconds: random.chance(percent: 50) ? number() : nil)
+            return .registerWithHealth(instance, registration)
+        case 4: return .report(instance, CheckReport(check: word(), status: status(), reason: word(), lease: owner))
+        default:
+            let result = HealthChange.Kind.status(
+                check: word(), definedAt: Revision(number()), status(), reason: word())
+            return .changeHealth(
+                [result, .endGrace, .remove].dropLast(Int(random.below(4))).map { .init(instance, $0) })
         }
+    }
+
+    private mutating func word() -> String { String(decoding: bytes(0...9), as: UTF8.self) }
+
+    private mutating func status() -> CheckStatus { CheckStatus.allCases[Int(random.below(4))] }
+
+    private mutating func check() -> CheckDefinition {
+        let headers = (0..<random.below(3)).map { _ in Probe.Header(name: word(), value: word()) }
+        let kinds: [Probe.Kind] = [
+            .tcp, .http(isHead: random.chance(percent: 50), target: word(), headers: headers), .grpc(service: word()),
+        ]
+        let securities = [nil, Probe.TLS(), Probe.TLS(serverName: word(), verifies: random.chance(percent: 50))]
+        let probe = Probe(
+            kind: kinds[Int(random.below(3))], host: word(), port: UInt16(truncatingIfNeeded: number()),
+            tls: securities[Int(random.below(3))], timeoutMilliseconds: number())
+        let schedule = ProbeSchedule(
+            intervalMilliseconds: number(), fall: Int(random.below(256)), rise: Int(random.below(256)))
+        let source: CheckDefinition.Source =
+            random.chance(percent: 70)
+            ? .probed(probe, schedule) : .reported(ttlMilliseconds: random.chance(percent: 50) ? number() : nil)
+        return CheckDefinition(name: word(), source: source, initialStatus: status())
     }
 
     private mutating func retry() -> IdempotencyToken {

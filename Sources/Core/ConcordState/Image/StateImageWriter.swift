@@ -37,7 +37,8 @@ extension StateMachine {
         ]
         return StateImageRecord.Globals(
             version: version, featureLevel: featureLevel, revision: revision.rawValue, epoch: epoch.rawValue,
-            clock: clock, floor: tree.history.floor, hash: stateHash, settings: settings.all(at: featureLevel),
+            clock: clock, floor: tree.history.floor, hash: stateHash,
+            settings: settings.all(at: featureLevel).filter { settings.isStored($0.setting, at: featureLevel) },
             membership: membership, counts: Array(counts.prefix(StateImage.Kind.all(in: version).count - 1)))
     }
 }

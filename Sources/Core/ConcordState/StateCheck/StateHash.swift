@@ -250,7 +250,7 @@ extension StateMachine {
         stream.add(clock)
         stream.add(tree.history.floor)
         stream.add(UInt64(featureLevel))
-        for setting in ReplicatedSettings.sorted where setting.featureLevel <= featureLevel {
+        for setting in ReplicatedSettings.sorted where settings.isStored(setting, at: featureLevel) {
             stream.add(UInt64(setting.rawValue))
             stream.add(settings[setting])
         }

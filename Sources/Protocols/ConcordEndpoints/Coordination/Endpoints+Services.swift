@@ -22,6 +22,12 @@ extension Endpoints {
             lease: document.lease == RegistrationRequest.noLease ? nil : try LeaseID(document.lease),
             document: JSONDocument.encode(content), checks: try document.checkDefinitions(),
             removeAfterMilliseconds: try document.removeAfterMilliseconds())
+        for check in registration.checks {
+            guard let probe = check.probe,
+                let refusal = settings.probeAllowList.refusal(ofHost: probe.host, port: probe.port)
+            else { continue }
+            throw Problem(.invalidRequest, "in the check '\(check.name)', \(probe.kindName) is refused: \(refusal)")
+        }
         var operation = ServiceOperation.registerWithHealth(instance, registration)
         if let lease = registration.lease, registration.checks.isEmpty {
             operation = .register(instance, lease, document: registration.document)

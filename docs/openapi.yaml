@@ -1520,12 +1520,12 @@ paths:
           in: query
           description: |
             `prometheus` returns the Prometheus HTTP service discovery format, with one target group per instance.
-            `traefik` returns the Traefik HTTP provider format, or `{}` if there are no services. Both exclude draining
+            `traefik` returns the Traefik HTTP provider format, or `{}` if there are no services. Both have only listed
             instances. If several metadata keys map to one Prometheus label (`a-b`, `a_b`), the last in byte order wins.
           schema: {type: string, enum: [prometheus, traefik]}
       responses:
         "200":
-          description: The services sorted by name, each with its number of non-draining instances.
+          description: The services sorted by name, each with its number of listed instances.
           content:
             application/json:
               schema:
@@ -1550,7 +1550,8 @@ paths:
       summary: List a service's instances, sorted by id
       description: |
         A service without instances returns an empty list. A member that cannot confirm that its list is current returns
-        an error, never an empty list.
+        an error, never an empty list. An instance is listed unless it drains or one of its checks is `failing` or
+        `unreachable`. A service in panic also lists instances that recently became `unreachable`.
 
         With `watch`, the response streams the list, initially and after each change to an instance. Intermediate states
         may be skipped. `progress`, `no_leader` and `end` messages are sent as in `GET /v1/watch`; unlike lists, they
@@ -1566,9 +1567,25 @@ paths:
           schema: {type: string}
         - name: draining
           in: query
-          description: List the draining instances instead of the active ones.
+          description: List the draining instances whose checks are good, instead of the active ones.
           schema: {type: boolean}
           allowEmptyValue: true
+        - name: all
+          in: query
+          description: Add the instances that are not listed. Each instance then has `listed`.
+          schema: {type: boolean}
+          allowEmptyValue: true
+        - name: changes
+          in: query
+          description: |
+            Return the latest changes to the instances, newest first, as far as the history reaches. It excludes `tag`,
+            `zone`, `draining`, `all` and `watch`.
+          schema: {type: boolean}
+          allowEmptyValue: true
+        - name: limit
+          in: query
+          description: With `changes`, the most changes to return.
+          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
         - name: If-None-Match
           in: header
           description: The `ETag` of the client's cached list. The response is 304 if the instances are unchanged.
@@ -1589,7 +1606,8 @@ paths:
               schema: {type: string}
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Service"}
+              schema:
+                anyOf: [{$ref: "#/components/schemas/Service"}, {$ref: "#/components/schemas/ServiceChanges"}]
               example:
                 service: web
                 revision: 1010
@@ -1630,6 +1648,10 @@ paths:
       description: |
         The instance stays registered until its lease ends. It can move to a newer lease but never to an older one.
         Re-registering under the same lease preserves the draining state, which the response reports in `draining`.
+
+        With the lease `none`, the instance stays until it is deleted. A leased and a permanent instance cannot replace
+        each other (409). Both that and `checks` need feature level 4. Unchanged checks keep their status, and if nothing
+        differs, such a registration takes no revision. A check of an IP address outside `--probe-allow` gets 400.
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -1679,7 +1701,7 @@ paths:
       summary: Remove an instance
       description: Requires the instance's current lease, so that a replaced process cannot remove its successor.
       parameters:
-        - $ref: "#/components/parameters/ownerLease"
+        - $ref: "#/components/parameters/instanceLease"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1715,7 +1737,7 @@ paths:
       summary: Start or stop draining an instance
       description: A draining instance stays registered but is not listed. Requires the instance's current lease.
       parameters:
-        - $ref: "#/components/parameters/ownerLease"
+        - $ref: "#/components/parameters/instanceLease"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1742,6 +1764,56 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         "507": {$ref: "#/components/responses/NoSpace"}
+  /v1/services/{name}/{instance}/checks/{check}:
+    parameters:
+      - $ref: "#/components/parameters/serviceName"
+      - $ref: "#/components/parameters/instanceID"
+      - name: check
+        in: path
+        required: true
+        schema: {type: string}
+        example: backup
+    put:
+      tags: [services]
+      operationId: reportCheck
+      summary: Report the status of a check
+      description: |
+        Each report restarts the check's `ttl`. One that repeats the status writes nothing, and its reason is dropped.
+        A check that the members probe takes no reports (409).
+      parameters:
+        - name: lease
+          in: query
+          description: If sent, this lease must own the instance.
+          schema: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CheckReport"}
+            example: {status: failing, reason: the disk is full}
+      responses:
+        "200":
+          description: The check has this status.
+          content: *changedInstance
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: "`not_found`: there is no such instance or check."
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
   /v1/auth/whoami:
     get:
       tags: [access]
@@ -2512,8 +2584,15 @@ components:
       name: lease
       in: query
       required: true
-      description: The lease that owns the lock claim or registration.
+      description: The lease that owns the lock claim.
       schema: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+      example: "00000000000003e8"
+    instanceLease:
+      name: lease
+      in: query
+      required: true
+      description: The lease that owns the instance, or `none` for a permanent one.
+      schema: {type: string, pattern: "^([0-9a-fA-F]{16}|none)$"}
       example: "00000000000003e8"
     wait:
       name: wait
@@ -3061,13 +3140,90 @@ components:
       additionalProperties: false
       required: [lease, address, port]
       properties:
-        lease: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+        lease: {type: string, pattern: "^([0-9a-fA-F]{16}|none)$", description: "`none` makes the instance permanent."}
         address: {type: string, minLength: 1, description: "A host name, or an IP address without brackets."}
         port: {type: integer, minimum: 1, maximum: 65535}
         tags: {type: array, items: {type: string}}
         zone: {type: string}
         weight: {type: integer, minimum: 1, maximum: 1000000, default: 1}
         metadata: {type: object, additionalProperties: {type: string}}
+        checks: {type: array, maxItems: 8, items: {$ref: "#/components/schemas/CheckDefinition"}}
+        remove_after:
+          $ref: "#/components/schemas/Duration"
+          description: From 1s to 8760h. Deletes the instance once a check has been `failing` this long. Needs a check.
+    CheckDefinition:
+      type: object
+      description: Has exactly one of `tcp`, `http`, `grpc` and `report`. The members probe the first three.
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string, pattern: "^[A-Za-z0-9_:-][A-Za-z0-9_.:-]{0,63}$", description: Unique within the instance.}
+        status: {type: string, enum: [passing, warning, failing], default: failing, description: Until the first result.}
+        tcp: {type: string, description: "`HOST:PORT`. Passes on a connection."}
+        http:
+          type: string
+          maxLength: 2048
+          description: "`http[s]://HOST[:PORT]/PATH`, without user info. Passes on 2xx or 3xx; 429 is `warning`."
+        grpc: {type: string, description: "`HOST:PORT[/SERVICE]`. Passes if the standard health call says SERVING."}
+        report: {type: boolean, description: "If true, a client reports the status."}
+        interval: {$ref: "#/components/schemas/Duration", description: "Probed only. From 1s to 1h; default 10s."}
+        timeout: {$ref: "#/components/schemas/Duration", description: "Probed only. From 50ms to 1m; default 2s."}
+        fall: {type: integer, minimum: 1, maximum: 16, default: 3, description: Bad rounds in a row that change the status.}
+        rise: {type: integer, minimum: 1, maximum: 16, default: 2, description: Good rounds in a row that change the status.}
+        method: {type: string, enum: [GET, HEAD], default: GET, description: With `http` only.}
+        headers:
+          type: object
+          maxProperties: 16
+          additionalProperties: {type: string, maxLength: 2048}
+          description: |
+            With `http` only; never shown again. Values are printable ASCII. `Connection`, `Content-Length`, `Expect`,
+            `TE`, `Transfer-Encoding` and `Upgrade` are refused.
+        tls: {type: boolean, default: false, description: With `grpc` only.}
+        tls_server_name: {type: string, description: "With TLS only. The name that the certificate must bear, if not HOST."}
+        tls_verify: {type: boolean, default: true, description: With TLS only.}
+        ttl:
+          $ref: "#/components/schemas/Duration"
+          description: With `report` only; from 1s to 24h. The check becomes `failing` after this long without a report.
+    CheckStatus:
+      type: string
+      enum: [passing, warning, unreachable, failing]
+      description: From best to worst. The first two keep an instance listed.
+    Check:
+      type: object
+      required: [name, kind, status, reason, since_ms]
+      properties:
+        name: {type: string}
+        kind: {type: string, enum: [tcp, http, grpc, report]}
+        target: {type: string, description: "What is probed, without headers and query."}
+        status: {$ref: "#/components/schemas/CheckStatus"}
+        reason: {type: string, description: Why the status last changed.}
+        since_ms: {type: integer, description: "When it did, in milliseconds since 1970."}
+    CheckReport:
+      type: object
+      additionalProperties: false
+      required: [status]
+      properties:
+        status: {type: string, enum: [passing, warning, failing]}
+        reason: {type: string, description: Cut to 256 bytes.}
+    ServiceChanges:
+      type: object
+      required: [service, revision, changes]
+      properties:
+        service: {type: string}
+        revision: {type: integer}
+        changes:
+          type: array
+          items:
+            type: object
+            required: [revision, instance, change, time_ms]
+            properties:
+              revision: {type: integer}
+              instance: {type: string}
+              change: {type: string, enum: [registered, removed, draining, undrained, status]}
+              check: {type: string}
+              status: {$ref: "#/components/schemas/CheckStatus"}
+              reason: {type: string, description: Why the status changed or the instance was removed.}
+              time_ms: {type: integer, description: In milliseconds since 1970.}
     Instance:
       type: object
       required: [id, address, port, tags, zone, weight, metadata, draining, lease, revision]
@@ -3080,8 +3236,13 @@ components:
         weight: {type: integer}
         metadata: {type: object, additionalProperties: {type: string}}
         draining: {type: boolean}
-        lease: {$ref: "#/components/schemas/LeaseID"}
+        lease: {type: string, pattern: "^([0-9a-f]{16}|none)$"}
         revision: {type: integer, description: The revision of the instance's last change.}
+        status: {$ref: "#/components/schemas/CheckStatus", description: The worst of its checks; absent without checks.}
+        checks: {type: array, items: {$ref: "#/components/schemas/Check"}}
+        remove_after: {$ref: "#/components/schemas/Duration"}
+        panic: {type: boolean, description: Present if the instance is listed only because its service is in panic.}
+        listed: {type: boolean, description: Present with `all`.}
     InstanceChange:
       type: object
       required: [service, id, revision]
@@ -3131,7 +3292,11 @@ components:
             required: [name, instances]
             properties:
               name: {type: string}
-              instances: {type: integer, description: The number of non-draining instances.}
+              instances: {type: integer, description: The number of listed instances.}
+              unhealthy:
+                type: integer
+                description: The undrained instances with a `failing` or `unreachable` check; absent if there are none.
+              panic: {type: boolean, description: Present if the service is in panic.}
     Cluster:
       type: object
       required: [cluster_id, members]
@@ -3298,6 +3463,14 @@ components:
           maximum: 86400000
           default: 1000
           description: The shortest `ttl` of a new lease. Absent below feature level 3.
+        service_panic_percent:
+          type: integer
+          minimum: 0
+          maximum: 100
+          default: 1
+          description: |
+            A service is in panic while fewer than this share of its undrained instances are listed; 0 turns panic off.
+            Absent below feature level 4.
     Version:
       type: object
       required: [version, build, api, feature_level, cluster_feature_level]

@@ -51,7 +51,7 @@ import Testing
 
     private static func path(_ template: String) -> String {
         template.replacing("{path}", with: "a").replacing("{id}", with: lease).replacing("{name}", with: "web")
-            .replacing("{instance}", with: "1")
+            .replacing("{instance}", with: "1").replacing("{check}", with: "c")
     }
 
     @Test func `every endpoint accepts a valid request`() {

@@ -166,6 +166,8 @@ extension FakeCluster {
     ) -> TransportReply? {
         guard parts.count > 3 else {
             guard isDue(request, begun, state) else { return nil }
+            // This is a cluster from before health checks.
+            guard request.query["all"] == nil else { return .problem(400, "invalid_request") }
             let isDraining = request.query["draining"] != nil
             let instances = state.instances.values.filter { $0.draining == isDraining }.sorted { $0.id < $1.id }
             return reply(ServiceDocument(service: parts[2], revision: state.revision, instances: instances), state)

@@ -17,9 +17,33 @@ extension ConcordClient {
         of instance: ServiceInstance, as service: String, ttl: Duration = .seconds(15), drain: Duration = .seconds(7),
         isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> sending Result
     ) async throws -> sending Result {
+        try await withRegistration(
+            of: instance, as: service, checks: [], ttl: ttl, drain: drain, isolation: isolation, body)
+    }
+
+    /// Keeps the instance registered while `body` runs, as the method without `checks` does, but listed only while its
+    /// checks pass. Local checks start once the instance's port accepts connections, and the lease covers their silence.
+    /// - Parameter checks: up to eight, of any kind.
+    /// - Throws: also `conflict` if there are checks and the cluster is below feature level 4.
+    @discardableResult
+    public func withRegistration<Result>(
+        of instance: ServiceInstance, as service: String, checks: [ServiceCheck], ttl: Duration = .seconds(15),
+        drain: Duration = .seconds(7), isolation: isolated (any Actor)? = #isolation,
+        _ body: () async throws -> sending Result
+    ) async throws -> sending Result {
+        try await withRegistration(
+            of: instance, as: service, checks: checks, ttl: ttl, drain: drain, waitsForPort: true, isolation: isolation,
+            body)
+    }
+
+    package func withRegistration<Result>(
+        of instance: ServiceInstance, as service: String, checks: [ServiceCheck], ttl: Duration, drain: Duration,
+        waitsForPort: Bool, isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> sending Result
+    ) async throws -> sending Result {
         try instance.check()
+        try ServiceCheck.validate(checks)
         let registrar = Registrar(
-            leases: leases, instance: instance, service: service, ttl: ttl,
+            leases: leases, instance: instance, service: service, checks: checks, ttl: ttl, waitsForPort: waitsForPort,
             target: try RequestTarget(service: service, instance: instance.id).text)
         let handover = try await withoutActuallyEscaping(body) { body in
             let task = Task {

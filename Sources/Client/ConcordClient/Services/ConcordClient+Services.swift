@@ -1,7 +1,7 @@
 import ConcordAPI
 
 extension ConcordClient {
-    /// Returns the current instances of a service, excluding draining ones.
+    /// Returns the listed instances of a service, which excludes draining and unhealthy ones.
     /// - Parameters:
     ///   - tag: returns only instances with this tag.
     ///   - zone: returns only instances in this zone.
@@ -15,7 +15,7 @@ extension ConcordClient {
         return try await read(target).decode(ServiceDocument.self).instances.map(ServiceInstance.init)
     }
 
-    /// Yields a service's non-draining instances, initially and after each change. Intermediate states may be skipped.
+    /// Yields a service's listed instances, initially and after each change. Intermediate states may be skipped.
     public func instances(of service: String) -> ConcordSequence<[ServiceInstance]> {
         latest { () throws(ConcordError) in
             try RequestTarget(service: service)

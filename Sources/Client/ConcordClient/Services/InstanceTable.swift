@@ -52,6 +52,10 @@ final class InstanceTable: Sendable {
         for waiter in waiters { waiter.resume(returning: .success(())) }
     }
 
+    func remove(_ ids: Set<String>) {
+        state.withLock { $0.entries.removeAll { ids.contains($0.instance.id) } }
+    }
+
     /// Fails the tasks that are waiting for the first instance list.
     func fail(_ error: ConcordError) {
         let waiters = state.withLock { state in

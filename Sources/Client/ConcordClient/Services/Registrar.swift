@@ -6,7 +6,10 @@ final class Registrar: Sendable {
     private let leases: LeasePool
     private let instance: ServiceInstance
     private let service: String
+    private let checks: [ServiceCheck]
+    private let localChecks: LocalChecks
     private let ttl: Duration
+    private let waitsForPort: Bool
     /// The instance's request path.
     private let target: String
     private let state = Mutex(State())
@@ -17,11 +20,17 @@ final class Registrar: Sendable {
         var isDraining = false
     }
 
-    init(leases: LeasePool, instance: ServiceInstance, service: String, ttl: Duration, target: String) {
+    init(
+        leases: LeasePool, instance: ServiceInstance, service: String, checks: [ServiceCheck], ttl: Duration,
+        waitsForPort: Bool, target: String
+    ) {
         self.leases = leases
         self.instance = instance
         self.service = service
+        self.checks = checks
+        self.localChecks = LocalChecks(checks, leases.executor.environment)
         self.ttl = ttl
+        self.waitsForPort = waitsForPort
         self.target = target
     }
 
@@ -31,10 +40,12 @@ final class Registrar: Sendable {
     /// Registers the instance, and re-registers it after each lost lease, until the task is cancelled.
     /// - Returns: the error that prevents registration, or `nil` if the task was cancelled.
     func run() async -> ConcordError? {
+        defer { localChecks.stop() }
         var formerLease: KeptLease?
         while true {
             await waitUntilListening()
             guard !Task.isCancelled, !isDraining else { return nil }
+            localChecks.start()
             do throws(ConcordError) {
                 let lease = try await leases.take(ttl)
                 // The grant may have waited out an outage, during which this machine's address may have changed.
@@ -77,7 +88,8 @@ final class Registrar: Sendable {
     }
 
     private func isListening() async -> Bool {
-        await executor.environment.accepts(instance.address, UInt16(clamping: instance.port))
+        guard waitsForPort else { return true }
+        return await executor.environment.accepts(instance.address, UInt16(clamping: instance.port))
     }
 
     /// Returns when the lease is lost or the task is cancelled. Re-registers whenever another client changes something
@@ -91,34 +103,61 @@ final class Registrar: Sendable {
         }
         // A concurrent `drain` saw no lease and did nothing, so return and let the caller revoke the lease.
         if wasDrained { return }
+        var reported: [String: HealthStatus] = [:]
         while !Task.isCancelled {
             let change = OneShot()
-            lease.onChange(since: known) { change.fire() }
-            await change.wait()
+            let failure = await report(localChecks.results(until: change), &reported, lease)
+            if let failure, !Task.isCancelled {
+                // The instance may have been removed or taken over, which registering again repairs or reveals.
+                guard isTransient(failure) || failure.code == .notFound || failure.code == .conflict else {
+                    throw failure
+                }
+                await executor.environment.sleep(.milliseconds(ClientLimits.backoffMillisecondsMax))
+            } else {
+                lease.onChange(since: known) { change.fire() }
+                await change.wait()
+            }
             guard !Task.isCancelled, !lease.isLost else { return }
+            guard lease.revision > known || failure.map({ !isTransient($0) }) == true else { continue }
             known = isDraining ? lease.revision : max(try await register(lease), lease.revision)
+            // The change may have been a new registration, or a delayed report of an older status.
+            reported = [:]
         }
     }
 
     /// - Returns: the revision of the registration.
     private func register(_ lease: KeptLease) async throws(ConcordError) -> UInt64 {
-        let request = TransportRequest.json("PUT", target, JSONDocument.encode(instance.request(lease)))
-        let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
+        let body = JSONDocument.encode(instance.request(lease: lease.id, checks: checks))
+        let call = RequestExecutor.Call(request: .json("PUT", target, body), isWrite: false, lease: lease)
+        let reply =
+            if checks.isEmpty { try await executor.run(call) } else { try await executor.runNeedingChecks(call) }
         return try reply.decode(InstanceDocument.self).revision
+    }
+
+    /// Sends the statuses that the cluster is not known to have, and returns the first error.
+    private func report(
+        _ results: [(name: String, result: CheckResult)], _ reported: inout [String: HealthStatus], _ lease: KeptLease
+    ) async -> ConcordError? {
+        for (name, result) in results where reported[name] != result.status {
+            reported[name] = nil
+            let request = TransportRequest.json("PUT", "\(target)/checks/\(name)?lease=\(lease.id)", result.body)
+            do {
+                _ = try await executor.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
+            } catch {
+                return error
+            }
+            reported[name] = result.status
+        }
+        return nil
     }
 
     /// Throws `conflict` if another process took over the instance while this one was disconnected; registering under a
     /// new lease would displace that process. Lease ids increase, so only a higher id indicates a successor.
     private func requireNoSuccessor(of lease: String) async throws(ConcordError) {
-        for query in ["", "?draining"] {
-            let target = try RequestTarget(service: service).text + query
-            let request = TransportRequest(method: "GET", target: target)
-            let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
-            let list = try reply.decode(ServiceDocument.self).instances
-            if list.contains(where: { $0.id == instance.id && $0.lease > lease }) {
-                throw ConcordError(
-                    .conflict, detail: "another process has registered \(instance.id) of \(service) in the meantime")
-            }
+        let list = try await executor.allInstances(of: service).instances
+        if list.contains(where: { $0.id == instance.id && $0.lease > lease }) {
+            throw ConcordError(
+                .conflict, detail: "another process has registered \(instance.id) of \(service) in the meantime")
         }
     }
 

@@ -42,10 +42,10 @@ extension ServiceInstance {
         metadata = document.metadata
     }
 
-    func request(_ lease: KeptLease) -> RegistrationRequest {
+    func request(lease: String, checks: [ServiceCheck]) -> RegistrationRequest {
         RegistrationRequest(
-            lease: lease.id, address: address, port: UInt16(clamping: port), tags: tags.sorted(), zone: zone,
-            weight: UInt64(clamping: weight), metadata: metadata)
+            lease: lease, address: address, port: UInt16(clamping: port), tags: tags.sorted(), zone: zone,
+            weight: UInt64(clamping: weight), metadata: metadata, checks: checks.isEmpty ? nil : checks.map(\.request))
     }
 
     func check() throws(ConcordError) {

@@ -117,4 +117,6 @@ enum ToolLimits {
     static let fileNameBytesMax = 255
     /// The chunk size for reading input, which is the capacity of a pipe on Linux.
     static let readBytes = 64 << 10
+    /// How much of a check command's output is searched for its first line. A reason is shorter still.
+    static let checkOutputBytes = 1024
 }

@@ -178,6 +178,11 @@ package struct Tool: Sendable {
         return code
     }
 
+    /// Prints a remark to standard error.
+    func note(_ text: String) {
+        console.writeError((["concord"] + parsed.command).joined(separator: " ") + ": \(Tool.sanitized(text))\n")
+    }
+
     /// Prints a usage error for a rule that the parser cannot check.
     func failUsage(_ rule: String) -> ExitCode {
         let command = (["concord"] + parsed.command).joined(separator: " ")

@@ -8,6 +8,14 @@ enum ToolJSON {
     static func text(of document: some Encodable) -> String {
         String(decoding: JSONDocument.encode(document), as: UTF8.self)
     }
+
+    /// Also escapes the characters that JSON allows but a terminal acts on.
+    static func inertText(of document: some Encodable) -> String {
+        text(of: document).unicodeScalars.map { scalar in
+            let isInert = scalar.isASCII && scalar != "\u{7F}" || Tool.sanitized(String(scalar)) == String(scalar)
+            return isInert ? String(scalar) : "\\u" + String(0x10000 + scalar.value, radix: 16).dropFirst()
+        }.joined()
+    }
 }
 
 extension NodeDocument {

@@ -31,6 +31,11 @@ int concord_command_poll(int *code);
 // Forgets the finished child, its arguments and its variables, so that another can be started.
 void concord_command_reset(void);
 
+// Runs `command` with /bin/sh below a watchdog of its own, and blocks until all its descendants have ended. They are
+// killed when the shell exits, or after the timeout. `output` gets the first `count` bytes of both output streams.
+// Returns the exit code as a shell would, or -ETIMEDOUT. Any number of threads may call it at once.
+int concord_check_run(const char *command, int64_t timeout_ms, char *output, int capacity, int *count);
+
 // Suspends this process, as Ctrl-Z does, until it receives SIGCONT.
 void concord_stop_like_terminal(void);
 // Terminates this process with `signal`. With `whole_job`, signals its entire process group, as a terminal would.

@@ -16,6 +16,7 @@ package struct FlagDeclaration: Sendable {
     package let defaultText: String?
     package let isRequired: Bool
     package let isRepeatable: Bool
+    package let separator: String
     package let expectation: String
     package let read: @Sendable (String) -> ParsedValue
 }
@@ -67,7 +68,7 @@ package struct Switch: FlagProtocol {
         let expectation = "true or false"
         declaration = FlagDeclaration(
             name: name, short: short, environment: environment, placeholder: nil, help: help, defaultText: nil,
-            isRequired: false, isRepeatable: false, expectation: expectation
+            isRequired: false, isRepeatable: false, separator: ",", expectation: expectation
         ) { text in
             switch text {
             case "true", "1", "yes": .value(true)
@@ -86,7 +87,7 @@ extension FlagDeclaration {
         self.init(
             name: name, short: short, environment: environment, placeholder: parser.placeholder, help: help,
             defaultText: defaultText, isRequired: isRequired, isRepeatable: parser.isRepeatable,
-            expectation: parser.expectation
+            separator: parser.separator, expectation: parser.expectation
         ) { text in
             parser.parse(text).map { .value($0) } ?? .invalid(expectation: parser.expectation)
         }

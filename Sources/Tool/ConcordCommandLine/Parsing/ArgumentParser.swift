@@ -177,7 +177,7 @@ struct ArgumentParser {
         _ flag: FlagDeclaration
     ) throws(Stop) -> (value: any Sendable, source: ParsedArguments.Source)? {
         if let given = texts[flag.name] {
-            let text = given.joined(separator: ",")
+            let text = given.joined(separator: flag.separator)
             switch flag.read(text) {
             case .value(let value): return (value, .commandLine)
             case .invalid(let expectation):

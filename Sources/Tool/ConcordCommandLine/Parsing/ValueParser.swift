@@ -4,24 +4,28 @@ package struct ValueParser<Value: Sendable>: Sendable {
     package let placeholder: String
     /// Describes valid input in error messages, for example "a duration with its unit, such as 250ms".
     package let expectation: String
-    /// Whether the flag may be repeated. Repeated values are joined with commas before parsing.
+    /// Whether the flag may be repeated. Repeated values are joined with `separator` before parsing.
     package let isRepeatable: Bool
+    package let separator: String
     /// Returns the value, or `nil` if the text is invalid.
     package let parse: @Sendable (String) -> Value?
 
     package init(
-        placeholder: String, expectation: String, isRepeatable: Bool = false,
+        placeholder: String, expectation: String, isRepeatable: Bool = false, separator: String = ",",
         parse: @escaping @Sendable (String) -> Value?
     ) {
         self.placeholder = placeholder
         self.expectation = expectation
         self.isRepeatable = isRepeatable
+        self.separator = separator
         self.parse = parse
     }
 
     /// Returns a copy of this parser with a different placeholder.
     package func named(_ placeholder: String) -> ValueParser<Value> {
-        ValueParser(placeholder: placeholder, expectation: expectation, isRepeatable: isRepeatable, parse: parse)
+        ValueParser(
+            placeholder: placeholder, expectation: expectation, isRepeatable: isRepeatable, separator: separator,
+            parse: parse)
     }
 }
 
@@ -53,6 +57,31 @@ extension ValueParser where Value == String {
         let all = words.joined(separator: ", ")
         return ValueParser(placeholder: words.joined(separator: "|"), expectation: "one of \(all)") {
             words.contains($0) ? $0 : nil
+        }
+    }
+}
+
+extension ValueParser where Value == [String] {
+    /// Non-empty strings that may contain commas, given by repeating the flag.
+    package static func repeated(_ placeholder: String) -> ValueParser<[String]> {
+        // No argument of a process can contain a zero byte.
+        ValueParser(placeholder: placeholder, expectation: "a non-empty string", isRepeatable: true, separator: "\0") {
+            let values = $0.split(separator: "\0", omittingEmptySubsequences: false).map(String.init)
+            return values.contains("") ? nil : values
+        }
+    }
+}
+
+extension ValueParser where Value == [String: String] {
+    /// `KEY=VALUE` pairs, given by repeating the flag. The last value of a key counts.
+    package static var assignments: ValueParser<[String: String]> {
+        ValueParser(placeholder: "KEY=VALUE", expectation: "KEY=VALUE", isRepeatable: true, separator: "\0") { text in
+            var values: [String: String] = [:]
+            for pair in text.split(separator: "\0", omittingEmptySubsequences: false) {
+                guard let equals = pair.firstIndex(of: "="), equals > pair.startIndex else { return nil }
+                values[String(pair[..<equals])] = String(pair[equals...].dropFirst())
+            }
+            return values
         }
     }
 }

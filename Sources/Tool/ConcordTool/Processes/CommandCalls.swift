@@ -35,6 +35,19 @@ enum CommandCalls {
         return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
+    /// Runs a shell command to its end or its timeout.
+    /// - Returns: the exit code or a negated `errno`, and the beginning of the output.
+    static func runCheck(_ command: String, timeout: Duration) -> (code: Int32, output: String) {
+        var bytes = [CChar](repeating: 0, count: ToolLimits.checkOutputBytes)
+        let capacity = Int32(bytes.count)
+        var count: Int32 = 0
+        // Safe: the buffer and the variable outlive the call, which is also given the buffer's capacity.
+        let code = unsafe bytes.withUnsafeMutableBufferPointer {
+            unsafe concord_check_run(command, timeout.milliseconds, $0.baseAddress, capacity, &count)
+        }
+        return (code, String(decoding: bytes.prefix(Int(count)).map { UInt8(bitPattern: $0) }, as: UTF8.self))
+    }
+
     /// Returns the system's message for an `errno` value.
     static func text(ofError code: Int32) -> String {
         // Safe: the message is copied before the next call to `strerror`.

@@ -4,7 +4,7 @@ import Foundation
 
 extension ToolDeclaration {
     static let port = Flag(
-        required: "port", short: "p", environment: "PORT", .port(), help: "The port that the command listens on.")
+        required: "port", short: "p", environment: "PORT", .port(), help: "The port that the instance listens on.")
     static let address = OptionalFlag(
         "address", .text.named("ADDRESS"),
         help: "The address to advertise. Defaults to the local address used to reach the cluster.")
@@ -15,6 +15,8 @@ extension ToolDeclaration {
     static let weight = Flag(
         "weight", .integer(in: 1...1_000_000), default: "1", help: "The instance's relative load-balancing weight."
     )
+    static let metadata = OptionalFlag("meta", .assignments, help: "Data for callers. It can be repeated.")
+    static let instanceFlags: [any FlagProtocol] = [instanceID, tags, ownZone, weight, metadata]
     static let registrationTTL = Flag(
         "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "15s",
         help: "How long the instance stays registered if this machine crashes.")
@@ -23,17 +25,27 @@ extension ToolDeclaration {
         help: "How long to delay SIGTERM after unlisting the instance, so that callers can move away.")
 
     static let register = CommandDeclaration(
-        "register", summary: "Runs a command and registers it as a service instance until it exits.",
+        "register", summary: "Keeps an instance registered while a command runs, and checks its health from here.",
         discussion: """
             The instance is registered once its port accepts connections, and deregistered when the command exits. On \
             SIGTERM, the instance is first removed from listings, and the signal is forwarded after --drain. A second \
             signal is forwarded immediately. Otherwise, exit codes and signals work as in 'concord lock'.
+
+            With checks, the instance is listed only while all of them pass, and each change is printed to standard \
+            error. Each of the first four --check flags can be repeated. With a check, the command is optional: \
+            concord then registers at once, and runs until a signal arrives. To have the members check an instance \
+            with nothing running beside it, use 'concord service add'.
             """,
-        arguments: [serviceName, command],
-        flags: [port, address, instanceID, tags, ownZone, weight, registrationTTL, drain],
+        arguments: [
+            serviceName,
+            OptionalArgument(command.declaration.name, .text, help: "The command to run, and its arguments."),
+        ],
+        flags: [port, address] + instanceFlags + [registrationTTL, drain] + probeFlags + [checkCommand] + scheduleFlags,
         examples: [
             .init("service register web --port 8080 -- ./server", "Register a server while it runs"),
             .init("service register web --port 8080 --zone a --tag blue -- ./server", "Add a zone and a tag"),
+            .init("service register web --port 8080 --check-http /health -- ./server", "List it only while it answers"),
+            .init("service register db --port 5432 --check-command pg_isready", "Check a server that runs already"),
         ])
 }
 
@@ -42,8 +54,13 @@ extension Tool {
     /// - Returns: the exit code of this process.
     func register(_ words: [String]) async throws(ConcordError) -> Int32 {
         let service = parsed[ToolDeclaration.serviceName]
-        _ = try instance()
+        let checks = try localChecks(of: try instance())
+        guard !words.isEmpty || !checks.isEmpty else {
+            _ = failUsage("give a command after '--', or a check such as --check-tcp")
+            return Tool.wrapperFailure
+        }
         let process = try CommandProcess()
+        if words.isEmpty { return try await keepListedAlone(service, process) }
         let work = Task { await keepListed(service, words, process) }
         process.onSignal { signal in
             // Only the first SIGTERM starts a drain. Once shutdown has begun, signals are forwarded immediately.
@@ -64,7 +81,7 @@ extension Tool {
     /// - Returns: the registration error, if any. Invalid arguments are rejected before the child starts.
     private func keepListed(_ service: String, _ words: [String], _ process: CommandProcess) async -> ConcordError? {
         let observer = Task {
-            while (try? await Task.sleep(for: .seconds(5))) != nil { process.wakeWaiters() }
+            while (try? await Task.sleep(for: Tool.addressLookupInterval)) != nil { process.wakeWaiters() }
         }
         defer { observer.cancel() }
         do {
@@ -72,7 +89,8 @@ extension Tool {
             while true {
                 let listed = next
                 let moved: ServiceInstance? = try await client.withRegistration(
-                    of: listed, as: service, ttl: parsed[ToolDeclaration.registrationTTL],
+                    of: listed, as: service, checks: try localChecks(of: listed),
+                    ttl: parsed[ToolDeclaration.registrationTTL],
                     drain: parsed[ToolDeclaration.drain]
                 ) {
                     if !process.hasStarted { process.start(words, variables: []) }
@@ -99,13 +117,56 @@ extension Tool {
         }
     }
 
+    /// Keeps an instance that has no command registered until a signal arrives. Its checks alone decide on its listing.
+    /// - Parameter signals: is never started, and only catches the signals.
+    private func keepListedAlone(_ service: String, _ signals: CommandProcess) async throws(ConcordError) -> Int32 {
+        let (lookups, timer) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
+        let observer = Task {
+            while (try? await Task.sleep(for: Tool.addressLookupInterval)) != nil { timer.yield() }
+        }
+        defer { observer.cancel() }
+        let work = Task {
+            var next: ServiceInstance? = try instance()
+            while let listed = next, signals.interruption == nil {
+                next = try await client.withRegistration(
+                    of: listed, as: service, checks: try localChecks(of: listed),
+                    ttl: parsed[ToolDeclaration.registrationTTL], drain: parsed[ToolDeclaration.drain],
+                    waitsForPort: false
+                ) {
+                    for await _ in lookups {
+                        if let seen = try? instance(), seen.address != listed.address { return seen }
+                    }
+                    return nil
+                }
+            }
+        }
+        signals.onSignal { signal in
+            if signal == SIGTERM, !work.isCancelled { work.cancel() } else { timer.finish() }
+            return true
+        }
+        let result = await work.result
+        await client.endUnusedLeases(within: .seconds(1))
+        if case .failure(let error) = result {
+            throw error as? ConcordError ?? ConcordError(.invalidArgument, detail: "\(error)")
+        }
+        return signals.interruption.flatMap { $0 == SIGTERM ? nil : CommandProcess.Ending.killed(signal: $0).code } ?? 0
+    }
+
+    private static let addressLookupInterval = Duration.seconds(5)
+
     private func instance() throws(ConcordError) -> ServiceInstance {
         let address = if let given = parsed[ToolDeclaration.address] { given } else { try localAddress() }
+        return try instance(at: address)
+    }
+
+    /// Returns the instance that the flags describe.
+    func instance(at address: String) throws(ConcordError) -> ServiceInstance {
         var instance = ServiceInstance(
             address: address, port: Int(parsed[ToolDeclaration.port]), zone: parsed[ToolDeclaration.ownZone],
             id: parsed[ToolDeclaration.instanceID])
         instance.tags = Set(parsed[ToolDeclaration.tags] ?? [])
         instance.weight = parsed[ToolDeclaration.weight]
+        instance.metadata = parsed[ToolDeclaration.metadata] ?? [:]
         return instance
     }
 

@@ -100,7 +100,7 @@ import Testing
             #expect(copy.set(setting, high).result != nil && copy.setting(setting) == high)
             #expect(copy.set(setting, high + 1).code == .invalidRequest)
             if low > 0 { #expect(copy.set(setting, low - 1).code == .invalidRequest) }
-            #expect(copy.setting(setting) == high && copy.revision == Revision(1))
+            #expect(copy.setting(setting) == high && copy.revision == Revision(setting == .servicePanicPercent ? 3 : 1))
             #expect(copy.stateHash != machine.stateHash)
             expectConsistent(copy)
         }

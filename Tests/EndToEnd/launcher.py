@@ -67,6 +67,19 @@ def needs(*packages: str, unless: str | Path | None = None) -> None:
         run("bash", ROOT / ".ci/needs", *packages)
 
 
+def virtual_environment(name: str, *requirements: str, python: str = sys.executable) -> Path:
+    """Returns a directory under .build in which the pinned requirements are installed."""
+    directory = ROOT / ".build" / name
+    stamp = directory / "requirements.txt"
+    if not stamp.exists() or stamp.read_text().split() != list(requirements):
+        if subprocess.run([python, "-c", "import ensurepip"], capture_output=True, check=False).returncode:
+            needs("python3-venv")
+        subprocess.run([python, "-m", "venv", directory], check=True)
+        subprocess.run([directory / "bin/pip", "install", "-q", *requirements], check=True)
+        stamp.write_text("\n".join(requirements))
+    return directory
+
+
 TAKEN_PORTS: set[int] = set()
 
 
@@ -195,6 +208,8 @@ class Member:
         self.tls_directory: str | None = None
         # The requests of `ask` and `concord` carry this token.
         self.token: str | None = None
+        # This command runs the member, for example in another network namespace.
+        self.wrapper: list[str] = []
 
     @property
     def url(self) -> str:
@@ -217,7 +232,7 @@ class Member:
         words = [f"{self.programs}/concordd", "serve", "--name", self.name, "--data", self.name]
         words += ["--listen", f"{self.host}:{self.port}", "--peer-listen", self.peer]
         words += ["--tls-dir", self.tls_directory] if self.tls_directory else []
-        self.process = Process(f"member-{self.name}", [*words, *self.flags, *flags])
+        self.process = Process(f"member-{self.name}", [*self.wrapper, *words, *self.flags, *flags])
         return self
 
     def is_ready(self) -> bool:

@@ -4,12 +4,10 @@ import contextlib
 import json
 import shutil
 import socket
-import subprocess
-import sys
 import urllib.request
 from pathlib import Path
 
-from launcher import LOOPBACK, ROOT, Member, Process, check, cluster, free_port, needs, until
+from launcher import LOOPBACK, Member, Process, check, cluster, free_port, needs, until
 
 JARS = Path("/usr/share/java")
 SMALL_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
@@ -20,19 +18,6 @@ def http_get(url):
     with contextlib.suppress(OSError, ValueError):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10) as response:
             return json.load(response)
-
-
-def virtual_environment(name, *requirements, python=sys.executable):
-    """Returns a directory under .build in which the pinned requirements are installed."""
-    directory = ROOT / ".build" / name
-    stamp = directory / "requirements.txt"
-    if not stamp.exists() or stamp.read_text().split() != list(requirements):
-        if subprocess.run([python, "-c", "import ensurepip"], capture_output=True).returncode:
-            needs("python3-venv")
-        subprocess.run([python, "-m", "venv", directory], check=True)
-        subprocess.run([directory / "bin/pip", "install", "-q", *requirements], check=True)
-        stamp.write_text("\n".join(requirements))
-    return directory
 
 
 def option_parser(description):

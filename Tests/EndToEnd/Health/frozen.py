@@ -47,14 +47,15 @@ def main(_: Namespace) -> None:
     def all_follow(addresses: list[str]) -> str:
         """Each consumer gets the time that its configuration needs to notice a change of the list."""
         changed = time.monotonic()
-        delays = [becomes(consumer.servers, addresses, f"the servers of {type(consumer).__name__}", seconds, changed)
-                  for consumer, seconds in [(nginx, 2), (haproxy, 6), (prometheus, 20)]]
-        for proxy in (nginx, haproxy):
-            becomes(lambda url=proxy.url: answering(url), addresses, f"the pages at {proxy.url}", 5)
+        delays = [becomes(nginx.servers, addresses, "the servers of nginx", 2, changed),
+                  becomes(haproxy.servers, addresses, "the servers of HAProxy", 6, changed),
+                  becomes(prometheus.servers, addresses, "the servers of Prometheus", 20, changed)]
+        becomes(lambda: answering(nginx.url), addresses, "the pages through nginx", 5)
+        becomes(lambda: answering(haproxy.url), addresses, "the pages through HAProxy", 5)
         return "nginx, HAProxy and Prometheus had followed after {:.1f}, {:.1f} and {:.1f} s".format(*delays)
 
-    for consumer in (haproxy, prometheus):
-        becomes(consumer.servers, ADDRESSES, "the first servers", 60)
+    becomes(haproxy.servers, ADDRESSES, "the first servers of HAProxy")
+    becomes(prometheus.servers, ADDRESSES, "the first servers of Prometheus", 60)
     all_follow(ADDRESSES)
     for victim, kills_leader in [(2, False), (1, True)]:
         others = [address for address in ADDRESSES if address != ADDRESSES[victim]]

@@ -160,8 +160,8 @@ def endless_answers(service: Service) -> None:
         initial = "failing" if name == "body" else "passing"
         service.register(name, permanent(INSIDE, target.port, {"http": target.url, "status": initial}))
     becomes(service.statuses, expected, "the statuses of endless answers")
+    until(lambda: all(len(target.ends) >= 3 for target in targets.values()), "three probes have hung up on each")
     for name, target in targets.items():
-        until(lambda ends=target.ends: len(ends) >= 3, f"three probes have hung up on '{name}'")
         # The sockets' buffers take more than the 16 KiB that a probe reads.
         check(all(sent < 1 << 20 and seconds < 3 for sent, seconds in target.ends), f"'{name}' sent {target.ends}")
     check(MARK not in str(service.instances("?all")), "a reason has the target's bytes")

@@ -86,6 +86,8 @@ final class FaultContext: Sendable {
         var random = random
         if kind.destroysData { dataLoss.lock() }
         defer { if kind.destroysData { dataLoss.unlock() } }
+        recorder.noteStrike(hasEnded: false)
+        defer { recorder.noteStrike(hasEnded: true) }
         let began = recorder.time
         guard let fault = try kind.nemesis.strike(self, &random) else { return false }
         var record = FaultRecord(

@@ -17,6 +17,8 @@ package final class HistoryRecorder: Sendable {
     private struct State {
         var counts = Counts()
         var faults: [FaultRecord] = []
+        var strikesBegun = 0
+        var strikesEnded = 0
         var text = ""
         /// Whether a write failed. A history truncated by a full disk must not pass as valid.
         var isBroken = false
@@ -75,6 +77,14 @@ package final class HistoryRecorder: Sendable {
         record(fault: "\(fault.name)-healed", fault.effect.map(HistoryValue.text) ?? .null, isCounted: false)
         state.withLock { $0.faults.append(fault) }
     }
+
+    /// Called before a nemesis strikes, and again after it has healed its fault.
+    func noteStrike(hasEnded: Bool) {
+        state.withLock { if hasEnded { $0.strikesEnded += 1 } else { $0.strikesBegun += 1 } }
+    }
+
+    /// Numbers the periods without a fault; `nil` during one.
+    var calmPeriod: Int? { state.withLock { $0.strikesBegun == $0.strikesEnded ? $0.strikesEnded : nil } }
 
     var faults: [FaultRecord] { state.withLock { $0.faults.sorted { $0.start < $1.start } } }
 

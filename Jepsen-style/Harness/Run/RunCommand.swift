@@ -13,11 +13,7 @@ package struct RunCommand {
             var options = try options()
             let adapter = try Self.adapter(arguments)
             let workload = try Workloads.named(options.workload, on: adapter)
-            let target: any Target =
-                try adapter
-                ?? ConcordTarget(
-                    program: Self.server(options.program), snapshotAfter: "32KiB",
-                    servesZooKeeper: workload is ZooKeeperWorkload)
+            let target: any Target = try adapter ?? Self.concord(options)
             let skipped = options.skipImpossibleFaults(adapter: adapter)
             guard skipped.isEmpty || !options.nemeses.isEmpty else {
                 throw RunError("no fault can be injected: " + skipped.joined(separator: "; "))
@@ -37,6 +33,16 @@ package struct RunCommand {
         } catch {
             return CheckCommand.Outcome(code: .usage, error: "concord-jepsen run: \("\(error)".printable)\n")
         }
+    }
+
+    private static func concord(_ options: RunOptions) throws -> ConcordTarget {
+        var target = ConcordTarget(program: try server(options.program), snapshotAfter: "32KiB")
+        target.servesZooKeeper = options.workload == "zookeeper"
+        if ["service", "mix"].contains(options.workload) {
+            let programs = [target.program, options.oldProgram].compactMap { $0 }
+            target.probingPrograms = programs.filter(ConcordTarget.canProbe)
+        }
+        return target
     }
 
     private func options() throws -> RunOptions {

@@ -43,7 +43,14 @@ struct ConcordTarget: Target {
     var snapshotAfter = "1MiB"
     /// Only the workload that needs the listener asks for it, because older builds do not know its flags.
     var servesZooKeeper = false
+    /// The builds that are allowed to probe the workload's backends.
+    var probingPrograms: [String] = []
     var arguments: [String] = []
+
+    /// Whether a build has health checks. Older ones do not know the flag.
+    static func canProbe(_ program: String) -> Bool {
+        (try? Machine.run(program, ["serve", "--help"]))?.contains("--probe-allow") == true
+    }
 
     func command(for member: MemberLaunch) -> [String] {
         var command = [
@@ -63,6 +70,10 @@ struct ConcordTarget: Target {
         if servesZooKeeper {
             command += ["--zookeeper-listen", "127.0.0.1:\(member.address.zooKeeperPort)"]
             command += ["--zookeeper-session-min", "1s"]
+        }
+        if probingPrograms.contains(command[0]) {
+            let ports = CheckedBackend.ports
+            command += ["--probe-allow", "127.0.0.1/32:\(ports.lowerBound)-\(ports.upperBound)"]
         }
         return command + arguments
     }

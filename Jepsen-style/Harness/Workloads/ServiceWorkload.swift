@@ -4,20 +4,35 @@ import Synchronization
 /// Clients register, drain, take over and remove service instances, and look up each other's.
 ///
 /// An instance has one owner, so each change states the port that lists must show from then on (`listed`, or null).
-/// That makes each instance a register, which must be linearizable.
+/// That makes each instance a register, which must be linearizable. The first clients also own a `CheckedBackend`.
 final class ServiceWorkload: Workload {
     /// Each client's current instance, as SERVICE/ID.
     fileprivate let instances = Mutex<[Int: String]>([:])
     fileprivate let finalReads = FinalReads()
+    /// The clients whose backend the list did not follow at the end.
+    fileprivate let stuckClients = Mutex<[Int]>([])
+    private static let backendsCount = 4
 
-    var problems: [String] { finalReads.problems }
+    var problems: [String] {
+        finalReads.problems
+            + stuckClients.withLock { $0 }.map { "the backend of client \($0) was not checked after the last fault" }
+    }
 
     func prepare(_ client: WorkloadClient) throws { try client.requireEndpoint("/v1/services") }
 
-    func actor(_ index: Int) -> any WorkloadActor { ServiceActor(self) }
+    func actor(_ index: Int) -> any WorkloadActor { ServiceActor(self, ownsBackend: index < Self.backendsCount) }
+
+    func summary(of history: History) -> String? {
+        let states = history.operations.filter { $0.function == "backend-state" }.map { $0.argument["state"]?.text }
+        guard !states.isEmpty else { return "no checked backends, which need feature level 4" }
+        let counts = ["healthy", "sick", "closed"].map { state in "\(states.count { $0 == state }) times \(state)" }
+        return "checked backends became " + counts.joined(separator: ", ")
+    }
 
     func check(_ history: History, limits: CheckLimits) -> Verdict {
         guard history.hasAnswer("register", with: nil) else { return .unknown("no instance was registered") }
+        let backends = BackendChecker.check(history.operations)
+        guard backends == .valid else { return backends }
         var accesses: [RecordedOperation] = []
         for operation in history.operations {
             var access = operation
@@ -72,10 +87,15 @@ private final class ServiceActor: WorkloadActor {
     private let workload: ServiceWorkload
     private var instance: Instance?
     private var names: [String] = []
+    private let backend: CheckedBackend?
 
-    init(_ workload: ServiceWorkload) { self.workload = workload }
+    init(_ workload: ServiceWorkload, ownsBackend: Bool) {
+        self.workload = workload
+        backend = ownsBackend ? CheckedBackend() : nil
+    }
 
     func step(_ client: WorkloadClient) {
+        backend?.step(client)
         if let instance { change(instance, client) } else { create(client) }
         let all = workload.instances.withLock { $0.values.sorted() }
         if let name = client.random.oneIn(2) ? names.last : all.randomElement(using: &client.random) {
@@ -85,6 +105,7 @@ private final class ServiceActor: WorkloadActor {
 
     func finish(_ client: WorkloadClient) {
         for name in names { workload.finalReads.read(name) { lookUp(name, client, isPaced: false) } }
+        if backend?.finish(client) == false { workload.stuckClients.withLock { $0.append(client.index) } }
     }
 
     private func create(_ client: WorkloadClient) {

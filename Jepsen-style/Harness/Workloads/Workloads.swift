@@ -11,7 +11,7 @@ enum Workloads {
         "lease": "leases with ephemeral nodes are renewed, revoked or abandoned",
         "watch": "watchers follow changes and resume at any member",
         "topic": "publishers and subscribers of one topic",
-        "service": "instances are registered, drained, taken over and looked up",
+        "service": "instances are registered, drained, taken over, probed and looked up",
         "zookeeper": "ZooKeeper sessions pipeline ephemeral nodes, move, close or fall silent",
         "mix": "all but tree, zookeeper and jobs, on one cluster",
         "jobs": "real processes run jobs under locks, elections and permits",

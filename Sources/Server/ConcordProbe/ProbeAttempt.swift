@@ -96,12 +96,10 @@ final class ProbeAttempt {
     func begin() -> ProbeResult? {
         // A socket connects to itself if the kernel happens to give it the port of a local target that is down.
         if probe.port >= 1024, (try? socket?.localPort()) == probe.port { return .void }
-        if probe.kind == .tcp, probe.tls == nil { return ProbeAttempt.connected }
-        stage = probe.tls == nil ? .exchanging : .handshaking
-        return stage == .exchanging ? sendRequest() : nil
+        guard probe.tls != nil else { return sendRequest() }
+        stage = .handshaking
+        return nil
     }
-
-    private static let connected = ProbeResult.answered(.passing, reason: "the connection was accepted")
 
     // MARK: Talking
 
@@ -121,7 +119,7 @@ final class ProbeAttempt {
 
     private func sendRequest() -> ProbeResult? {
         stage = .exchanging
-        if probe.kind == .tcp { return ProbeAttempt.connected }
+        if probe.kind == .tcp { return .answered(.passing, reason: "the connection was accepted") }
         exchange = ProbeExchange(probe)
         return exchange == nil ? .void : send()
     }

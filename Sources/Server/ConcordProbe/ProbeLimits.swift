@@ -3,6 +3,8 @@ internal import ConcordModel
 package enum ProbeLimits {
     /// All descriptors that a prober may hold. A lookup thread has an eventfd, and the resolver opens a few more.
     package static let descriptorsMax = HealthLimits.probesInFlightMax + drainingMax + 4 * lookupThreadsMax + 2
+    /// Probes leave this many descriptors to others, or half of a low limit. A member that cannot open a file must stop.
+    static let descriptorsLeft = 1024
 
     /// While probes are in flight, the thread wakes this often to hand over results, end timeouts and notice stalls.
     static let tickMilliseconds: UInt64 = 16

@@ -31,6 +31,8 @@ final class ProbeLoop: @unchecked Sendable {
     private var nextTick: UInt64 = 0
     private var now = SystemClock.monotonicMilliseconds()
     private var stalledMilliseconds: UInt64 = 0
+    /// A probe whose socket gets this number or a higher one is void.
+    private var descriptorCeiling = 0
 
     init(_ filter: TargetFilter, lookup: @escaping Prober.Lookup) throws(SystemError) {
         let events = try EventLoop()
@@ -45,6 +47,8 @@ final class ProbeLoop: @unchecked Sendable {
 
     func add(_ probes: [(id: ProbeID, probe: Probe)]) {
         readClock()
+        let limit = ProcessEnvironment.descriptorLimit
+        descriptorCeiling = limit - min(limit / 2, ProbeLimits.descriptorsLeft)
         for (id, probe) in probes {
             if attempts.count - drainingCount + waiting.count + waitingForTLS.count >= HealthLimits.probesInFlightMax {
                 finished.append((id, .void))
@@ -154,7 +158,8 @@ final class ProbeLoop: @unchecked Sendable {
     }
 
     private func connectToNextAddress(_ attempt: ProbeAttempt) {
-        proceed(attempt, attempt.connectToNextAddress() ? nil : attempt.connectFailure ?? .void)
+        guard attempt.connectToNextAddress() else { return finish(attempt, attempt.connectFailure ?? .void) }
+        proceed(attempt, Int(attempt.socket?.number ?? 0) < descriptorCeiling ? nil : .void)
     }
 
     // MARK: Events

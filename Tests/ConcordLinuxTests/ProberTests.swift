@@ -1,0 +1,91 @@
+import ConcordAPI
+import ConcordLinux
+import ConcordModel
+import ConcordProbe
+import Testing
+
+@Suite struct ProberTests {
+    private let get = Probe.Kind.http(isHead: false, target: "/up?a=1", headers: [.init(name: "host", value: "web")])
+    private let accepted = ProbeResult.answered(.passing, reason: "the connection was accepted")
+
+    @Test func `a probe tries each address, and says at which step it gave up`() throws {
+        let target = try MockTarget()
+        let cases: [(Probe, ProbeResult)] = [
+            (target.probe(), accepted), (target.probe(host: "both.test"), accepted),
+            (target.probe(host: "::ffff:127.0.0.1"), accepted), (target.probe(host: "localhost"), accepted),
+            (target.probe(host: "none.test"), .unanswered(.unreachable, reason: "the name did not resolve")),
+            (
+                target.probe(host: "slow.test", timeout: 50),
+                .unanswered(.unreachable, reason: "the name did not resolve in time")
+            ),
+            (target.probe(get, timeout: 50), .unanswered(.failing, reason: "connected, but no answer came in time")),
+            (target.probe(tls: .init(), timeout: 50), .unanswered(.failing, reason: "the TLS handshake timed out")),
+        ]
+        #expect(cases.map { target.result(of: $0.0) } == cases.map(\.1))
+    }
+
+    @Test func `a closed port fails`() throws {
+        let target = try MockTarget(allowing: "127.0.0.0/8")
+        let result = target.result(of: target.probe(host: "127.0.0.2"))
+        #expect(result == .unanswered(.failing, reason: "the connection was refused"))
+    }
+
+    @Test(arguments: ["unlisted", "own", "member", "named member"])
+    func `a resolved address that is refused gets no connection`(why: String) throws {
+        let target = try MockTarget(allowing: why == "unlisted" ? "127.0.0.2" : "127.0.0.1", isOwnPort: why == "own")
+        if why.hasSuffix("member") {
+            target.prober.setMembers([HostAndPort(host: why == "member" ? "127.0.0.1" : "both.test", port: target.port)]
+            )
+        }
+        let result = target.result(of: target.probe(host: why == "unlisted" ? "both.test" : "127.0.0.1"))
+        let reason =
+            why == "unlisted"
+            ? "the loopback address or its port is not named in --probe-allow" : ProbeAllowList.memberPortRefusal
+        let hasConnection = try target.listener.descriptor.waitReadable(milliseconds: 0)
+        #expect(result == .unanswered(.failing, reason: reason) && !hasConnection)
+    }
+
+    @Test func `a TCP target reads a plain end of file, and keeps no connection`() throws {
+        let target = try MockTarget()
+        #expect(target.result(of: target.probe()) == accepted)
+        let stream = try target.accept()
+        #expect(try stream.readText() == "")
+        #expect(throws: SystemError.self) { for _ in 0..<1000 { try stream.write("a") } }
+    }
+
+    @Test(arguments: [false, true])
+    func `an HTTP target gets its request, and is judged before its body`(usesTLS: Bool) throws {
+        let target = try MockTarget()
+        target.submit([target.probe(get, tls: usesTLS ? .init(verifies: false) : nil)])
+        let stream = try target.accept(tls: usesTLS ? serverContext() : nil)
+        let request = try stream.readText()
+        try stream.write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n")
+        #expect(target.results() == [.answered(.passing, reason: "HTTP status 200")])
+        #expect(
+            request
+                == "GET /up?a=1 HTTP/1.1\r\nUser-Agent: concord-health-check\r\nConnection: close\r\nhost: web\r\n\r\n")
+    }
+
+    @Test(arguments: [false, true])
+    func `TLS fails for an unknown authority, and for gRPC without h2`(isGRPC: Bool) throws {
+        let target = try MockTarget()
+        let context = try serverContext()
+        target.submit([target.probe(isGRPC ? .grpc(service: "") : get, tls: .init(verifies: !isGRPC))])
+        _ = try? target.accept(tls: context).readText()
+        let reason = isGRPC ? "tlsv1 alert no application protocol" : "unable to get local issuer certificate"
+        #expect(target.results() == [.unanswered(.failing, reason: "TLS failed: \(reason)")])
+    }
+
+    @Test func `a full resolver voids the names that wait, and delays no other probe`() throws {
+        let target = try MockTarget()
+        let slow = (0...ProbeLimits.lookupThreadsMax).map { target.probe(host: "slow\($0).test", timeout: 50) }
+        target.submit(slow + [target.probe()])
+        #expect(target.results(slow.count + 1).suffix(2) == [.void, accepted])
+    }
+
+    private func serverContext() throws -> TLSContext {
+        let identity = try CertificateAuthority(name: "own", days: 1).issue(
+            "a", for: .server(hosts: ["a.test"]), days: 1)
+        return try TLSContext(.server, identity: identity, authorities: nil)
+    }
+}

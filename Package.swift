@@ -233,6 +233,7 @@ let package = Package(
             [
                 "ConcordServer", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux", "ConcordBytes",
                 "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP", "ConcordGateway",
+                "ConcordAPI",
             ]),
         tests(
             "ConcordSimulatorTests",

@@ -28,7 +28,7 @@ x-member: &member
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # Enough for 10,000 clients plus the member's own files. A member uses about ten threads.
+  # Enough for 10,000 clients and 4,096 probes, plus the member's own files. A member uses about ten threads.
   ulimits:
     nofile: 20000
     nproc: 1024
@@ -56,6 +56,8 @@ x-environment: &environment
   CONCORD_ALLOW_UNAUTHENTICATED: "true"
   # The peer port is not published, because only members connect to it.
   CONCORD_PEER_LISTEN: 0.0.0.0:7401
+  # The networks that health checks may probe. Set it in docker/.env.
+  CONCORD_PROBE_ALLOW: ${CONCORD_PROBE_ALLOW:-}
   # Inside a container, 'concord' talks to the local member, so it does not depend on the others' DNS names.
   CONCORD_ENDPOINTS: http://127.0.0.1:7400
 

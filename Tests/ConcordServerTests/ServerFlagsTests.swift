@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordCommandLine
 import ConcordLinux
 import ConcordRaft
@@ -38,6 +39,16 @@ import Testing
         #expect(refusal("--join http://10.0.0.1:7400").contains("--join needs --name"))
         #expect(refusal("--name d --join http://h:1 --cluster d=127.0.0.1:7401").contains("exclude each other"))
         #expect(refusal("--name d --join nowhere").contains("a URL of scheme"))
+    }
+
+    @Test func `probes are allowed only by the flag or its variable`() throws {
+        let lists = try [
+            parse(""), parse("--probe-allow 10.0.0.0/8:80+443 --probe-allow ::1"),
+            parse("", environment: ["CONCORD_PROBE_ALLOW": "10.0.0.0/8:80+443,::1"]),
+        ].map { try $0.get().probeAllowList }
+        let expected = try ProbeAllowList(parsing: "10.0.0.0/8:80+443,::1")
+        #expect(lists == [ProbeAllowList.none, expected, expected])
+        #expect(refusal("--probe-allow ::1,10.0.0.7/8").contains("in --probe-allow, '10.0.0.7/8' has address bits"))
     }
 
     @Test func `the default is a single member on loopback`() throws {

@@ -96,3 +96,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within two weeks. Rotate it."
+      - alert: ConcordServiceInPanic
+        expr: max by (job) (concord_services_in_panic) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} lists instances that it cannot reach. Run 'concord service list', and check the network."
+      - alert: ConcordProbesDelayed
+        expr: concord_probe_delay_seconds > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} probes late. Shorten the timeouts of checks, or lengthen their intervals."
+      - alert: ConcordProbesVoid
+        expr: sum by (job, instance) (rate(concord_probes_total{result="void"}[5m]))
+          / sum by (job, instance) (rate(concord_probes_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot finish its probes. Check its processor, open file limit and name server."

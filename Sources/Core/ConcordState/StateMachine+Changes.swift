@@ -17,7 +17,7 @@ package struct HistoryMark: Sendable {
 
 extension StateMachine {
     /// The maximum number of events scanned per call. Beyond it, a change is assumed, which costs a spurious wakeup.
-    private static let scannedEventsMax = 2000
+    static let scannedEventsMax = 2000
 
     /// The current end of the history.
     package var historyMark: HistoryMark {

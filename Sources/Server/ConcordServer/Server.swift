@@ -35,7 +35,7 @@ package enum Server {
             checkSecrets(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             var components = try makeComponents(configuration, lock: lock, log: log)
-            checkDescriptorLimit(descriptorLimit, for: components.ingress.ports, log: log)
+            checkDescriptorLimit(descriptorLimit, for: components, log: log)
             return try run(&components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
@@ -55,8 +55,9 @@ package enum Server {
         }
     }
 
-    private static func checkDescriptorLimit(_ limit: Int, for ports: [any Port], log: Logger) {
-        let wanted = ports.reduce(ServerLimits.peerConnectionsMax + 64) { $0 + $1.descriptorsMax }
+    private static func checkDescriptorLimit(_ limit: Int, for components: ServerLoop.Components, log: Logger) {
+        let others = ServerLimits.peerConnectionsMax + components.probes.descriptorsMax + 64
+        let wanted = components.ingress.ports.reduce(others) { $0 + $1.descriptorsMax }
         if limit < wanted {
             log.warning(
                 "few_open_files_allowed",
@@ -140,6 +141,9 @@ package enum Server {
                         expectedCluster: configuration.clusterID),
                     log: log, seed: SystemRandom.uint64()),
                 ingress: ingress, peerListener: peerListener,
+                probes: MemberProbes(
+                    configuration.probeAllowList, ownPorts: ingress.portNumbers + [peerListener.port],
+                    waking: poller.wakeup),
                 join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log), replica: replica)
         }
     }
@@ -157,6 +161,11 @@ package enum Server {
             build: ServerConfiguration.build)
         settings.schemes = configuration.tls.schemes
         settings.requiresTokens = configuration.requiresTokens
+        settings.probeAllowList = configuration.probeAllowList
+        // Registration refuses the plainest cases. The prober also knows the other members and addresses.
+        for own in [addresses.client, addresses.peerListen].compactMap({ HostAndPort($0) }) {
+            settings.probeAllowList.reserve(SocketAddress.literal(own)?.ipBytes ?? [], port: own.port)
+        }
         return Endpoints(settings: settings)
     }
 

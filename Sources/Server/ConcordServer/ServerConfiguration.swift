@@ -1,3 +1,4 @@
+package import ConcordAPI
 internal import ConcordDNS
 internal import ConcordLinux
 internal import ConcordModel
@@ -35,6 +36,7 @@ package struct ServerConfiguration: Sendable {
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0
+    package var probeAllowList = ProbeAllowList.none
     package var snapshots: SnapshotSettings
     /// A cap on the cluster's feature level. If `nil`, the level rises to the highest that all members support.
     package var featureLevelMax: UInt16?

@@ -66,6 +66,8 @@ package enum ServerLimits {
     package static let dnsInstancesPerMillisecond = 40
     /// The number of uncommitted entries whose commit latency is being measured.
     static let timedCommitsMax = 256
+    /// How many changes of checks are logged in a second. An outage can change thousands, which are then only counted.
+    static let checkChangeLinesPerSecond = 100
 
     /// The time limit for a graceful shutdown.
     package static let stopMilliseconds: UInt64 = 4500

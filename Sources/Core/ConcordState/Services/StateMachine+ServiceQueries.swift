@@ -99,6 +99,21 @@ extension StateMachine {
 
     // MARK: For the leader
 
+    /// Returns the first changes of a check's status after `revision`. It looks at a bounded part of the history.
+    package func statusChanges(after revision: Revision, limit: Int) -> [(service: [UInt8], change: InstanceChange)] {
+        var found: [(service: [UInt8], change: InstanceChange)] = []
+        let first = tree.history.firstNumber(after: revision.rawValue)
+        for number in first..<first + UInt64(StateMachine.scannedEventsMax) {
+            guard found.count < limit, tree.history.events.contains(number) else { break }
+            let event = tree.history.events[number]
+            guard let instance = ServiceInstanceKey(event.body.key) else { continue }
+            for change in event.instanceChanges {
+                if case .status = change.kind { found.append((instance.service, change)) }
+            }
+        }
+        return Array(found.prefix(limit))
+    }
+
     /// Returns `nil` if the instance does not exist, or has a lease and no checks.
     package func health(of instance: ServiceInstanceKey) -> InstanceHealth? {
         guard let body = tree.nodes.record(instance.key.bytes)?.body else { return nil }

@@ -9,11 +9,13 @@ package enum DevCluster {
         package var dataDirectory: String
         package var isSecure: Bool
         package var servesZooKeeper: Bool
+        package var servesDNS: Bool
 
         package init(
             port: UInt16, membersCount: Int, dataDirectory: String, isSecure: Bool = false,
-            servesZooKeeper: Bool = false
+            servesZooKeeper: Bool = false, servesDNS: Bool = false
         ) {
+            self.servesDNS = servesDNS
             self.servesZooKeeper = servesZooKeeper
             self.isSecure = isSecure
             self.port = port
@@ -21,6 +23,9 @@ package enum DevCluster {
             self.dataDirectory = dataDirectory
         }
     }
+
+    /// Puts the first member's DNS port at 8600 by default.
+    static let dnsPortOffset: UInt16 = 1200
 
     /// Runs the members until Ctrl-C or SIGTERM. A member that exits is not restarted.
     package static func run(_ options: Options) -> ServerExit {
@@ -51,7 +56,10 @@ package enum DevCluster {
     /// Checks the ports up front. If one were in use, its member would exit and the readiness probe could mistake the
     /// other program for that member.
     private static func firstTakenPort(_ options: Options) throws(SystemError) -> UInt16? {
-        for port in clientPorts(options).flatMap({ options.servesZooKeeper ? [$0, $0 + 1, $0 + 2] : [$0, $0 + 1] }) {
+        var offsets: [UInt16] = [0, 1]
+        if options.servesZooKeeper { offsets.append(2) }
+        if options.servesDNS { offsets.append(dnsPortOffset) }
+        for port in clientPorts(options).flatMap({ base in offsets.map { base + $0 } }) {
             guard let address = SocketAddress.literal(HostAndPort(host: "127.0.0.1", port: port)) else { continue }
             do throws(SystemError) {
                 _ = try ListeningSocket(address, name: "port \(port)").localPort()
@@ -102,9 +110,10 @@ private struct MemberProcesses {
         for (name, port) in zip(names, ports) {
             var arguments = [
                 "serve", "--name", name, "--data", "\(options.dataDirectory)/\(name)", "--listen", "127.0.0.1:\(port)",
-                "--peer-listen", "127.0.0.1:\(port + 1)", "--cluster", list,
+                "--peer-listen", "127.0.0.1:\(port + 1)", "--cluster", list, "--probe-allow", "127.0.0.0/8,::1",
             ]
             if options.servesZooKeeper { arguments += ["--zookeeper-listen", "127.0.0.1:\(port + 2)"] }
+            if options.servesDNS { arguments += ["--dns-listen", "127.0.0.1:\(port + DevCluster.dnsPortOffset)"] }
             if let certificates {
                 try certificates.issueMember(name, hosts: [], days: 365)
                 arguments += ["--tls-dir", certificates.directory(ofMember: name)]
@@ -132,6 +141,10 @@ private struct MemberProcesses {
         if options.servesZooKeeper {
             let servers = members.map { "127.0.0.1:\($0.clientPort + 2)" }.joined(separator: ",")
             DevCluster.say("\nFor ZooKeeper clients: \(servers)")
+        }
+        if options.servesDNS {
+            let servers = members.map { "127.0.0.1:\($0.clientPort + DevCluster.dnsPortOffset)" }
+            DevCluster.say("\nFor DNS queries: \(servers.joined(separator: ","))")
         }
         var curl = "curl"
         if let authority = certificates?.authorityFile {

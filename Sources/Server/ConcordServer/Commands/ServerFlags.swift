@@ -70,6 +70,7 @@ package enum ServerFlags {
         "port", .integer(in: 1...65_000, "PORT"), default: "7400",
         help: "the first member's client port; its peer port is the next one, the next member's ports are 10 above")
     static let secure = Switch("secure", help: "use TLS on all ports and require a token; both are created in --data")
+    static let devDNS = Switch("dns", help: "also answer DNS queries, on each member's port + 1200: 8600, 8610, 8620")
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "how many members")
 
     static let serve = CommandDeclaration(
@@ -87,8 +88,7 @@ package enum ServerFlags {
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads, adminSocket,
-            auditLog,
-            joinTokenFile,
+            auditLog, joinTokenFile, probeAllow,
         ] + tlsFlags + zooKeeperFlags,
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
@@ -110,10 +110,11 @@ package enum ServerFlags {
         "dev", summary: "Runs a whole cluster on this machine, to try things out.",
         discussion: """
             Each member is a separate process, with its own data and its own ports on 127.0.0.1. Kill one to see what \
-            happens; members are not restarted automatically. Ctrl-C stops them all and keeps the data.
+            happens; members are not restarted automatically. Ctrl-C stops them all and keeps the data. Health checks \
+            may probe loopback addresses.
             """,
         flags: [
-            port, members, secure, devZooKeeper,
+            port, members, secure, devZooKeeper, devDNS,
             Flag("data", .path("DIR"), default: "./concord-data", help: "where the members keep their data and logs"),
         ],
         examples: [
@@ -231,6 +232,7 @@ package enum ServerFlags {
             featureLevelMax: arguments[featureLevelMax].map { UInt16($0) },
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
         try readTraffic(from: arguments, into: &configuration)
+        configuration.probeAllowList = try probeAllowList(from: arguments)
         configuration.tls = try tls(from: arguments)
         configuration.access = try access(from: arguments, hasTLS: configuration.tls.clients != nil)
         configuration.isNameDefault = arguments[ServerFlags.name] == nil
@@ -305,11 +307,12 @@ extension ServerFlags {
 
     private static func devOptions(from arguments: ParsedArguments) throws(UsageError) -> DevCluster.Options {
         let (base, count) = (arguments[port], arguments[members])
-        guard base + 10 * (count - 1) + (arguments[devZooKeeper] ? 2 : 1) <= Int(UInt16.max) else {
+        let highestOffset = arguments[devDNS] ? Int(DevCluster.dnsPortOffset) : arguments[devZooKeeper] ? 2 : 1
+        guard base + 10 * (count - 1) + highestOffset <= Int(UInt16.max) else {
             throw UsageError(command: "concordd dev", .rule("--port \(base) leaves too few ports for \(count) members"))
         }
         return DevCluster.Options(
             port: UInt16(base), membersCount: count, dataDirectory: arguments[data], isSecure: arguments[secure],
-            servesZooKeeper: arguments[devZooKeeper])
+            servesZooKeeper: arguments[devZooKeeper], servesDNS: arguments[devDNS])
     }
 }

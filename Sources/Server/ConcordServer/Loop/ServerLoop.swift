@@ -24,6 +24,8 @@ final class ServerLoop {
     let clientWorker: WorkerThread
     /// Applies entries that are too large for a turn. The log must not wait behind responses.
     private let stateWorker: WorkerThread
+    private let probes: MemberProbes
+    private var checkChanges = CheckChangeLog()
     let metrics = Metrics()
     private let signals: StopSignals
     let peerListener: Listener
@@ -53,6 +55,7 @@ final class ServerLoop {
         var peers: PeerNetwork
         var ingress: Ingress
         var peerListener: Listener
+        var probes: MemberProbes
         var join: JoinThread?
         /// The loop takes it out. A second copy would keep the state and log of the start in memory.
         var replica: Replica?
@@ -70,6 +73,7 @@ final class ServerLoop {
         clientWorker = try WorkerThread(name: "responses", isUrgent: false, waking: poller.wakeup)
         stateWorker = try WorkerThread(name: "state", isUrgent: true, waking: poller.wakeup)
         peerListener = components.peerListener
+        probes = components.probes
         join = components.join
         guard let replica = components.replica.take() else { preconditionFailure("two loops share a replica") }
         self.replica = replica
@@ -134,7 +138,7 @@ final class ServerLoop {
 
     private var nextDeadline: UInt64 {
         let deadline = min(withReplica { $0.nextDeadline }, peers.nextDeadline, ingress.nextDeadline)
-        return min(deadline, peerListener.resumesAt ?? .max, stop.nextDeadline)
+        return min(deadline, peerListener.resumesAt ?? .max, stop.nextDeadline, checkChanges.nextDeadline)
     }
 
     // MARK: Input
@@ -163,6 +167,7 @@ final class ServerLoop {
             recordSnapshotResult(result)
             replica.step(.snapshot(result))
         }
+        for (id, result) in probes.takeResults() { replica.step(.probed(id, result)) }
         stateWorker.finishJobs()
         clientWorker.finishJobs()
     }
@@ -237,6 +242,7 @@ final class ServerLoop {
         if let index = effects.releasedLog { storage.release(upTo: index) }
         for job in effects.snapshotJobs { add(job) }
         for job in effects.jobs { start(job) }
+        if !effects.probes.isEmpty { probes.submit(effects.probes, members: withReplica { $0.state.members.members }) }
         for (member, message) in effects.messages { peers.send(message, to: member, now: now) }
         withReplica { gateway.observe($0, effects.changes) }
         observeStatus()
@@ -272,6 +278,8 @@ final class ServerLoop {
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }
+        let leads = isReady && status.raftStatus.role == .leader
+        withReplica { checkChanges.follow($0.state, isLogging: leads, now: now, log: log) }
         // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
         let awaitsJoin = join != nil && status.lastIndex == .zero
         let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil && !awaitsJoin

@@ -23,6 +23,7 @@ struct MetricsPage {
         addLoad(ingress.gateway)
         addRaft(voters: replica.votersCount)
         addState(replica.state)
+        addHealth(replica.state, replica.probeMetrics)
         addMember(isReady: ingress.gateway.member.isReady)
         page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
         for (port, seconds) in certificates { page.sample(seconds, [("port", port)]) }
@@ -97,6 +98,26 @@ struct MetricsPage {
         flag(
             "concord_state_diverged", status.agreement == .diverged || status.agreement == .divided,
             "Whether this member's state differs from that of the others.")
+    }
+
+    private mutating func addHealth(_ state: StateMachine, _ probes: ProbeMetrics) {
+        page.begin(.gauge, "concord_service_instances", "Service instances by their worst check, or draining.")
+        for status in CheckStatus.allCases { page.sample(state.instancesCount(status), [("status", status.name)]) }
+        page.sample(state.drainingInstancesCount, [("status", "draining")])
+        page.add(
+            .gauge, "concord_services_in_panic", state.servicesInPanicCount, "Services that list unreachable instances."
+        )
+        page.add(
+            .counter, "concord_check_changes_total", state.checkChangesCount, "Applied changes of a check's status.")
+        page.begin(.counter, "concord_probes_total", "This member's finished probes.")
+        for status in CheckStatus.allCases {
+            page.sample(probes.results[Int(status.rawValue)], [("result", status.name)])
+        }
+        page.sample(probes.voidResults, [("result", "void")])
+        page.add(.gauge, "concord_probes_in_flight", probes.inFlight, "This member's unfinished probes.")
+        page.add(
+            .gauge, "concord_probe_delay_seconds", Double(probes.delayMilliseconds) / 1000,
+            "How long this leader's most overdue probe has waited to start.")
     }
 
     private mutating func addMember(isReady: Bool) {

@@ -12,6 +12,8 @@ final class Ingress {
     /// A front end without a port gets no turns, but still has its metrics.
     private(set) var frontEnds: [any FrontEnd] = []
     private var adminListener: Listener?
+    /// The numbers of the TCP ports.
+    private(set) var portNumbers: [UInt16] = []
 
     /// - Parameter listener: that of the client port, whose number the member needs before anything else.
     init(
@@ -19,6 +21,7 @@ final class Ingress {
         tls: ServerTLS.Port?, log: Logger
     ) throws(StartFailure) {
         self.gateway = gateway
+        portNumbers = [listener.port]
         http = HTTPFrontEnd(endpoints, gateway)
         auditLog = try Server.openAuditLog(configuration.access, log: log)
         gateway.isAuditing = auditLog != nil
@@ -39,6 +42,7 @@ final class Ingress {
             let opened = try Server.listener(address, kind: .port(ports.count), flag: flag, listener.poller)
             var address = address
             address.port = opened.port
+            portNumbers.append(opened.port)
             return (opened, "\(address)")
         }
 

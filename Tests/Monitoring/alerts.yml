@@ -1,0 +1,23 @@
+# Tests of the alerts about health checks, for `promtool test rules`. Member a has trouble, and b stays just short of it.
+rule_files: [../../docs/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'concord_services_in_panic{job="c",instance="a"}', values: 0 1x20}
+      - {series: 'concord_services_in_panic{job="c",instance="b"}', values: 0x21}
+      - {series: 'concord_probe_delay_seconds{job="c",instance="a"}', values: 0 6x20}
+      - {series: 'concord_probe_delay_seconds{job="c",instance="b"}', values: 0 5x20}
+      - {series: 'concord_probes_total{job="c",instance="a",result="passing"}', values: 0+80x21}
+      - {series: 'concord_probes_total{job="c",instance="a",result="void"}', values: 0+20x21}
+      - {series: 'concord_probes_total{job="c",instance="b",result="passing"}', values: 0+95x21}
+      - {series: 'concord_probes_total{job="c",instance="b",result="void"}', values: 0+5x21}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConcordServiceInPanic"}', value: 1}
+          - {labels: '{alertname="ConcordProbesDelayed",instance="a"}', value: 1}
+          - {labels: '{alertname="ConcordProbesVoid",instance="a"}', value: 1}

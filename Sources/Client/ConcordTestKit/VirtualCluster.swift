@@ -130,6 +130,14 @@ public final class VirtualCluster: Sendable {
         client.revoke(lease)
     }
 
+    /// Decides what the members' probes of a target find from now on. No probe leaves the process, and until this is
+    /// called, every target passes. An `unreachable` target lets its probes time out.
+    /// - Parameter target: the check's `HOST:PORT`, as in `ServiceInstance.authority`.
+    public func setHealth(of target: String, _ status: HealthStatus) {
+        note("makes \(target) \(status.rawValue)")
+        engine.world.withLock { $0.targets[target] = status }
+    }
+
     // MARK: Trace
 
     /// The last 100,000 events, oldest first.

@@ -16,6 +16,8 @@ final class World {
     private(set) var members: [Member] = []
     /// The clients by host number.
     var clients: [Int: Client] = [:]
+    /// What probes find, by `HOST:PORT`. Other targets pass.
+    var targets: [String: HealthStatus] = [:]
     private var exchanges: [UInt64: Exchange] = [:]
     private var lastExchange: UInt64 = 0
     private var lastSide = 0

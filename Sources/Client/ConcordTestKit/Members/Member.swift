@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordClient
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -30,6 +31,9 @@ final class Member {
     var peers: [MemberServer] {
         world.members.filter { $0 !== self && $0.host.reaches(host) }.compactMap(\.server)
     }
+
+    /// Returns what a probe finds. No partition lies between a member and a target.
+    func health(of target: String) -> HealthStatus { world.targets[target] ?? .passing }
 
     /// Recovers from the disk and connects to the other members.
     func start() {

@@ -1,4 +1,6 @@
+import ConcordAPI
 import ConcordBytes
+import ConcordClient
 import ConcordEndpoints
 import ConcordGateway
 import ConcordModel
@@ -41,8 +43,10 @@ final class MemberServer {
             randomBytes: { (0..<$0).map { _ in UInt8(truncatingIfNeeded: timeline.random.next()) } })
         gateway = Gateway(
             member: MemberView(status: replica.status), environment: environment, now: timeline.milliseconds)
-        frontEnd = HTTPFrontEnd(
-            Endpoints(settings: EndpointSettings(version: Member.build, build: Member.build)), gateway)
+        var settings = EndpointSettings(version: Member.build, build: Member.build)
+        // No probe leaves the process.
+        settings.probeAllowList = .everything
+        frontEnd = HTTPFrontEnd(Endpoints(settings: settings), gateway)
         gateway.add(frontEnd)
     }
 
@@ -79,6 +83,7 @@ final class MemberServer {
                 send(.peerMessage(from: id, message), to: peer)
             }
         }
+        for (id, probe) in effects.probes { answer(id, probe) }
         gateway.observe(replica, effects.changes)
         for reply in effects.replies { gateway.deliver(reply) }
         serveClients()
@@ -97,6 +102,20 @@ final class MemberServer {
             tickAt = .max
             turn(.pollCompleted)
         }
+    }
+
+    private func answer(_ id: ProbeID, _ probe: Probe) {
+        let health = member.health(of: AuthorityText.text(address: probe.host, port: probe.port))
+        let reason = "set by the test"
+        let result: ProbeResult =
+            switch health {
+            case .passing: .answered(.passing, reason: "")
+            case .warning: .answered(.warning, reason: reason)
+            case .failing: .answered(.failing, reason: reason)
+            case .unreachable: .unanswered(.unreachable, reason: reason)
+            }
+        let delay = health == .unreachable ? probe.timeoutMilliseconds * 1000 : timeline.latency()
+        timeline.schedule(on: member.host, at: timeline.now + delay) { [self] in turn(.probed(id, result)) }
     }
 
     // MARK: Peers

@@ -2,9 +2,16 @@
 let servicesJS: StaticString = #"""
     import { segment, write } from './api.js';
     import { dialog } from './dialogs.js';
-    import { address, badge, card, count, h, heading, leaseLink, link, searchBox, table, text } from './dom.js';
+    import {
+      address, badge, card, count, h, heading, leaseLink, link, muted, notice, searchBox, table, text,
+    } from './dom.js';
     import { action } from './session.js';
     import { Pager } from './view.js';
+
+    const changesShown = 20;
+    const tones = { passing: 'good', warning: 'warn', unreachable: 'bad', failing: 'bad' };
+    const timeFormat = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
+    const time = (milliseconds) => (milliseconds ? timeFormat.format(milliseconds) : '–');
 
     function toggleDraining(url, { id, lease, draining }) {
       const verb = draining ? 'Resume' : 'Drain';
@@ -18,30 +25,83 @@ let servicesJS: StaticString = #"""
       });
     }
 
+    function remove(url, { id }) {
+      dialog({
+        title: ['Remove ', text(id), '?'], action: 'Remove', isDestructive: true,
+        content: h('p', 'Its checks are removed too, and nothing registers it again.'),
+        async submit() {
+          await write('DELETE', `${url}/${segment(id)}`, { query: { lease: 'none' } });
+          return 'Removed';
+        },
+      });
+    }
+
+    function state({ draining, listed, panic }) {
+      if (draining) return badge('draining', 'warn');
+      if (panic) return badge('panic', 'warn');
+      return listed === false ? badge('unhealthy', 'bad') : badge('active', 'good');
+    }
+
+    const because = (reason) => reason && muted(': ', text(reason));
+    const outcome = (name, status, reason) => [badge(status, tones[status]), ' ', text(name), because(reason)];
+
+    const checkLine = ({ name, status, reason, target, kind, since_ms: since }) => h('div',
+      outcome(name, status, reason), h('div', h('small', text(target ?? kind), ` · since ${time(since)}`)));
+
+    function changesCard({ changes }) {
+      const rows = changes.map((one) => [
+        text(one.instance),
+        one.change === 'status' ? outcome(one.check, one.status, one.reason) : [one.change, because(one.reason)],
+        time(one.time_ms), one.revision,
+      ]);
+      const columns = ['Instance', 'Change', 'Time', 'Revision'];
+      return card('Recent changes', table(columns, rows, 'No changes in the retained history.'));
+    }
+
     function servicePage(view, name) {
       const url = `v1/services/${segment(name)}`;
       const pager = new Pager(view);
+      const right = ['services', 'write', view.subject];
       function row(instance) {
         const host = instance.address.includes(':') ? `[${instance.address}]` : instance.address;
         const labels = [...instance.tags, ...Object.entries(instance.metadata).map((entry) => entry.join('='))];
+        const isPermanent = instance.lease === 'none';
         return [
-          text(instance.id), instance.draining ? badge('draining', 'warn') : badge('active', 'good'),
+          text(instance.id), state(instance), instance.checks?.map(checkLine) ?? '–',
           h('code', text(`${host}:${instance.port}`)), text(instance.zone ?? '–'), instance.weight,
-          labels.map((label) => [badge(text(label)), ' ']), leaseLink(instance.lease),
-          action(instance.draining ? 'Resume' : 'Drain', ['services', 'write', view.subject],
-            () => toggleDraining(url, instance)),
+          labels.map((label) => [badge(text(label)), ' ']), isPermanent ? 'permanent' : leaseLink(instance.lease),
+          [
+            action(instance.draining ? 'Resume' : 'Drain', right, () => toggleDraining(url, instance)), ' ',
+            isPermanent && action('Remove', right, () => remove(url, instance)),
+          ],
         ];
       }
+      let history, historyKey;
       async function load() {
-        const lists = await Promise.all([view.get(url), view.get(url, { draining: true })]);
-        const all = lists.flatMap((list) => list.instances).sort((a, b) => (a.id < b.id ? -1 : 1));
+        const { instances: all } = await view.get(url, { all: true });
+        // The history is costly to read, and changes only with the instances.
+        const key = all.map(({ revision }) => revision).join();
+        if (key !== historyKey) history = await view.get(url, { changes: true, limit: changesShown });
+        historyKey = key;
         const [instances, controls] = pager.slice(all);
-        const columns = ['Instance', 'State', 'Address', 'Zone', 'Weight', 'Tags and metadata', 'Lease', ''];
-        return card(null, table(columns, instances.map(row), 'This service has no instances.'), controls);
+        const columns = ['Instance', 'State', 'Checks', 'Address', 'Zone', 'Weight', 'Tags and metadata', 'Lease', ''];
+        return [
+          all.some(({ panic }) => panic) && notice('warn', 'This service is in panic',
+            'Too few instances are healthy, so those that the members cannot reach stay listed for up to an hour.'),
+          card(null, table(columns, instances.map(row), 'This service has no instances.'), controls),
+          changesCard(history),
+        ];
       }
-      view.watch('GET', url, { query: { watch: true } });
+      view.watch('GET', url, { query: { watch: true, all: true } });
       return [heading([link('services', '', 'Services'), text(name)]), view.live(load)];
     }
+
+    const summary = ({ instances, unhealthy, panic }) => [
+      instances > 0 && badge(`${count(instances)} active`, 'good'),
+      unhealthy > 0 && badge(`${count(unhealthy)} unhealthy`, 'bad'),
+      panic && badge('panic', 'warn'),
+      !instances && !unhealthy && badge('all draining', 'warn'),
+    ].map((part) => part && [part, ' ']);
 
     export function servicesPage(view) {
       if (view.subject !== '/') return servicePage(view, view.subject.slice(1));
@@ -50,10 +110,7 @@ let servicesJS: StaticString = #"""
       async function load() {
         const { services } = await view.get('v1/services');
         const [shown, controls] = pager.slice(services.filter(({ name }) => name.includes(term)));
-        const rows = shown.map(({ name, instances }) => [
-          link('services', name),
-          instances ? badge(`${count(instances)} active`, 'good') : badge('all draining', 'warn'),
-        ]);
+        const rows = shown.map((service) => [link('services', service.name), summary(service)]);
         const ifEmpty = term ? 'Nothing matches.' : 'No service is registered.';
         return card(null, table(['Service', 'Instances'], rows, ifEmpty), controls);
       }

@@ -24,6 +24,7 @@ protocol Component: Sendable {
     func export() async throws
     func get(_ key: String) async throws -> (body: Data, etag: String)?
     func migrate(fence: FencingToken) async throws
+    func ping() async throws
     func put(_ key: String, _ body: Data, ifMatch etag: String?) async throws -> Bool
     func resize(_ name: ConcordValue) async throws
     func run() async throws

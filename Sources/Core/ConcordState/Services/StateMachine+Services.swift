@@ -29,7 +29,8 @@ extension StateMachine {
             done = NodeWriteResult(status: .deleted, node: tree.remove(name.key, change), number: 1)
             revision = Revision(change.revision)
         case .report(let name, let report):
-            return outcome(.healthChanged, number: try apply(report, to: name.key, change) ? 1 : 0)
+            let isNews = try apply(report, to: name.key, change)
+            return outcome(.healthChanged, number: isNews ? 1 : 0)
         case .changeHealth(let changes):
             var count: UInt64 = 0
             for change in changes where apply(change, wallMilliseconds: wallMilliseconds) { count += 1 }

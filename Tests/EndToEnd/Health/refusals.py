@@ -75,6 +75,8 @@ def main(_: Namespace) -> None:
     equal([trap.callers for trap in traps], [[], [], []], "the callers of forbidden addresses")
     equal(watch.lists(), [["bystander"]], "the lists of another service")
     equal([status(member, "term") for member in members], [term] * 3, "the terms")
+    # Without a lease, the error names the permanent registration.
+    refuse(web, {"address": INSIDE, "port": 8000}, "none")
 
 
 def refuse(service: Service, registration: Document, word: str) -> None:
@@ -105,18 +107,17 @@ def refused_at_registration(web: Service, good: Backend) -> None:
         ([{**http, "rise": 17}], "rise"),
         ([{**http, "method": "POST"}], "method"),
         ([{**http, "headers": {"X-Key": f"{SECRET}\r\nX-Other: 1"}}], "header"),
-        ([{**http, "tcp": good.authority}], "one of"),
+        ([{**http, "tcp": good.authority}], "exclude each other"),
         ([{"http": f"ftp://{good.authority}/"}], "http"),
         ([{**http, "name": "twice"}] * 2, "name"),
         ([http] * 9, "8"),
     ]
     for checks, word in cases:
         refuse(web, permanent(INSIDE, 8000, *checks), word)
-    refuse(web, {"address": INSIDE, "port": 8000}, "none")
     eight = Service(web.member, "eight")
     eight.register("one", permanent(INSIDE, 8000, *[http] * 8))
     becomes(eight.listed, ["one"], "the list of an instance with eight checks")
-    print(f"{len(cases) + 1} bad registrations got 400 and took no revision; eight checks are accepted")
+    print(f"{len(cases)} bad registrations got 400 and took no revision; eight checks are accepted")
 
 
 def refused_when_probed(members: Sequence[Member]) -> None:

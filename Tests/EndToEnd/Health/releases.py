@@ -4,7 +4,7 @@ import json
 from argparse import Namespace
 from pathlib import Path
 
-from launcher import PROGRAMS, ROOT, Process, check, run, start_all, until, urls
+from launcher import PROGRAMS, ROOT, Process, check, run, start_all, urls
 from support import ALLOW_LOOPBACK, CALM, LEVEL, Backend, Service, becomes, equal, founders, permanent, revision, status
 
 HOST = "127.0.0.2"
@@ -71,6 +71,7 @@ def main(options: Namespace) -> None:
     web.member.call("PUT", f"{web.target}/permanent/drain?lease=none", {"draining": True})
     equal(ids(run(*old_tool, "list", "web", "--draining", "--json")), ["permanent"], "its draining instances")
     good.status = 500
-    until(lambda: [ids(line) for line in watch.out.split("\n")[-2:-1]] == [["leased", "reported"]], lambda: watch.out)
+    becomes(lambda: [one["id"] for line in watch.out.split("\n")[-2:-1] for one in json.loads(line)],
+            ["leased", "reported"], "the last list of its watch")
     becomes(lambda: len({status(member, "state_hash") for member in members}), 1, "the number of state hashes")
     print("the last release's tool lists and watches permanent and checked instances")

@@ -68,7 +68,7 @@ let servicesJS: StaticString = #"""
         const isPermanent = instance.lease === 'none';
         return [
           text(instance.id), state(instance), instance.checks?.map(checkLine) ?? '–',
-          h('code', text(`${host}:${instance.port}`)), text(instance.zone ?? '–'), instance.weight,
+          h('code', `${host}:${instance.port}`), text(instance.zone ?? '–'), instance.weight,
           labels.map((label) => [badge(text(label)), ' ']), isPermanent ? 'permanent' : leaseLink(instance.lease),
           [
             action(instance.draining ? 'Resume' : 'Drain', right, () => toggleDraining(url, instance)), ' ',

@@ -72,7 +72,7 @@ let styleCSS: StaticString = #"""
     th, td { padding: 8px 16px; text-align: left; }
     th, dt, small { color: var(--muted); font-size: 12px; font-weight: 500; }
     td { border-top: 1px solid var(--line); }
-    td:has(> button) { text-align: right; }
+    td:has(> button) { text-align: right; white-space: nowrap; }
     td bdi { overflow-wrap: anywhere; }
     tbody tr:hover, tbody tr:focus-within { background: var(--page); }
     dl { display: flex; flex-wrap: wrap; gap: 8px 32px; }

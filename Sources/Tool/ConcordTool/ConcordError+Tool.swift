@@ -36,6 +36,7 @@ extension ConcordError {
             "send ?lease=ID to set its owner, or ?lease=none to make it permanent",
             "delete it first with 'concord rm', or use --persistent"
         ),
+        ("name the lease none, or remove the instance to give it a lease", "use 'concord service remove' first"),
         (#"send "wait":"30s""#, "use --wait"),
         ("; use min_revision to wait for one", ""),
         ("send it again with the same key to learn the outcome", "read before you try again"),

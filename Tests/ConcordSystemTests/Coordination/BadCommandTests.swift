@@ -16,6 +16,8 @@ import Testing
             ("service register web -- touch ran", 125), ("service register web --port 0 -- touch ran", 125),
             ("service register a/b --port 80 -- touch ran", 125),
             ("service register web --port 80 --ttl 1ms -- touch ran", 125),
+            ("service register web --port 80", 125),
+            ("service register web --port 80 --check-http ftp://a -- touch ran", 125),
             ("guard x --lock /x", 1), ("guard /own --lock x", 1), ("guard / --lock /x", 1),
             ("guard /own --lock /x --remove", 2), ("lease show 1", 1), ("lease end 00ffffffffffffff", 1),
             ("watch own", 1), ("watch /own --scope all", 2),

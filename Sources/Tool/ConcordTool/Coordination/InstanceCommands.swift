@@ -66,6 +66,9 @@ extension Tool {
         do {
             try await client.removeInstance(id, from: service)
         } catch {
+            if error.code == .notFound {
+                throw ConcordError(.notFound, status: error.status, detail: "\(service) has no instance \(id)")
+            }
             guard error.code == .conflict,
                 let lease = try? await client.registrations(of: service).first(where: { $0.instance.id == id })?.lease
             else { throw error }

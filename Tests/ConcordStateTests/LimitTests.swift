@@ -85,7 +85,7 @@ import Testing
         expectConsistent(machine)
     }
 
-    @Test func `settings change atomically and do not advance the revision`() {
+    @Test func `settings change atomically and only the panic percentage takes a revision`() {
         var machine = StateMachine()
         _ = machine.apply(Command(operation: .raiseFeatureLevel(ModelLimits.featureLevel)))
         machine.put("/a")

@@ -31,6 +31,13 @@ import Testing
             ])
     }
 
+    @Test func `a report's outcome has the revision that it took`() {
+        var machine = StateMachine.withHealth
+        machine.register("a", [.reported()])
+        let outcomes = [machine.report("a", .passing), machine.report("a", .passing)]
+        #expect(outcomes.map(\.revision) == [Revision(2), Revision(2)])
+    }
+
     @Test(arguments: [(254, 254), (253, 256), (255, 255), (256, 256)])
     func `a long reason is cut between characters`(letters: Int, kept: Int) {
         var machine = StateMachine.withHealth

@@ -15,7 +15,8 @@ func fuzz(_ input: [UInt8]) {
     switch whole {
     case .answered(_, let reason):
         precondition(whole == cut, "splitting changed an answer")
-        precondition(reason.utf8.count < 80 && reason.utf8.allSatisfy((0x20..<0x7F).contains), "a reason is not plain")
+        let isPlain = reason.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
+        precondition(isPlain && reason.utf8.count < 80, "a reason is not plain")
     case .unanswered:
         guard case .unanswered(.failing, _) = cut else { preconditionFailure("splitting made an answer") }
     case .void: preconditionFailure("a target voided its probe")

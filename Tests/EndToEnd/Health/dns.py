@@ -3,19 +3,15 @@
 A killed instance must be out of both within its TTL plus six seconds. systemd-resolved is unpacked, not installed, so
 the machine's resolver is untouched.
 """
-import contextlib
-import shutil
 import signal
 import socket
-import subprocess
-import tempfile
 import time
 from argparse import Namespace
 from pathlib import Path
 
 from consumers import HAProxy, answering, fetch, guide
 from launcher import ENVIRONMENT, LOOPBACK, ROOT, Process, check, needs, run, until
-from support import becomes, dig, equal, founders, needs_dig, started, stays, web_server
+from support import becomes, dig, equal, founders, needs_dig, started, stays, unpack, web_server
 
 KEPT, KILLED = "127.0.0.2", "127.0.0.3"
 PORT = 7480
@@ -28,16 +24,7 @@ def prepare(_: Namespace) -> None:
     # libsystemd-shared is installed for its dependencies, and also unpacked, because its version must match exactly.
     needs("haproxy", "libsystemd-shared")
     needs_dig()
-    shutil.rmtree(UNPACKED, ignore_errors=True)
-    UNPACKED.mkdir(parents=True)
-    with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-        download = ["apt-get", "download", "-qq", "systemd-resolved", "libsystemd-shared"]
-        # The package lists may be empty or outdated.
-        if subprocess.run(download, capture_output=True, check=False).returncode:
-            run("apt-get", "update", "-q")
-            run(*download)
-        for package in Path().glob("*.deb"):
-            run("dpkg", "-x", package, UNPACKED)
+    unpack(UNPACKED, lambda: ["systemd-resolved", "libsystemd-shared"])
 
 
 def start_resolved() -> None:

@@ -1,10 +1,9 @@
 """A PostgreSQL is registered once, and checked across its own restart and that of the whole cluster."""
+import re
 import signal
-import subprocess
 from argparse import Namespace
-from pathlib import Path
 
-from launcher import Process, needs, run, until
+from launcher import ENVIRONMENT, ROOT, Process, run, until
 from support import (
     ALLOW_LOOPBACK,
     AS_NOBODY,
@@ -19,25 +18,35 @@ from support import (
     needs_dig,
     started,
     stays,
+    unpack,
 )
 
 HOST, PORT = "127.0.0.2", 5432
 INSTANCE = f"{HOST}:{PORT}"
+UNPACKED = ROOT / ".build/postgresql"
+
+
+def packages() -> list[str]:
+    """Returns the server, the client, and the libraries that they need and this machine lacks."""
+    version = re.findall(r"postgresql-(\d+)", run("apt-cache", "depends", "postgresql"))[0]
+    plan = run("apt-get", "install", "--simulate", "--no-install-recommends", f"postgresql-{version}")
+    return [f"postgresql-{version}", f"postgresql-client-{version}", *re.findall(r"^Inst (lib\S+)", plan, re.MULTILINE)]
 
 
 def prepare(_: Namespace) -> None:
-    needs("postgresql")
+    unpack(UNPACKED, packages)
     needs_dig()
 
 
 def main(_: Namespace) -> None:
-    programs = max(Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent
+    programs = next(UNPACKED.glob("usr/lib/postgresql/*/bin"))
+    ENVIRONMENT["LD_LIBRARY_PATH"] = ":".join(str(path) for path in UNPACKED.glob("**/lib/*-linux-*"))
     run(*AS_NOBODY, programs / "initdb", "--no-sync", "--no-locale", "--auth=trust", "--username=trial", "database")
 
     def start_database() -> Process:
         process = Process("postgres", [*AS_NOBODY, programs / "postgres", "-D", "database", "-h", HOST, "-k", "",
                                        "-c", "dynamic_shared_memory_type=mmap"])
-        until(lambda: subprocess.run([programs / "pg_isready", "-qh", HOST], check=False).returncode == 0, "PostgreSQL")
+        until(lambda: "ready to accept connections" in process.err, "PostgreSQL is ready")
         return process
 
     def stop_database() -> None:

@@ -69,7 +69,7 @@ def main(options: Namespace) -> None:
     with ThreadPoolExecutor(16) as pool:
         list(pool.map(lambda start: register(members[0], range(start, count, 16)), range(16)))
     if count == CHECKS_MAX:
-        register(members[0], range(count, count + 1), expected=409)
+        register(members[0], range(count, count + 1), expected=429)
 
     def listed() -> int:
         time.sleep(0.4)

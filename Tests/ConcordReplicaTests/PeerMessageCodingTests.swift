@@ -25,6 +25,13 @@ import Testing
             ])),
         .stateReport(StateReport(points: [], isStateDiverged: true)),
         .snapshotRequest(from: LogIndex(900)),
+        .probeRequests([
+            ProbeRequest(round: ProbeID(7), probe: Probe(kind: .tcp, host: "h", port: 80, timeoutMilliseconds: 50))
+        ]),
+        .probeReports([
+            ProbeReport(round: ProbeID(7), result: .void),
+            ProbeReport(round: ProbeID(8), result: .unanswered(.failing, reason: "refused")),
+        ]),
         .positionsResponse(
             id: 4, [MemberPosition(id: MemberID(3), matchIndex: LogIndex(17), lag: 2, silentMilliseconds: 30)]),
         .snapshotChunk(

@@ -35,6 +35,9 @@ struct MemberHarness {
     /// The number of jobs that have returned a result.
     private(set) var jobResultsCount = 0
 
+    /// The probes that members have started. The test takes them and supplies their results.
+    var probes: [(member: Int, id: ProbeID, probe: Probe)] = []
+
     /// Each member's highest supported feature level (default 1), by 1-based number. Takes effect on restart.
     var levels: [Int: UInt16]
     /// Each member's peer address (default `mN:1`), by 0-based position. Takes effect on restart.
@@ -253,6 +256,7 @@ struct MemberHarness {
                 let effects = replicas[member].takeEffects()
                 replies.append(contentsOf: effects.replies)
                 notices.append(contentsOf: effects.notices)
+                probes += effects.probes.map { (member, $0.id, $0.probe) }
                 if effects.memberRecord != nil {
                     replicas[member].step(.memberRecordDurable)
                     isBusy = true

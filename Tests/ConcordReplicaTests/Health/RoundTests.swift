@@ -1,0 +1,156 @@
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordState
+import Testing
+
+/// The rules by which the leader's rounds change the status of one check.
+@Suite struct RoundTests {
+    private typealias Harness = HealthHarness
+
+    @Test(arguments: [
+        ("ffpfff", "pppppf"), ("fffpfpp", "ppffffp"), ("fvfvf", "ppppf"), ("uuuf", "ppuf"), ("fuuuu", "ppfff"),
+        ("wwpwwwpp", "pppppwwp"), ("fffpw", "ppffw"),
+    ])
+    func `only fall or rise rounds in a row change a status`(results: String, statuses: String) {
+        var harness = Harness.passingCheck(members: 1)
+        #expect(harness.rounds(results) == statuses)
+    }
+
+    @Test func `a new check is probed promptly, and its first result counts at once`() {
+        for result in [Harness.passing, Harness.sick] {
+            var harness = Harness(members: 1)
+            harness.answer = { _, _ in result }
+            harness.register(interval: 60_000)
+            harness.pass(60)
+            let check = harness.health?.checks.first
+            #expect(check.map { .answered($0.status, reason: $0.reason) } == result)
+        }
+    }
+
+    @Test func `flapping doubles rise, until the check has been good for five minutes`() {
+        var harness = Harness.passingCheck(members: 1, fall: 1)
+        #expect(harness.rounds("fpp" + "fpppp" + "fpppppppp") == "ffp" + "ffffp" + "ffffffffp")
+        harness.step(HealthLimits.flappingMilliseconds)
+        #expect(harness.rounds("fpp") == "ffp")
+    }
+
+    @Test func `an answer decides a round, and any other failure takes the better of two results`() {
+        let cases = [
+            (Harness.sick, Harness.passing, "f"), (Harness.silent, Harness.passing, "p"),
+            (Harness.refused, Harness.silent, "u"), (Harness.silent, Harness.refused, "u"),
+            (Harness.refused, Harness.refused, "f"), (Harness.refused, .void, "p"), (.void, Harness.refused, "p"),
+        ]
+        let harness = Harness.passingCheck(fall: 1)
+        for (own, others, status) in cases {
+            var copy = harness
+            #expect(copy.round(own, others: others) == status, "\(own), \(others)")
+        }
+    }
+
+    @Test func `a check asks the voters in rotation`() {
+        var harness = Harness.passingCheck()
+        for _ in 0..<4 { harness.round(Harness.refused, others: Harness.passing) }
+        let asked = harness.started.map(\.member).filter { $0 != harness.cluster.leader }
+        #expect(asked.count == 4 && asked[0] != asked[1] && asked[..<2] == asked[2...])
+    }
+
+    @Test(arguments: [false, true])
+    func `a voter that is gone or never replies costs a dead instance at most one round`(isGone: Bool) {
+        let fresh = Harness.passingCheck()
+        for useless in fresh.cluster.followers {
+            var harness = fresh
+            if isGone { harness.cluster.members.unreachable = [useless] }
+            harness.answer = { member, _ in member == useless ? nil : Harness.silent }
+            harness.pass((3 + 1) * (1000 + 2 * 100))
+            #expect(harness.status == .unreachable)
+        }
+    }
+
+    @Test func `a stall voids the rounds in flight`() {
+        var harness = Harness.passingCheck(members: 1, fall: 1)
+        harness.answer = { _, _ in Harness.silent }
+        while harness.leader.probeMetrics.inFlight == 0 { harness.step() }
+        harness.step(300)
+        harness.pass(40)
+        #expect(harness.status == .passing && harness.leader.probeMetrics.voidResults == 1)
+        #expect(harness.rounds("u") == "u")
+    }
+
+    @Test func `a probe without a result gives up its place, and the check goes on`() {
+        var harness = Harness.passingCheck(members: 1, fall: 1)
+        #expect(harness.round(nil) + harness.rounds("f") == "pf")
+        #expect(harness.leader.probeMetrics.voidResults == 1 && harness.leader.probeMetrics.inFlight == 0)
+    }
+
+    @Test func `a result never changes a check that was defined anew`() {
+        var harness = Harness(members: 1)
+        harness.answer = { _, probe in probe.host == "old" ? Harness.silent : nil }
+        harness.register(host: "old")
+        harness.pass(40)
+        harness.register(host: "new")
+        harness.pass(200)
+        #expect(harness.started.map(\.probe.host) == ["old", "new"])
+        #expect(harness.health?.checks.first?.hasResult == false)
+    }
+
+    @Test func `a new leader keeps statuses and restarts counts`() {
+        var harness = Harness.passingCheck()
+        #expect(harness.rounds("ff") == "pp")
+        harness.cluster.members.unreachable = [harness.cluster.leader]
+        _ = harness.cluster.electAnother()
+        #expect(harness.rounds("fff") == "ppf")
+    }
+
+    @Test func `a change is proposed once, however long its commit takes`() {
+        var harness = Harness.passingCheck(fall: 1)
+        let before = harness.leader.lastIndex
+        harness.cluster.members.intercept = {
+            if case .raft(let message) = $2, case .append(let append) = message.body, !append.entries.isEmpty {
+                nil
+            } else {
+                $2
+            }
+        }
+        #expect(harness.rounds("ff") == "pp")
+        #expect(harness.leader.lastIndex == before.next)
+    }
+
+    @Test func `remove_after counts only the time that a check is failing`() {
+        var harness = Harness.passingCheck(members: 1, fall: 1, removeAfter: 1500)
+        #expect(harness.rounds("uuuff") == "uuuff")
+        harness.pass(440)
+        #expect(harness.status == .failing)
+        harness.pass(100)
+        #expect(harness.health == nil)
+    }
+
+    @Test func `the leader ends the grace of an unreachable instance after an hour`() {
+        var harness = Harness.passingCheck(members: 1, fall: 1)
+        harness.round(Harness.silent)
+        harness.step(HealthLimits.panicGraceMilliseconds - 1000)
+        harness.pass(100)
+        #expect(harness.cluster.state.servicesInPanicCount == 1)
+        harness.pass(1000)
+        #expect(harness.cluster.state.servicesInPanicCount == 0)
+    }
+
+    @Test func `the leader follows changes that have left the history`() {
+        var harness = Harness.passingCheck()
+        harness.register(2)
+        harness.cluster.write(.changeSettings([SettingValue(.historyRevisionsMax, 0)]))
+        harness.pass(100)
+        // These entries commit together, and the last evicts the events of the others.
+        harness.cluster.members.intercept = {
+            if case .raft(let message) = $2, case .appendResponse = message.body { nil } else { $2 }
+        }
+        harness.register(1)
+        harness.cluster.write(.service(.deregister(Harness.instance(0), nil)))
+        harness.cluster.write(.putting("/a"))
+        harness.cluster.members.intercept = { $2 }
+        harness.cluster.write(.putting("/b"))
+        harness.started = []
+        harness.pass(1100)
+        #expect(Set(harness.started.map(\.probe.port)) == [2, 3])
+    }
+}

@@ -31,6 +31,11 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 1_000_019_747)).problems == [])
     }
 
+    @Test func `the outcome of a report names the revision that it took`() {
+        let plan = SimulationPlan(seed: 32)
+        #expect(plan.hasHealthChecks && SeedResult.run(plan).problems == [])
+    }
+
     @Test(arguments: Array(7_001...7_006) + [SimulationPlan.tenantSeeds.lowerBound])
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)

@@ -135,6 +135,8 @@ extension ClusterSimulation {
         case ClusterSimulation.watcher: return handleWatchReply(reply, by: member)
         case ClusterSimulation.tenant: return handleTenantReply(reply, by: member)
         case ClusterSimulation.poller: return handlePollReply(reply, by: member)
+        case ClusterSimulation.lister: return handleListing(reply, by: member)
+        case ClusterSimulation.registrant: return handleRegistrantReply(reply)
         default: break
         }
         guard let pending = clients[number].pending,

@@ -114,7 +114,9 @@ extension SimulatedClient {
             }
             // A lagging member may serve outdated settings to a local read.
             guard pending.consistency == .linearizable else { return .checked }
-            let wrong = values.first { !all.settings.isPossible($0.setting, $0.value, since: pending.invoked) }
+            // `HealthModel` follows the panic setting.
+            let own = values.filter { $0.setting != .servicePanicPercent }
+            let wrong = own.first { !all.settings.isPossible($0.setting, $0.value, since: pending.invoked) }
             return wrong.map { .problem("\($0.setting.name) is \($0.value), which was replaced or never set") }
                 ?? .checked
         case .coordination, .history, .access, .topic: return .problem("a tree query was answered with \(answer)")

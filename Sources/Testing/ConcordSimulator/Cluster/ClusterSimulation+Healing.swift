@@ -65,6 +65,7 @@ extension ClusterSimulation {
             }
             for number in clients.indices where clients[number].pending == nil { wake(number, at: now) }
             beginLastClaims()
+            if plan.hasHealthChecks { beginHealthFinale() }
             events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
         case .over:
             problem("not settled \(ClusterSimulation.lastStageMicroseconds) µs into the last stage: \(raftStatuses)")
@@ -202,7 +203,7 @@ extension ClusterSimulation {
     /// Whether all clients have finished and the quorum's members have applied the same log.
     var isAtRest: Bool {
         guard let healing, healing.stage == .served, clientsAreDone, tenantsAreDone else { return false }
-        guard membershipChangesAreSettled else { return false }
+        guard membershipChangesAreSettled, healthIsSettled else { return false }
         let quorum = remainingMembers(healing.quorum)
         guard leasesHaveEnded(at: quorum) else { return false }
         let running = quorum.map { members[$0].running }
@@ -240,6 +241,7 @@ extension ClusterSimulation {
         let limits = CheckLimits(configurationsMax: ClusterSimulation.configurationsMax)
         let (operations, coordinationModel) = replayCommitted()
         check(coordinationModel)
+        if plan.hasHealthChecks { checkHealth(at: quorum) }
         let history = coordinationModel.foreign.removed(from: seen.history)
         switch Checker.checkTree(history, limits: limits, committed: operations) {
         case .valid: break
@@ -277,7 +279,8 @@ extension ClusterSimulation {
     /// messages per request. Appends get more, because reordered ones are rejected and resent.
     private func checkMessages() {
         let pairs = UInt64(members.count * (members.count - 1))
-        let others = pairs * (now / 25_000) + (lastRequest + coordination.requestsCount) * 5 + 1_000
+        let requests = lastRequest + coordination.requestsCount
+        let others = pairs * (now / 25_000) + requests * 5 + UInt64(health.rounds.count) * 2 + 1_000
         let appends = pairs * (now / 10_000) + UInt64(lastRequest) * 100 + 10_000
         for (count, allowed) in [(otherMessagesCount, others), (replicationCount, appends)] where count > allowed {
             problem("\(count) messages exceed the budget of \(allowed)")

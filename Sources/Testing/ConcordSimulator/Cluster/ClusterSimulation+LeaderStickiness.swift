@@ -5,6 +5,7 @@ import ConcordReplica
 
 extension ClusterSimulation {
     func receive(_ message: PeerMessage, from: Int, _ id: MemberID, by member: SimulatedMember) {
+        if case .probeReports(let reports) = message { observe(reports, at: member) }
         guard case .raft(let inner) = message else { return step(member, .peerMessage(from: id, message)) }
         let protectedTerm = inner.isAnswerOfVoter && protectsLeader(member) ? member.leaderContact?.term : nil
         recordLeaderContact(member, inner, from: from)

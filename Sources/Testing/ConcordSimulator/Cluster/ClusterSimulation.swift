@@ -22,6 +22,7 @@ package final class ClusterSimulation {
         case segmentDone(SimulatedMember, process: UInt64, SegmentWork)
         case snapshotStep(SimulatedMember, process: UInt64)
         case job(SimulatedMember, process: UInt64, ReplicaJob)
+        case probed(SimulatedMember, process: UInt64, ProbeFlight)
         case restart(SimulatedMember)
         case resume(SimulatedMember, process: UInt64)
         case client(Int)
@@ -29,6 +30,7 @@ package final class ClusterSimulation {
         case watcher(Int)
         case poller(Int)
         case tenant(Int)
+        case health(HealthEvent)
         case leasesMustHaveEnded
         case fault(PlannedFault)
         /// A later step of a fault, such as its end.
@@ -56,6 +58,7 @@ package final class ClusterSimulation {
     var lastRequest: UInt64 = 0
     var coordination: CoordinationWorkload
     var tenants: TenantWorkload
+    var health: HealthWorkload
     /// Burst requests awaiting a response.
     var bursts: [RequestID: BurstRequest] = [:]
     var burstsEnded = 0
@@ -74,8 +77,7 @@ package final class ClusterSimulation {
     var upgrades = Upgrades()
     /// The random source for fault decisions made during the run.
     var faultRandom: SeededRandom
-    /// The random source for the delays of jobs.
-    var jobRandom: SeededRandom
+    var jobRaces: JobRaces
     var operationsEnded = 0
     /// The leadership transfer in progress in the healed quorum, if any.
     var healthyTransfer: HealthyTransfer?
@@ -101,8 +103,10 @@ package final class ClusterSimulation {
         let all = plan.members + plan.spares
         network = SimulatedNetwork(members: all, conditions: conditions, seed: random.next())
         invariants = ClusterInvariants(members: all)
-        coordination = CoordinationWorkload(seed: plan.seed, isIdle: plan.hasTenants)
+        coordination = CoordinationWorkload(
+            seed: plan.seed, isIdle: plan.hasTenants || plan.hasHealthChecks, hasJobs: plan.jobThreshold != nil)
         tenants = TenantWorkload(requests: TenantRequests(seed: plan.seed))
+        health = HealthWorkload(seed: plan.seed, members: plan.members)
         var members: [SimulatedMember] = []
         for position in 0..<all {
             let member = SimulatedMember(
@@ -112,7 +116,7 @@ package final class ClusterSimulation {
         }
         self.members = members
         faultRandom = SeededRandom(seed: random.next())
-        jobRandom = SeededRandom(seed: plan.seed ^ 0x4A4F_4253)
+        jobRaces = JobRaces(random: SeededRandom(seed: plan.seed ^ 0x4A4F_4253))
         seen = ClientObservations(
             membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
         if plan.hasTenants { startTenants() } else { clients = SimulatedClient.all(of: plan.workload, random: &random) }
@@ -121,6 +125,7 @@ package final class ClusterSimulation {
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
         startLeaseHolders()
         startWatchers()
+        if plan.hasHealthChecks { startRegistrants() }
         for member in members {
             setRate(of: member, &random)
             events.schedule(.restart(member), at: random.below(200_000))
@@ -214,6 +219,8 @@ package final class ClusterSimulation {
             if let member = runnableMember(member, process, event) { workOnSnapshots(of: member) }
         case .job(let member, let process, let job):
             if let member = runnableMember(member, process, event) { finish(job, of: member) }
+        case .probed(let member, let process, let flight):
+            if let member = runnableMember(member, process, event) { finish(flight, of: member) }
         case .connect(let dialer, let acceptor): connect(dialer, acceptor)
         case .restart(let member): restart(member)
         case .resume(let member, let process): if member.process == process { resume(member) }
@@ -222,6 +229,7 @@ package final class ClusterSimulation {
         case .watcher(let number): runWatcher(number)
         case .poller(let number): runPoller(number)
         case .tenant(let number): runTenant(number)
+        case .health(let event): run(event)
         case .leasesMustHaveEnded: checkLeasesHaveEnded()
         case .fault(let fault): if healing == nil { inject(fault) }
         case .perform(let action): if healing == nil { perform(action) }
@@ -294,6 +302,7 @@ package final class ClusterSimulation {
         if let record = effects.memberRecord { member.recordQueued = record }
         beginDiskWork(of: member)
         startJobs(effects, of: member)
+        if plan.hasHealthChecks { startProbes(effects, of: member) }
         for notice in effects.notices { observe(notice, of: member) }
         for (peer, message) in effects.messages { send(message, from: member, id, to: peer) }
         if let position = member.running?.withReplica({ $0.consensusPosition }) {
@@ -332,6 +341,7 @@ package final class ClusterSimulation {
             invariants.checkMessage(inner, from: sender.position, to: target?.position)
             checkLeaderStickiness(of: sender, inner)
         }
+        if plan.hasHealthChecks { checkProbeMessage(message, from: sender) }
         if case .announce = message { sender.hasAnnounced = true }
         if case .forward = message { coverage.count(.changedByFollowers) }
         guard let member = target else { return }

@@ -32,6 +32,8 @@ package struct SimulationPlan: Sendable {
     package let jobThreshold: Int?
     /// The share of jobs that outlast an election timeout or two during the fault phase.
     let slowJobsPercent: UInt64
+    /// Whether service instances with health checks replace the lease holders.
+    package let hasHealthChecks: Bool
     /// The snapshot threshold, and the chunk and window sizes for transfers.
     package var snapshots: SnapshotSettings
 
@@ -80,6 +82,9 @@ package struct SimulationPlan: Sendable {
         var jobs = SeededRandom(seed: seed ^ 0x4A_4F00_5935_9800)
         jobThreshold = jobs.chance(percent: 15) ? jobs.draw(from: [0, 0, 1, 2, 4]) : nil
         slowJobsPercent = jobs.draw(from: [0, 1, 5, 20])
+        // This constant does the same for health checks.
+        var health = SeededRandom(seed: seed ^ 0x4845_005C_9596_7000)
+        hasHealthChecks = health.chance(percent: 24) && !hasTenants
         let chunkBytes = [100, 700, 5000, 256 << 10][Int(random.below(4))]
         snapshots = SnapshotSettings(
             logBytes: [300, 2000, 10_000, 40_000, 64 << 20][Int(random.below(5))], chunkBytes: chunkBytes,

@@ -8,7 +8,7 @@ import ConcordState
 
 extension ClusterSimulation {
     /// Whether all clocks stay within the drift bound. Lease timing is guaranteed only then.
-    private var clocksAreRight: Bool { !plan.classes.contains(.wildDrift) && !plan.classes.contains(.clockJump) }
+    var clocksAreRight: Bool { !plan.classes.contains(.wildDrift) && !plan.classes.contains(.clockJump) }
 
     func check(_ model: CoordinationModel) {
         guard !coordination.holders.isEmpty else { return }
@@ -35,7 +35,7 @@ extension ClusterSimulation {
 
     // MARK: Leases
 
-    private func committedAt(_ index: LogIndex) -> UInt64 {
+    func committedAt(_ index: LogIndex) -> UInt64 {
         let times = coordination.observations.committedAt
         return index.rawValue < times.count ? times[Int(index.rawValue)] : .max
     }

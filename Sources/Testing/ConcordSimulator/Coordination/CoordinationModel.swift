@@ -201,7 +201,8 @@ extension Operation {
         case .increment(let increment): increment.key.isHidden
         case .createSequential(let create): create.parent.isHidden
         case .delete(let delete): delete.key.isHidden
-        case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
+        case .changeSettings(let values): values.contains { $0.setting == .servicePanicPercent }
+        case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
             .transaction, .topic, .expireNodes, .zooKeeper:
             false
         }

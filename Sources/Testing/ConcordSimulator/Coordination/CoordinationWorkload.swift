@@ -106,7 +106,7 @@ struct CoordinationWorkload {
     static let guardedNode = Key(text: "g/a/0")
     static let ephemeralNode = Key(text: "e/0/0")
 
-    init(seed: UInt64, isIdle: Bool) {
+    init(seed: UInt64, isIdle: Bool, hasJobs: Bool) {
         var random = SeededRandom(seed: seed ^ 0x4C45_4153_4553)
         let hasHolders = random.chance(percent: 75)
         hostedCount = random.chance(percent: 30) ? 2 : 0
@@ -119,10 +119,12 @@ struct CoordinationWorkload {
         }
         holders[0].missingRoot = CoordinationWorkload.ephemeralRoot
         holders[1].missingRoot = CoordinationWorkload.guardedRoot
-        guard random.chance(percent: 60) else { return }
+        guard random.chance(percent: 60) || hasJobs else { return }
         for number in 0...Int(random.below(2)) {
             watchers.append(Watcher(number: number, SeededRandom(seed: random.next())))
-            pollers.append(Poller(number: number, SeededRandom(seed: random.next())))
+            // A job wakes the polls of locks in a way of its own.
+            let question: PolledQuestion? = hasJobs && number == 0 ? .lock(CoordinationWorkload.locks[0]) : nil
+            pollers.append(Poller(number: number, question, SeededRandom(seed: random.next())))
         }
     }
 

@@ -263,6 +263,10 @@ extension ClusterSimulation {
     // MARK: Sending requests
 
     private func change(_ number: Int, _ operation: Operation, tokens: [LockToken] = []) {
+        switch operation {
+        case .lease, .lock: jobRaces.renewalsUntil = now + 15_000
+        default: break
+        }
         ask(
             number, .write(operation, .none, tokens: tokens), .change(operation),
             timeout: 200 + drawn(number, below: 1500))

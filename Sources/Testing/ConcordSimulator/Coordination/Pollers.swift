@@ -60,7 +60,8 @@ struct Poller {
 
     var process: HistoryValue { .int(2000 + Int64(number)) }
 
-    init(number: Int, _ random: SeededRandom) {
+    /// - Parameter question: `nil` draws one.
+    init(number: Int, _ question: PolledQuestion?, _ random: SeededRandom) {
         self.number = number
         var random = random
         let questions: [PolledQuestion] = [
@@ -69,7 +70,7 @@ struct Poller {
             .lock(CoordinationWorkload.locks[1]),
             .instances(service: CoordinationWorkload.services[0]), .services,
         ]
-        question = questions[Int(random.below(UInt64(questions.count)))]
+        self.question = question ?? questions[Int(random.below(UInt64(questions.count)))]
         self.random = random
     }
 }

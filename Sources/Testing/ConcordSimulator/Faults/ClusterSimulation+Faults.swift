@@ -15,6 +15,8 @@ enum ScheduledAction {
     case stopping(SimulatedMember, process: UInt64)
     /// Sends many requests at once, mostly writes.
     case burst(SimulatedMember, process: UInt64, requests: UInt64)
+    /// Lists the whole tree, which may take a job.
+    case listing(SimulatedMember)
     /// Isolates the leader during leader churn.
     case leaderIsolation(SimulatedMember, process: UInt64)
     case leaderChurn
@@ -191,6 +193,7 @@ extension ClusterSimulation {
             if member.process == process, member.isUp { crash(member, cuttingPower: faultRandom.chance(percent: 50)) }
         case .burst(let member, let process, let requests):
             if member.process == process { burst(at: member, requests: requests, writePercent: 95) }
+        case .listing(let member): requestListing(at: member)
         case .leaderIsolation(let leader, let process):
             if leader.process == process, leader.running?.replica.isLeader == true { isolateLeader(leader) }
         case .leaderChurn: stopLeaderChurn()

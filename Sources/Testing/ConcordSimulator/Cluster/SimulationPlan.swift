@@ -78,7 +78,7 @@ package struct SimulationPlan: Sendable {
             turns.chance(percent: 70) ? ReplicaLimits.appliedCommandsPerTurn : 1 + Int(turns.below(5))
         var limits = SeededRandom(seed: seed ^ 0x5045_4E44)
         pendingWriteBytesMax = limits.chance(percent: 6) ? 400 << Int(limits.below(4)) : ReplicaLimits.waitingBytesMax
-        // This constant gives no jobs to the seeds that are recorded for planted bugs.
+        // This constant gives no jobs to the seeds that are recorded for planted bugs in other features.
         var jobs = SeededRandom(seed: seed ^ 0x4A_4F00_5935_9800)
         jobThreshold = jobs.chance(percent: 15) ? jobs.draw(from: [0, 0, 1, 2, 4]) : nil
         slowJobsPercent = jobs.draw(from: [0, 1, 5, 20])

@@ -44,9 +44,13 @@ extension Replica {
             bytes < ReplicaLimits.appliedBytesPerTurn, effects.halt == nil, !mustNotifyWatchers
         {
             var estimate = 0
+            let evictedBefore = state.eventsEvicted
             guard let changes = apply(entry, estimate: &estimate) else { break }
             bytes += entry.payload.count
-            // The estimate includes evictions. With a full history, each plain write causes one.
+            // With a full history, each plain write evicts one event.
+            if start.jobThreshold != nil {
+                estimate = max(estimate, changes + Int(state.eventsEvicted - evictedBefore))
+            }
             commands += max(changes, estimate / 2)
             finishFirstEntry(changes: changes)
         }

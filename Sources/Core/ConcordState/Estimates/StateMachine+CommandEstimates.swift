@@ -4,11 +4,19 @@ package import ConcordModel
 // be wrong, and may differ between builds.
 
 extension StateMachine {
-    /// Returns about how many records the commands change, plus the events that they evict from the history. The
-    /// estimate stops soon after it exceeds `limit`, which bounds its own work.
+    /// Returns about how many records the commands change. The events that they evict from the history are added if
+    /// the sum could exceed `limit`. The estimate stops soon after it does, which bounds its own work.
     package func estimatedWork(of commands: [Command], limit: Int) -> Int {
+        // Looking up every node would add a tenth to the cost of a write, so the first attempt assumes the worst.
+        let bound = estimate(commands, limit: limit, bodyBytes: tree.bodyBytesMax)
+        if bound.left < 0 || evictionsSurelyFit(bound) { return bound.changes }
+        let exact = estimate(commands, limit: limit, bodyBytes: nil)
+        return exact.changes + evictedEvents(exact)
+    }
+
+    private func estimate(_ commands: [Command], limit: Int, bodyBytes: Int?) -> EntryEstimate {
         var estimate = EntryEstimate(
-            limit: limit, historyBytesMax: settings[.historyBytesMax],
+            limit: limit, bodyBytes: bodyBytes, historyBytesMax: settings[.historyBytesMax],
             historyRevisionsMax: settings[.historyRevisionsMax])
         // Any command removes the containers that an earlier one had to leave.
         if tree.deadlines.next == 0 { add(.dueNodes, to: &estimate) }
@@ -17,14 +25,15 @@ extension StateMachine {
             commands[index].operation.forEachTarget { if estimate.left >= 0 { add($0, to: &estimate) } }
             estimate.changes = Swift.max(estimate.changes, before + 1)
         }
-        return estimate.changes + evictedEvents(estimate)
+        return estimate
     }
 
     private func add(_ target: OperationTarget, to estimate: inout EntryEstimate) {
         switch target {
         case .node(let key, let valueBytes):
+            let bodyBytes = estimate.bodyBytes ?? tree.nodes.record(key.bytes)?.body.bytes.count ?? 0
             // The new value counts too, because a later command of the entry may replace it.
-            estimate.addEvents(1, bytes: valueBytes + (tree.nodes.record(key.bytes)?.body.bytes ?? key.bytes).count)
+            estimate.addEvents(1, bytes: valueBytes + Swift.max(bodyBytes, key.bytes.count))
         case .sequentialNode(let valueBytes): estimate.addEvents(1, bytes: valueBytes)
         case .ancestors(let key):
             guard let count = Tree.parentCount(of: key.bytes, key.bytes.count), !tree.exists(key.bytes, count) else {
@@ -72,24 +81,50 @@ extension StateMachine {
         }
     }
 
+    /// Returns the oldest revision that the history may keep after the entry, and by how much it is too large.
+    private func historyExcess(after estimate: EntryEstimate) -> (floor: UInt64, events: Int, bytes: Int) {
+        let end = revision.rawValue + UInt64(estimate.changes) + 1
+        return (
+            floor: end - Swift.min(end, estimate.historyRevisionsMax),
+            events: Int(tree.history.events.count) + estimate.changes - Int(StateLimits.eventsMax),
+            bytes: Int(tree.history.bytes) + estimate.historyBytes - Int(estimate.historyBytesMax)
+        )
+    }
+
+    /// Whether the evictions stay within the limit even if every event is as small as can be. Reads only two events.
+    private func evictionsSurelyFit(_ estimate: EntryEstimate) -> Bool {
+        guard tree.history.events.count > estimate.left else { return true }
+        let excess = historyExcess(after: estimate)
+        let eventBytes = Int(StateLimits.eventBytes)
+        let count = Swift.max(excess.events, (excess.bytes + eventBytes - 1) / eventBytes)
+        let kept = revisionOfEvent(at: estimate.left)
+        guard kept >= excess.floor, count <= estimate.left else { return false }
+        return count <= 0 || revisionOfEvent(at: count - 1) < kept
+    }
+
+    private func revisionOfEvent(at position: Int) -> UInt64 {
+        tree.history.events.read(tree.history.events.first + UInt64(position)) { $0.revision }
+    }
+
     /// Follows `trimHistory`. A revision is evicted whole, so a single write may evict a huge one.
     private func evictedEvents(_ estimate: EntryEstimate) -> Int {
         let events = tree.history.events
-        let end = revision.rawValue + UInt64(estimate.changes) + 1
-        let floor = end - Swift.min(end, estimate.historyRevisionsMax)
-        let excessEvents = Int(events.count) + estimate.changes - Int(StateLimits.eventsMax)
-        var excessBytes = Int(tree.history.bytes) + estimate.historyBytes - Int(estimate.historyBytesMax)
+        var excess = historyExcess(after: estimate)
         var count = 0
         var lastRevision: UInt64?
         while count <= estimate.left, events.contains(events.first + UInt64(count)) {
             let (revision, bytes) = events.read(events.first + UInt64(count)) { ($0.revision, $0.countedBytes) }
-            guard excessBytes > 0 || revision < floor || count < excessEvents || revision == lastRevision else { break }
-            excessBytes -= Int(bytes)
+            let isExcess = excess.bytes > 0 || revision < excess.floor || count < excess.events
+            guard isExcess || revision == lastRevision else { break }
+            excess.bytes -= Int(bytes)
             lastRevision = revision
             count += 1
         }
         return count
     }
+
+    /// A counter that grows by one for each event that leaves the history.
+    package var eventsEvicted: UInt64 { tree.history.events.first }
 
     /// The number of changes that `takeSettledClaims`, `takeChangedLocks` and `takeChangedTopics` would return.
     package var unreportedChangesCount: Int {
@@ -99,6 +134,8 @@ extension StateMachine {
 
 private struct EntryEstimate {
     let limit: Int
+    /// The size to assume for every node that is replaced or deleted; `nil` looks it up.
+    let bodyBytes: Int?
     var historyBytesMax: UInt64
     var historyRevisionsMax: UInt64
     var changes = 0

@@ -25,6 +25,7 @@ extension Tree {
         if let lease = node.body.lease { leases.link(.node, node.body.key, to: lease) }
         if node.body.mayBeInstance { services.count(node.body, by: 1) }
         nodes.append(node)
+        bodyBytesMax = max(bodyBytesMax, node.body.bytes.count)
     }
 
     mutating func restore(_ directory: DirectoryRecord, revision: Revision) throws(StateImageError) {

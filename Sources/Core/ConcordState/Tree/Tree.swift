@@ -15,6 +15,8 @@ struct Tree: Sendable {
     @Indirect var services = ServiceIndex()
     /// The sum of `countedBytes` over all live nodes except the root.
     var bytes: UInt64 = 0
+    /// No node's body is larger. Only estimates use it, so it may differ between members.
+    var bodyBytesMax = 0
     /// The number of nodes that are not included in a parent's child counters.
     var uncountedNodes: UInt64 = 0
     /// The number of directory records without a live node.
@@ -81,6 +83,7 @@ extension Tree {
             body, by: 1, isCounted: isCounted, number: number, revision: change.revision)
         digest &+= record.digest
         bytes += record.countedBytes
+        bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         if !isCounted { uncountedNodes += 1 }
         nodes.insert(record)
         if body.mayBeInstance { services.replace(nil, with: body) }
@@ -116,6 +119,7 @@ extension Tree {
         new.digest = StateHash.digest(of: new)
         digest = digest &- old.digest &+ new.digest
         bytes = bytes - old.countedBytes + new.countedBytes
+        bodyBytesMax = max(bodyBytesMax, new.body.bytes.count)
         nodes.update(location) { $0 = new }
         if old.body.mayBeInstance { services.replace(old.body, with: new.body) }
         if old.body.hasAttributes || attributes != nil, NodeAttributes(of: old).restartsCountdown(becoming: attributes)

@@ -1,0 +1,39 @@
+import ConcordModel
+import ConcordState
+import Testing
+
+@Suite struct EstimateTests {
+    private static let limit = 100
+
+    /// Returns whether a write of `key` is estimated above the limit, and whether it really evicts more than that.
+    private func write(_ key: String, to machine: StateMachine) -> [Bool] {
+        let command = Command(operation: .put(PutOperation(key: Key(text: key), value: [1])))
+        var after = machine
+        _ = after.apply(command)
+        let estimate = machine.estimatedWork(of: [command], limit: Self.limit)
+        return [estimate > Self.limit, after.eventsEvicted - machine.eventsEvicted > Self.limit]
+    }
+
+    @Test func `replacing a large value in a full history is long work, also after a restart`() throws {
+        var machine = StateMachine(settings: [SettingValue(.historyBytesMax, 100_000)])
+        machine.put("/large", String(repeating: "x", count: 50_000))
+        for _ in 0..<1000 { machine.put("/small") }
+        for machine in [machine, try machine.reloaded()] {
+            #expect(write("/large", to: machine) + write("/small", to: machine) == [true, true, false, false])
+        }
+    }
+
+    @Test(arguments: [SettingValue(.historyBytesMax, 100_000), SettingValue(.historyRevisionsMax, 300)])
+    func `only the write that evicts a huge revision is long work`(_ setting: SettingValue) {
+        var machine = StateMachine(settings: [setting])
+        for number in 0..<250 { machine.put("/tree/\(number)", parents: true) }
+        machine.delete("/tree", recursive: true)
+        var verdicts: [[Bool]] = []
+        for _ in 0..<1000 {
+            verdicts.append(write("/small", to: machine))
+            machine.put("/small", "\u{1}")
+        }
+        #expect(verdicts.filter { $0[1] } == [[true, true]])
+        #expect(verdicts.count { $0[0] } <= 3)
+    }
+}

@@ -8,6 +8,11 @@ package struct Interest: OptionSet, Sendable {
         self.rawValue = rawValue
     }
 
+    /// Other modules get no specialized array literal, which makes one cost as much as parsing a request.
+    package init(reads: Bool, writes: Bool) {
+        self = Interest(rawValue: (reads ? Interest.readable.rawValue : 0) | (writes ? Interest.writable.rawValue : 0))
+    }
+
     package static let readable = Interest(rawValue: 1)
     package static let writable = Interest(rawValue: 2)
     /// The other side has finished sending. Unlike `readable`, this ignores data.

@@ -129,7 +129,7 @@ final class OutboundPeerConnection {
             case .failed: return .closed
             }
         }
-        let wanted: Interest = blocked ? [.readable, .writable] : .readable
+        let wanted = Interest(reads: true, writes: blocked)
         if wanted != interest {
             do throws(SystemError) {
                 try poller.loop.change(socket.number, token: token.rawValue, interest: wanted)

@@ -34,7 +34,7 @@ final class StreamLink {
     var wantedInterest: Interest {
         guard lingersSince == nil else { return .readable }
         let reads = channel.stage == .open && channel.wantsInput && !channel.hasInputEnded && !isInHandshakeQueue
-        return (reads ? Interest.readable : []).union(channel.output.isEmpty ? [] : .writable)
+        return Interest(reads: reads, writes: !channel.output.isEmpty)
     }
 
     /// - Returns: the number of bytes received, or `nil` on end of stream or error.

@@ -32,7 +32,7 @@ let folders = [
     "Server": ["ConcordServer", "ConcordProbe", "ConcordLinux", "CConcordLinux", "concordd"],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
-    "Testing": ["ConcordSimulator", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
+    "Testing": ["ConcordSimulator", "ConcordLoad", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
 ]
 
 /// Returns the directory of a target. A target that no folder lists is in `Jepsen-style`.
@@ -44,17 +44,24 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
     .target(name: name, path: path(name), linkerSettings: libraries.map { .linkedLibrary($0) })
 }
 
+/// These modules give orders to other code and to processes, and wait for them.
+let waitingModules = ["ConcordBench", "ConcordHarness", "ConcordTrials"]
+
+func settings(_ name: String) -> [SwiftSetting] {
+    strict + [lineTables] + (waitingModules.contains(name) ? [unoptimized] : [])
+}
+
 /// A module of the product. `ImportTests` checks its dependencies.
 func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict + [lineTables])
+    .target(name: name, dependencies: dependencies, path: path(name), swiftSettings: settings(name))
 }
 
 /// A module in `Jepsen-style` that checks the product from outside. Only `ConcordTrials` imports the client library,
-/// in order to test it, and only `ConcordChecker` computes enough to need optimization.
+/// in order to test it.
 func checker(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(
         name: name, dependencies: dependencies, path: "Jepsen-style/\(name.dropFirst("Concord".count))",
-        swiftSettings: strict + [lineTables] + (name == "ConcordChecker" ? [] : [unoptimized]))
+        swiftSettings: settings(name))
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -167,9 +174,10 @@ let package = Package(
                 .target(name: "ConcordZooKeeper", condition: socketsOnly),
                 .target(name: "ConcordProbe", condition: socketsOnly),
             ]),
+        module("ConcordLoad", ["ConcordHTTP", "ConcordLinux", "ConcordBytes"]),
         module(
             "ConcordBench",
-            ["ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"]),
+            ["ConcordLoad", "ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"]),
         module(
             "ConcordSimulator",
             [
@@ -254,7 +262,7 @@ let package = Package(
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(
             "ConcordBenchTests",
-            ["ConcordBench", "ConcordClient", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"]),
+            ["ConcordBench", "ConcordLoad", "ConcordClient", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"]),
         tests(
             "ConcordSystemTests",
             [

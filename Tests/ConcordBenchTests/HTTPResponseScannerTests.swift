@@ -1,5 +1,6 @@
 import ConcordBench
 import ConcordBytes
+import ConcordLoad
 import Testing
 
 @Suite struct HTTPResponseScannerTests {

@@ -1,6 +1,7 @@
 import ConcordBench
 import ConcordBytes
 import ConcordLinux
+import ConcordLoad
 import Synchronization
 import Testing
 

@@ -1,4 +1,5 @@
 import ConcordBench
+import ConcordLoad
 import Testing
 
 @Suite struct LoopReadingTests {
@@ -41,6 +42,6 @@ import Testing
     }
 
     @Test func `a member that reports no turns does not pass as calm`() {
-        #expect(throws: TestCluster.Failure.self) { try LoopReading(pages: ["concord_raft_term 1"]) }
+        #expect(throws: BenchFailure.self) { try LoopReading(pages: ["concord_raft_term 1"]) }
     }
 }

@@ -44,7 +44,10 @@ import Testing
             "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
             "ConcordLinux", "ConcordBytes", "ConcordZooKeeper", "ConcordProbe",
         ],
-        "ConcordBench": ["ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"],
+        "ConcordLoad": ["ConcordHTTP", "ConcordLinux", "ConcordBytes"],
+        "ConcordBench": [
+            "ConcordLoad", "ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes",
+        ],
         "ConcordSimulator": [
             "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
             "ConcordChecker", "ConcordBackup",
@@ -74,6 +77,7 @@ import Testing
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
         "ConcordTestKit": ["Foundation", "Synchronization"],
         "ConcordTool": ["Foundation", "Synchronization"],
+        "ConcordLoad": ["Foundation", "Synchronization"],
         "ConcordBench": ["Foundation", "Synchronization"],
         // These provide terminal and file output on every platform that the client library supports.
         "ConcordCommandLine": ["Foundation", "Glibc", "Musl", "Darwin", "Synchronization"],

@@ -1,6 +1,7 @@
 import ConcordClient
 package import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Foundation
 
 /// The commands of `concord-bench`.

@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordLoad
 
 // The lock, watch and lease benchmarks.
 extension BenchDeclaration {

@@ -1,4 +1,5 @@
 import ConcordLinux
+import ConcordLoad
 import Foundation
 
 /// Runs external programs to completion.
@@ -14,7 +15,7 @@ enum Subprocess {
             standard: ChildProcess.StandardIO(output: output.writer.number, error: 2))
         let text = try drain(output, process)
         guard process.wait(milliseconds: 60_000) == .exited(code: 0) else {
-            throw TestCluster.Failure(description: "\(name) \(arguments.joined(separator: " ")) failed: \(text)")
+            throw BenchFailure(description: "\(name) \(arguments.joined(separator: " ")) failed: \(text)")
         }
         return text
     }
@@ -42,6 +43,6 @@ enum Subprocess {
             let file = "\(directory)/\(name)"
             if FileManager.default.isExecutableFile(atPath: file) { return file }
         }
-        throw TestCluster.Failure(description: "the program \(name) is not installed")
+        throw BenchFailure(description: "the program \(name) is not installed")
     }
 }

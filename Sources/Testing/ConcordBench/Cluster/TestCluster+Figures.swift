@@ -1,4 +1,6 @@
 import ConcordLinux
+import ConcordLoad
+import ConcordLoad
 
 /// The memory of a cluster's largest member.
 struct MemberMemory: Encodable {
@@ -28,7 +30,7 @@ extension TestCluster {
         )
         let line = String(decoding: page[0], as: UTF8.self).split(separator: "\n").first { $0.hasPrefix("\(series) ") }
         guard let value = line.flatMap({ Int($0.dropFirst(series.count + 1)) }) else {
-            throw Failure(description: "\(members[index].name) does not report \(series)")
+            throw BenchFailure(description: "\(members[index].name) does not report \(series)")
         }
         return value
     }
@@ -36,7 +38,7 @@ extension TestCluster {
     private func bytes(_ read: (Int32) -> Int?) throws -> [Int] {
         try members.indices.map { index in
             guard let bytes = read(try process(index).identifier) else {
-                throw Failure(description: "\(members[index].name) has exited")
+                throw BenchFailure(description: "\(members[index].name) has exited")
             }
             return bytes
         }

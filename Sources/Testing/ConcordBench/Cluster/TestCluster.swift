@@ -1,15 +1,12 @@
 package import ConcordClient
 import ConcordLinux
+import ConcordLoad
 import Foundation
 import Synchronization
 
 /// A temporary cluster of local `concordd` processes, which can be paused, killed and restarted. The kernel kills them
 /// when this program exits for any reason.
 package final class TestCluster: Sendable {
-    package struct Failure: Error, CustomStringConvertible {
-        package let description: String
-    }
-
     package struct Member: Sendable {
         let name: String
         let scheme: String
@@ -46,7 +43,7 @@ package final class TestCluster: Sendable {
         let beside = URL(fileURLWithPath: ProcessEnvironment.executablePath).deletingLastPathComponent()
         self.program = program ?? beside.appendingPathComponent("concordd").path
         guard FileManager.default.isExecutableFile(atPath: self.program) else {
-            throw Failure(description: "\(self.program) is missing; build it, or name it with --concordd")
+            throw BenchFailure(description: "\(self.program) is missing; build it, or name it with --concordd")
         }
         let base = directory ?? FileManager.default.temporaryDirectory.path
         let number = TestCluster.clustersCount.add(1, ordering: .relaxed).newValue
@@ -90,7 +87,7 @@ package final class TestCluster: Sendable {
             let ports = (0..<count).map { base + UInt16($0) }
             if ports.allSatisfy(isFree) { return ports }
         }
-        throw Failure(description: "no free ports were found")
+        throw BenchFailure(description: "no free ports were found")
     }
 
     private static func isFree(_ port: UInt16) -> Bool {
@@ -118,7 +115,7 @@ package final class TestCluster: Sendable {
 
     func process(_ index: Int) throws -> ChildProcess {
         guard let process = processes.withLock({ $0[index] }) else {
-            throw Failure(description: "the member \(members[index].name) is not running")
+            throw BenchFailure(description: "the member \(members[index].name) is not running")
         }
         return process
     }
@@ -197,7 +194,7 @@ package final class TestCluster: Sendable {
             }
             try await Task.sleep(for: .milliseconds(5))
         }
-        throw Failure(description: "no leader within \(seconds) s; the logs are in \(directory)")
+        throw BenchFailure(description: "no leader within \(seconds) s; the logs are in \(directory)")
     }
 
     /// Waits until every member answers and is ready.
@@ -209,7 +206,7 @@ package final class TestCluster: Sendable {
             guard let endpoint = ConcordEndpoint(member.url) else { continue }
             while (try? await client.status(of: endpoint))?.isReady != true {
                 guard SystemClock.monotonicMilliseconds() < deadline else {
-                    throw Failure(description: "\(member.name) is not ready; its log is \(member.logPath)")
+                    throw BenchFailure(description: "\(member.name) is not ready; its log is \(member.logPath)")
                 }
                 try await Task.sleep(for: .milliseconds(5))
             }

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension BenchDeclaration {
     /// The TTL is capped so that no connection reaches the server's 60 s idle timeout.
@@ -78,7 +79,7 @@ extension Bench {
             try await LoadRunner.fill(cluster.members.map(\.url), keys: plan.keys, valueBytes: plan.valueBytes)
             let output = try expire(under: plan, probes: probes)
             guard try await cluster.status(of: leader).term == term else {
-                throw TestCluster.Failure(description: "the leader changed during the run, so the results are invalid")
+                throw BenchFailure(description: "the leader changed during the run, so the results are invalid")
             }
             report(output, text: output.text, goals: output.goals)
             return (output.errors == 0 ? .success : .failure, output.errors == 0)
@@ -92,7 +93,7 @@ extension Bench {
         let (granted, ttlSeconds) = (now(), Double(ttl) / 1000)
         let holder = try LeaseHolder(count, ttlMilliseconds: ttl, at: endpoint)
         guard now() - granted < 0.9 * ttlSeconds else {
-            throw TestCluster.Failure(description: "granting took too long; ask for fewer --leases or a longer --ttl")
+            throw BenchFailure(description: "granting took too long; ask for fewer --leases or a longer --ttl")
         }
         let renewAll = {
             for first in stride(from: 0, to: count, by: Bench.leasesPerRenewal) {

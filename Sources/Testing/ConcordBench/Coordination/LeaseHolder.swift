@@ -1,5 +1,6 @@
 import ConcordClient
 import ConcordLinux
+import ConcordLoad
 import Foundation
 
 /// Creates and renews leases with raw requests, because the client library would renew them on its own schedule.
@@ -33,7 +34,7 @@ struct LeaseHolder {
         let request = HTTPConnection.request("POST", "/v1/leases/keepalive", body: "{\"leases\":[\(list)]}")
         let body = try connections.ask([request])[0]
         guard String(decoding: body, as: UTF8.self).range(of: "\"code\"", options: .literal) == nil else {
-            throw TestCluster.Failure(description: "a lease expired although it was renewed in time")
+            throw BenchFailure(description: "a lease expired although it was renewed in time")
         }
     }
 }

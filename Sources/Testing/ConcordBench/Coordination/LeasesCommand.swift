@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension Bench {
     private struct Output: Encodable {
@@ -51,7 +52,7 @@ extension Bench {
             output.grantSeconds = Double(SystemClock.monotonicNanoseconds() - start) / 1e9
             // Granting must leave time for the first round of renewals, which takes a third of the TTL.
             guard output.grantSeconds < Double(ttl) / 1000 * 0.6 else {
-                throw TestCluster.Failure(
+                throw BenchFailure(
                     description: "granting took \(NumberFormat.text(output.grantSeconds)) s, too long for leases of "
                         + "\(ttl) ms; ask for fewer with --leases, or for a longer --ttl")
             }
@@ -62,7 +63,7 @@ extension Bench {
             line.clear()
             let after = try await cluster.status(of: leader)
             guard after.term == before.term else {
-                throw TestCluster.Failure(description: "the leader changed during the run, so the results are invalid")
+                throw BenchFailure(description: "the leader changed during the run, so the results are invalid")
             }
             output.entries = after.commitIndex - before.commitIndex
             show(output)
@@ -106,7 +107,7 @@ extension Bench {
         try await body()
         let (after, end) = (ProcFS.microseconds(of: process), SystemClock.monotonicNanoseconds())
         guard let before, let after else {
-            throw TestCluster.Failure(description: "\(cluster.members[member].name) has exited")
+            throw BenchFailure(description: "\(cluster.members[member].name) has exited")
         }
         return Double(after - before) * 1000 / Double(end - start) * 100
     }

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension BenchDeclaration {
     static let readingWatchers = Flag(
@@ -85,7 +86,7 @@ extension Bench {
         _ = try load.run(seconds: 0.25, depth: 1)
         let outcome = try load.run(seconds: Double(parsed[BenchDeclaration.stalledSeconds]), depth: 1)
         if isStalled, try cluster.metric(#"concord_buffered_bytes{buffer="responses"}"#, of: leader) == 0 {
-            throw TestCluster.Failure(description: "the leader held no output for the watcher that never reads")
+            throw BenchFailure(description: "the leader held no output for the watcher that never reads")
         }
         return LatencySummary(outcome.latencyNanoseconds)
     }

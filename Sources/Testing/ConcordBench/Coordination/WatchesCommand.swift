@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension Bench {
     private struct Output: Encodable {
@@ -55,7 +56,7 @@ extension Bench {
         let count = parsed[BenchDeclaration.connections]
         let limit = ProcessEnvironment.raiseDescriptorLimit()
         guard count + Bench.otherDescriptors <= limit else {
-            throw TestCluster.Failure(
+            throw BenchFailure(
                 description: "\(count) connections do not fit within the limit of \(limit) open "
                     + "files; raise the limit (ulimit -Hn), or ask for fewer with --connections")
         }

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Foundation
 import Synchronization
 
@@ -153,7 +154,7 @@ private final class LogReader {
             let text = String(decoding: try file.readToEnd() ?? Data(), as: UTF8.self)
             if text.contains(event) { return }
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "\(event) was not logged within \(seconds) s; see \(path)")
+                throw BenchFailure(description: "\(event) was not logged within \(seconds) s; see \(path)")
             }
             try await Task.sleep(for: .milliseconds(1))
         }
@@ -217,7 +218,7 @@ private final class DiskFaultWriters: Sendable {
         let deadline = SystemClock.monotonicMilliseconds() + 60_000
         while !holds(self) {
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "waited 60 s for \(what)")
+                throw BenchFailure(description: "waited 60 s for \(what)")
             }
             try await Task.sleep(for: .milliseconds(1))
         }

@@ -1,6 +1,7 @@
 package import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Foundation
 import Synchronization
 
@@ -169,7 +170,7 @@ private final class DurabilityWriters: Sendable {
         let deadline = SystemClock.monotonicMilliseconds() + 60_000
         while count.load(ordering: .relaxed) < minimum {
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "fewer than \(minimum) writes were acknowledged within 60 s")
+                throw BenchFailure(description: "fewer than \(minimum) writes were acknowledged within 60 s")
             }
             try await Task.sleep(for: .milliseconds(1))
         }

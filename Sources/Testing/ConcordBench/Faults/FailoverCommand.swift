@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Synchronization
 
 extension Bench {
@@ -126,7 +127,7 @@ final class BackgroundWriters: Sendable {
         let deadline = SystemClock.monotonicMilliseconds() + 30_000
         while written.load(ordering: .relaxed) < count {
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "the load makes no progress")
+                throw BenchFailure(description: "the load makes no progress")
             }
             try await Task.sleep(for: .milliseconds(1))
         }

@@ -1,4 +1,5 @@
 import ConcordLinux
+import ConcordLoad
 import Foundation
 import Synchronization
 
@@ -35,7 +36,7 @@ package final class FaultyDisks: MemberDisks {
 
     package func attach(to directories: [String]) throws {
         guard getuid() == 0 else {
-            throw TestCluster.Failure(
+            throw BenchFailure(
                 description: "injecting disk faults mounts file systems, which requires root")
         }
         state.withLock { $0.directories = directories }
@@ -114,7 +115,7 @@ package final class FaultyDisks: MemberDisks {
     /// Creates a sparse ext4 image, twice the size of the tmpfs that backs it for the `fsync` fault.
     private func makeImage(_ path: String) throws {
         guard FileManager.default.createFile(atPath: path, contents: nil) else {
-            throw TestCluster.Failure(description: "\(path) cannot be created")
+            throw BenchFailure(description: "\(path) cannot be created")
         }
         try FileHandle(forWritingTo: URL(fileURLWithPath: path)).truncate(atOffset: 1 << 30)
         try Subprocess.run("mkfs.ext4", ["-q", "-F", "-E", "nodiscard,lazy_itable_init=0", path])

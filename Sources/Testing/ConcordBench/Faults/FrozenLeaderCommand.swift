@@ -2,6 +2,7 @@ import ConcordClient
 import ConcordCommandLine
 import ConcordHTTP
 import ConcordLinux
+import ConcordLoad
 
 extension Bench {
     private struct Output: Encodable {
@@ -75,7 +76,7 @@ extension Bench {
         let deadline = SystemClock.monotonicMilliseconds() + 5000
         while !ProcFS.isStopped(process.identifier) {
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "the leader could not be stopped")
+                throw BenchFailure(description: "the leader could not be stopped")
             }
             try await Task.sleep(for: .milliseconds(1))
         }

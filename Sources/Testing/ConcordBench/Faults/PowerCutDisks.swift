@@ -1,4 +1,5 @@
 import ConcordLinux
+import ConcordLoad
 import Foundation
 import Synchronization
 
@@ -18,12 +19,12 @@ final class PowerCutDisks: MemberDisks {
     /// Creates and mounts a file system for each directory.
     func attach(to directories: [String]) throws {
         guard getuid() == 0 else {
-            throw TestCluster.Failure(description: "--power-cut mounts file systems, which only root may do")
+            throw BenchFailure(description: "--power-cut mounts file systems, which only root may do")
         }
         for directory in directories {
             let image = "\(directory).image"
             guard FileManager.default.createFile(atPath: image, contents: nil) else {
-                throw TestCluster.Failure(description: "\(image) cannot be created")
+                throw BenchFailure(description: "\(image) cannot be created")
             }
             try FileHandle(forWritingTo: URL(fileURLWithPath: image)).truncate(atOffset: PowerCutDisks.diskBytes)
             try Subprocess.run("mkfs.ext4", ["-q", "-F", image])

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Synchronization
 
 extension Bench {
@@ -128,7 +129,7 @@ private struct RollingUpgrade {
         let process = try cluster.process(index)
         process.send(.terminate)
         guard process.wait(milliseconds: 20_000) == .exited(code: 0) else {
-            throw TestCluster.Failure(description: "\(cluster.members[index].name) did not shut down cleanly")
+            throw BenchFailure(description: "\(cluster.members[index].name) did not shut down cleanly")
         }
         cluster.kill([index])
     }
@@ -139,7 +140,7 @@ private struct RollingUpgrade {
         try cluster.start(0, program: previousBuild)
         let ending = try cluster.process(0).wait(milliseconds: 20_000)
         guard ending == .exited(code: 78) else {
-            throw TestCluster.Failure(
+            throw BenchFailure(
                 description: "the previous build ran above its feature level: \(ending.map { "\($0)" } ?? "it runs")")
         }
         note("the previous build refuses to run at level \(result.levelAfter)")
@@ -161,7 +162,7 @@ private struct RollingUpgrade {
     private func expectLevel(_ wanted: Int, _ why: String) async throws {
         let found = try await level()
         guard found == wanted else {
-            throw TestCluster.Failure(description: "the feature level is \(found), and should be \(wanted): \(why)")
+            throw BenchFailure(description: "the feature level is \(found), and should be \(wanted): \(why)")
         }
     }
 
@@ -176,7 +177,7 @@ private struct RollingUpgrade {
             if let level = status.featureLevel, level == supported { return level }
             try await Task.sleep(for: .milliseconds(20))
         }
-        throw TestCluster.Failure(description: "the feature level did not rise to what every member supports")
+        throw BenchFailure(description: "the feature level did not rise to what every member supports")
     }
 }
 
@@ -215,7 +216,7 @@ final class CountingWriters: Sendable {
             longestNanoseconds.max(SystemClock.monotonicNanoseconds() - start, ordering: .relaxed)
             let value = try await client.get(path).node.value?.string
             guard value == "\(counted)" else {
-                throw TestCluster.Failure(description: "\(path) holds \(value ?? "nothing") after \(counted) counts")
+                throw BenchFailure(description: "\(path) holds \(value ?? "nothing") after \(counted) counts")
             }
             written.add(1, ordering: .relaxed)
         }
@@ -227,7 +228,7 @@ final class CountingWriters: Sendable {
         while written.load(ordering: .relaxed) < target {
             if let failure = failure.withLock({ $0 }) { throw failure }
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "the load makes no progress")
+                throw BenchFailure(description: "the load makes no progress")
             }
             try await Task.sleep(for: .milliseconds(2))
         }

@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension BenchDeclaration {
     static let idleWatchesCount = Flag(
@@ -69,7 +70,7 @@ extension Bench {
                 try await alternate([watched, plain], into: &output.writes)
                 let open = try watched.members.indices.map { try watched.metric("concord_watches", of: $0) }
                 guard open.reduce(0, +) == output.connections else {
-                    throw TestCluster.Failure(description: "some watches ended during the run")
+                    throw BenchFailure(description: "some watches ended during the run")
                 }
                 return ((), true)
             }

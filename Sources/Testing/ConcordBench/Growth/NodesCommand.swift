@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension BenchDeclaration {
     static let nodesCount = Flag(
@@ -146,7 +147,7 @@ extension Bench {
             try Bench.waitForAnswer(from: member)
             let found = try await cluster.status(of: index).nodesCount
             guard found > count else {
-                throw TestCluster.Failure(description: "\(member.name) has only \(found) of \(count) nodes")
+                throw BenchFailure(description: "\(member.name) has only \(found) of \(count) nodes")
             }
         }
     }

@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordLoad
 
 extension BenchDeclaration {
     static let scenarios = Flag(

@@ -1,3 +1,5 @@
+import ConcordLoad
+
 // The scenarios of `limits`. Each checks that its work has really happened.
 
 /// Selects instances by their numbers, which spread them over nine zones and, independently, nine tags.

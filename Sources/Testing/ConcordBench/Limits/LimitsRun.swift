@@ -1,4 +1,5 @@
 import ConcordLinux
+import ConcordLoad
 import Foundation
 
 /// Runs one scenario of `limits`, and reads the members' metrics after each of its phases.
@@ -76,7 +77,7 @@ final class LimitsRun {
     func wait(for series: String, toBe value: Int) throws {
         try Polling.wait(for: "\(series) to be \(value)", seconds: PatientClient.seconds) {
             let found = try cluster.metric(series, of: member)
-            guard found == value else { throw TestCluster.Failure(description: "it is \(found)") }
+            guard found == value else { throw BenchFailure(description: "it is \(found)") }
             return true
         }
     }
@@ -86,7 +87,7 @@ final class LimitsRun {
         let log = try String(contentsOfFile: cluster.members[member].logPath, encoding: .utf8)
         let line = log.split(separator: "\n").first { $0.contains("zookeeper_listening") } ?? ""
         guard let port = [UInt8](line.utf8).values(after: "127.0.0.1:").first.flatMap({ UInt16($0) }) else {
-            throw TestCluster.Failure(description: "the member has not logged its ZooKeeper port")
+            throw BenchFailure(description: "the member has not logged its ZooKeeper port")
         }
         return try ZooKeeperSession(HostAndPort(host: "127.0.0.1", port: port))
     }

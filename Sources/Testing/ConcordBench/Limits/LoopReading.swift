@@ -1,3 +1,5 @@
+import ConcordLoad
+
 /// The term and the event loop's turns of all members together, since their start.
 package struct LoopReading {
     /// What happened between two readings.
@@ -43,7 +45,7 @@ package struct LoopReading {
                 turns[(bound * 1e6).rounded() / 1000, default: 0] += Int(exactly: count) ?? 0
             }
             guard let own = samples["concord_raft_term"].flatMap(Int.init(exactly:)), turns[.infinity] != nil else {
-                throw TestCluster.Failure(description: "a member does not report its term and its turns")
+                throw BenchFailure(description: "a member does not report its term and its turns")
             }
             term = max(term, own)
             longestMilliseconds = longest.map { max($0 * 1000, longestMilliseconds ?? 0) }

@@ -1,4 +1,5 @@
 import ConcordLinux
+import ConcordLoad
 import Foundation
 
 /// A three-member etcd or ZooKeeper cluster, started by a script and benchmarked with its native client.
@@ -23,7 +24,7 @@ package final class BaselineCluster: Sendable {
         self.programs = URL(fileURLWithPath: programs).path
         self.directory = "\(directory)/concord-bench-\(name)-\(ProcessEnvironment.processIdentifier)"
         guard FileManager.default.isExecutableFile(atPath: driver) else {
-            throw TestCluster.Failure(description: "\(driver) is missing; run: PEERS_BIN=\(programs) \(script) install")
+            throw BenchFailure(description: "\(driver) is missing; run: PEERS_BIN=\(programs) \(script) install")
         }
         try runScript(["start", name, self.directory])
     }
@@ -40,7 +41,7 @@ package final class BaselineCluster: Sendable {
     /// The leader's client address.
     func leader() throws -> String {
         let text = try runScript(["leader", name]).trimmingCharacters(in: .whitespacesAndNewlines)
-        guard !text.isEmpty else { throw TestCluster.Failure(description: "\(name) has no leader") }
+        guard !text.isEmpty else { throw BenchFailure(description: "\(name) has no leader") }
         return text
     }
 
@@ -70,11 +71,11 @@ package final class BaselineCluster: Sendable {
         // A driver built from older sources would silently run another load.
         let steps = plan.work == .transaction ? " steps=\(LoadRequests.transactionSteps) " : " "
         guard text.contains(" clients=\(plan.clients)\(steps)") else {
-            throw TestCluster.Failure(
+            throw BenchFailure(
                 description: "\(driver) is out of date; run: PEERS_BIN=\(programs) \(script) install")
         }
         guard let figures = BaselineCluster.parse(text) else {
-            throw TestCluster.Failure(description: "the driver of \(name) printed: \(text)")
+            throw BenchFailure(description: "the driver of \(name) printed: \(text)")
         }
         return figures
     }

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 // Benchmarks Concord against other services and against another Concord build.
 
@@ -132,7 +133,7 @@ extension Bench {
 
     private func measure(_ plan: LoadPlan, _ leader: Int, of cluster: TestCluster) throws -> LoadRow {
         var plan = plan
-        plan.credentials = cluster.credentials
+        plan.use(cluster.credentials)
         plan.endpoints = [cluster.members[leader].endpoint]
         return try LoadRunner.measure(
             plan, threads: parsed[BenchDeclaration.threads], servers: cluster.processIdentifiers, warmsUp: false)

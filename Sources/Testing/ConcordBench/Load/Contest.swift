@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 /// The results of running one workload at one client count against several services, over several rounds.
 package struct Contest: Encodable, Sendable {

@@ -1,3 +1,5 @@
+import ConcordLoad
+
 extension ContestReport {
     /// Returns a goal for the first service's write rate relative to the second's, for each number of clients.
     func ratioGoals(_ name: String, atLeast bound: Double, applies: Bool) -> [Goal] {

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Foundation
 
 /// The results of one run.
@@ -129,7 +130,7 @@ extension Bench {
                 work: work, clients: clients, seconds: Double(parsed[BenchDeclaration.seconds]),
                 valueBytes: parsed[BenchDeclaration.valueBytes], keys: parsed[BenchDeclaration.keys],
                 endpoints: endpoints, seed: UInt64(clients))
-            plan.credentials = credentials
+            plan.use(credentials)
             rows.append(try LoadRunner.measure(plan, threads: parsed[BenchDeclaration.threads], servers: servers))
         }
         let output = Output(
@@ -149,7 +150,7 @@ extension Bench {
         guard parsed[BenchDeclaration.keys] >= LoadRequests.transactionSteps,
             parsed[BenchDeclaration.valueBytes] <= 32 << 10
         else {
-            throw TestCluster.Failure(description: "transactions need at least 100 keys, and values of at most 32KiB")
+            throw BenchFailure(description: "transactions need at least 100 keys, and values of at most 32KiB")
         }
     }
 
@@ -161,7 +162,7 @@ extension Bench {
             wanted = try await client.cluster().members.filter(\.isLeader).compactMap(\.clientURL)
         }
         let endpoints = wanted.compactMap { ConcordEndpoint($0) }.map { HostAndPort(host: $0.host, port: $0.port) }
-        guard !endpoints.isEmpty else { throw TestCluster.Failure(description: "the leader's address is not known") }
+        guard !endpoints.isEmpty else { throw BenchFailure(description: "the leader's address is not known") }
         return endpoints
     }
 

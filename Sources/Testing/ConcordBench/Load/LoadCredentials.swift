@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 /// The TLS context and the token of a load, and the same settings for the client library.
 struct LoadCredentials: Sendable {
@@ -28,5 +29,12 @@ struct LoadCredentials: Sendable {
         options.tokenFile = file
         let bytes = try Descriptor.reading(file).read(count: 4096)
         token = String(decoding: bytes.filter { $0 > 0x20 && $0 < 0x7F }, as: UTF8.self)
+    }
+}
+
+extension LoadPlan {
+    mutating func use(_ credentials: LoadCredentials) {
+        tls = credentials.tls
+        token = credentials.token
     }
 }

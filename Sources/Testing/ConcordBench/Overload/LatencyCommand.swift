@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension BenchDeclaration {
     static let rates = Flag(

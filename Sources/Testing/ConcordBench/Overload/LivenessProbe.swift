@@ -1,4 +1,5 @@
 import ConcordLinux
+import ConcordLoad
 import Synchronization
 
 /// Renews leases and checks a member's health on a thread of its own.

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension BenchDeclaration {
     static let overloadFactor = Flag(
@@ -116,7 +117,7 @@ extension Bench {
         let own = ProcessEnvironment.processIdentifier
         let allowed = try Subprocess.run("taskset", ["-pc", "\(own)"]).split { !$0.isNumber }.dropFirst()
         guard let first = allowed.first, let last = allowed.last, first != last else {
-            throw TestCluster.Failure(description: "this benchmark needs at least two processors")
+            throw BenchFailure(description: "this benchmark needs at least two processors")
         }
         for member in cluster.processIdentifiers { try Subprocess.run("taskset", ["-apc", "\(first)", "\(member)"]) }
         try Subprocess.run("taskset", ["-apc", "\(last)", "\(own)"])

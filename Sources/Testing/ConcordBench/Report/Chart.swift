@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordLoad
 import Foundation
 
 /// A line chart. Its horizontal axis is logarithmic, with a tick at every measured value.
@@ -187,7 +188,7 @@ extension Bench {
         do {
             try Data(Chart.svg(charts, notes: [note, Bench.commandLine]).utf8).write(to: URL(fileURLWithPath: path))
         } catch {
-            throw TestCluster.Failure(description: "cannot write \(path): \(error.localizedDescription)")
+            throw BenchFailure(description: "cannot write \(path): \(error.localizedDescription)")
         }
     }
 }

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 
 extension Bench {
     private struct Output: Encodable {
@@ -75,7 +76,7 @@ extension Bench {
             load.add(try Load.run(plan, threads: 1))
             plan.seed += 1
             guard load.errors == 0 else {
-                throw TestCluster.Failure(description: "\(load.errors) writes at the leader failed")
+                throw BenchFailure(description: "\(load.errors) writes at the leader failed")
             }
             reached = try await cluster.status(of: leader).commitIndex
             line.show("\(reached - first) of \(wanted) entries")
@@ -98,7 +99,7 @@ extension Bench {
         var isCaughtUp = false
         while !isCaughtUp || output.readySeconds == 0 {
             guard SystemClock.monotonicNanoseconds() < deadline else {
-                throw TestCluster.Failure(description: "\(cluster.members[follower].name) did not catch up in 300 s")
+                throw BenchFailure(description: "\(cluster.members[follower].name) did not catch up in 300 s")
             }
             try await Task.sleep(for: .milliseconds(2))
             let now = Double(SystemClock.monotonicNanoseconds() - start) / 1e9
@@ -114,7 +115,7 @@ extension Bench {
         }
         events += try log.read()
         guard events.contains(where: { $0.name == "snapshot_installed" }) else {
-            throw TestCluster.Failure(description: "the member caught up without a snapshot; write more entries")
+            throw BenchFailure(description: "the member caught up without a snapshot; write more entries")
         }
         if output.installedSeconds == 0 { output.installedSeconds = output.caughtUpSeconds }
     }
@@ -130,7 +131,7 @@ extension Bench {
             }
             if seen.count == 1 { return }
             guard SystemClock.monotonicMilliseconds() < deadline else {
-                throw TestCluster.Failure(description: "the members differ: \(seen.sorted())")
+                throw BenchFailure(description: "the members differ: \(seen.sorted())")
             }
             try await Task.sleep(for: .milliseconds(20))
         }

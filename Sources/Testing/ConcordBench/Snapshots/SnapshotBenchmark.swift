@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
+import ConcordLoad
 import Foundation
 import Synchronization
 
@@ -97,11 +98,11 @@ struct SnapshotBenchmark {
         for index in indices { try cluster.process(index).send(.terminate) }
         for (place, index) in indices.enumerated() {
             guard try cluster.process(index).wait(milliseconds: 60_000) == .exited(code: 0) else {
-                throw TestCluster.Failure(description: "\(cluster.members[index].name) did not shut down cleanly")
+                throw BenchFailure(description: "\(cluster.members[index].name) did not shut down cleanly")
             }
             let turn = try logs[place].read().last { $0.name == "stopped" }?.numbers["longest_turn_us"]
             guard let turn else {
-                throw TestCluster.Failure(description: "\(cluster.members[index].name) did not log its longest turn")
+                throw BenchFailure(description: "\(cluster.members[index].name) did not log its longest turn")
             }
             output.members[index].longestTurn = max(output.members[index].longestTurn, Double(turn) / 1000)
         }
@@ -170,7 +171,7 @@ private final class SnapshotEvents: Sendable {
             for index in state.logs.indices {
                 for event in try state.logs[index].read() where event.name == "snapshot_written" {
                     guard let milliseconds = event.numbers["milliseconds"] else {
-                        throw TestCluster.Failure(description: "\(names[index]) did not log how long a snapshot took")
+                        throw BenchFailure(description: "\(names[index]) did not log how long a snapshot took")
                     }
                     state.written.append(
                         SnapshotOutput.Snapshot(

@@ -1,24 +1,26 @@
 import ConcordHTTP
-import ConcordLinux
+package import ConcordLinux
 import Synchronization
 
 /// Sends HTTP requests to one member, and outlasts elections and overload.
-struct PatientClient: Sendable {
+package struct PatientClient: Sendable {
     /// How long any answer may take.
-    static let seconds: UInt64 = 90
+    package static let seconds: UInt64 = 90
     private static let connectionsMax = 200
 
-    static var deadline: UInt64 { SystemClock.monotonicMilliseconds() + seconds * 1000 }
+    package static var deadline: UInt64 { SystemClock.monotonicMilliseconds() + seconds * 1000 }
 
-    let endpoint: HostAndPort
+    package let endpoint: HostAndPort
+
+    package init(endpoint: HostAndPort) { self.endpoint = endpoint }
 
     /// Returns a request with the longest timeout, within which the member itself waits for a new leader.
-    static func request(_ method: String, _ target: String, _ body: String? = nil) -> [UInt8] {
+    package static func request(_ method: String, _ target: String, _ body: String? = nil) -> [UInt8] {
         HTTPConnection.request(method, target + (target.contains("?") ? "&" : "?") + "timeout=60s", body: body)
     }
 
     @discardableResult
-    func ask(_ method: String, _ target: String, _ body: String? = nil, status: Int? = nil) throws -> [UInt8] {
+    package func ask(_ method: String, _ target: String, _ body: String? = nil, status: Int? = nil) throws -> [UInt8] {
         try ask([Self.request(method, target, body)], status: status)[0]
     }
 
@@ -27,7 +29,7 @@ struct PatientClient: Sendable {
     ///   - status: the status of every response. Defaults to any success.
     ///   - meanwhile: runs once the first requests are sent.
     @discardableResult
-    func ask(_ requests: [[UInt8]], status: Int? = nil, meanwhile: () throws -> Void = {}) throws -> [[UInt8]] {
+    package func ask(_ requests: [[UInt8]], status: Int? = nil, meanwhile: () throws -> Void = {}) throws -> [[UInt8]] {
         let connections = try HTTPConnections(min(requests.count, Self.connectionsMax), to: [endpoint]).all
         let scratch = ScratchBuffer()
         var bodies: [[UInt8]] = []
@@ -56,15 +58,15 @@ struct PatientClient: Sendable {
         response.status == 503 || response.status == 429 && response.body.values(of: "code") == ["overloaded"]
     }
 
-    func set(_ setting: String, to value: Int) throws {
+    package func set(_ setting: String, to value: Int) throws {
         try ask("PUT", "/v1/cluster/settings", #"{"settings":{"\#(setting)":\#(value)}}"#)
     }
 
-    func revision() throws -> String {
+    package func revision() throws -> String {
         try ask("GET", "/v1/kv?children&count").values(after: #""revision":"#).joined()
     }
 
-    func grant(_ count: Int, ttlSeconds: Int) throws -> [String] {
+    package func grant(_ count: Int, ttlSeconds: Int) throws -> [String] {
         let request = Self.request("POST", "/v1/leases", #"{"ttl":"\#(ttlSeconds)s"}"#)
         return try ask(Array(repeating: request, count: count)).flatMap { $0.values(of: "lease") }
     }
@@ -72,7 +74,7 @@ struct PatientClient: Sendable {
     /// Grants leases and runs `body`, while another thread renews them in one request, four times per TTL. A last
     /// renewal gives them all the same deadline.
     /// - Returns: whether every lease was still alive then.
-    func withLeases(_ count: Int, ttlSeconds: Int, _ body: ([String]) throws -> Void) throws -> Bool {
+    package func withLeases(_ count: Int, ttlSeconds: Int, _ body: ([String]) throws -> Void) throws -> Bool {
         let shared = SharedLeases(stop: try Wakeup())
         let renewals = try BackgroundJob {
             while true {
@@ -102,12 +104,12 @@ struct PatientClient: Sendable {
 }
 
 /// The documents of a watch stream. A thread receives them, because a member drops a watcher that does not read.
-final class WatchReader {
+package final class WatchReader {
     private let received: Mailbox<Result<[UInt8], any Error>>
     private var lines: ArraySlice<Result<[UInt8], any Error>> = []
 
     /// The watch has begun once `next` returns, and lasts as long as the member.
-    init(_ client: PatientClient, _ target: String) throws {
+    package init(_ client: PatientClient, _ target: String) throws {
         received = Mailbox(waking: try Wakeup())
         try Thread.start(name: "watcher") { [received] in
             do {
@@ -142,16 +144,16 @@ final class WatchReader {
     }
 
     /// Waits for the next document.
-    func next(until deadline: UInt64) throws -> [UInt8] {
+    package func next(until deadline: UInt64) throws -> [UInt8] {
         while SystemClock.monotonicMilliseconds() < deadline {
             if let line = lines.popFirst() { return try line.get() }
             lines = received.waitAndTakeAll(milliseconds: 1000)[...]
         }
-        throw TestCluster.Failure(description: "a watcher did not get what it expected in time")
+        throw BenchFailure(description: "a watcher did not get what it expected in time")
     }
 
     /// Returns the paths of the initial listing.
-    func listing() throws -> [String] {
+    package func listing() throws -> [String] {
         let deadline = PatientClient.deadline
         var paths: [String] = []
         while case let line = try next(until: deadline), line.values(of: "type") != ["synced"] {
@@ -161,7 +163,7 @@ final class WatchReader {
     }
 
     /// Waits for at least `count` events of a type, and returns their paths.
-    func events(_ type: String, count: Int) throws -> [String] {
+    package func events(_ type: String, count: Int) throws -> [String] {
         let deadline = PatientClient.deadline
         var paths: [String] = []
         while paths.count < count { paths += try next(until: deadline).values(after: #""\#(type)","path":""#) }
@@ -171,11 +173,11 @@ final class WatchReader {
 
 extension [UInt8] {
     /// Returns the value of each JSON string member with this name.
-    func values(of name: String) -> [String] { values(after: "\"\(name)\":\"") }
+    package func values(of name: String) -> [String] { values(after: "\"\(name)\":\"") }
 
     /// Returns the text between each `prefix` and the next quote, comma or closing brace. Decoding the JSON would take
     /// more CPU time than the servers need to write it.
-    func values(after prefix: String) -> [String] {
+    package func values(after prefix: String) -> [String] {
         let prefix = [UInt8](prefix.utf8)
         var values: [String] = []
         var end = 0

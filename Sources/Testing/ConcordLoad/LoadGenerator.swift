@@ -18,7 +18,7 @@ package struct LoadPlan: Sendable {
         case lock(leases: [String], isShared: Bool)
 
         /// - Parameter name: a value of `--work`.
-        init(named name: String) {
+        package init(named name: String) {
             switch name {
             case "put": self = .put
             case "get": self = .get
@@ -38,7 +38,8 @@ package struct LoadPlan: Sendable {
     package var seed: UInt64
     /// The index of this thread's first client, when the clients are split across threads.
     package var firstClient = 0
-    var credentials = LoadCredentials()
+    package var tls: TLSContext?
+    package var token: String?
 
     package init(
         work: Work, clients: Int, seconds: Double, valueBytes: Int = 64, keys: Int = 1, endpoints: [HostAndPort],
@@ -59,6 +60,8 @@ package struct LoadOutcome: Sendable {
     package var latencyNanoseconds = Histogram()
     package var errors: UInt64 = 0
     package var nanoseconds: UInt64 = 0
+
+    package init() {}
 
     package mutating func add(_ other: LoadOutcome) {
         latencyNanoseconds.add(other.latencyNanoseconds)
@@ -122,7 +125,7 @@ package final class LoadGenerator {
         requests = LoadRequests(plan)
         for index in 0..<plan.clients {
             let client = try Client(
-                plan.endpoints[(plan.firstClient + index) % plan.endpoints.count], tls: plan.credentials.tls)
+                plan.endpoints[(plan.firstClient + index) % plan.endpoints.count], tls: plan.tls)
             try loop.watch(client.socket.number, token: UInt64(index), interest: .readable)
             clients.append(client)
         }
@@ -175,7 +178,7 @@ package final class LoadGenerator {
         let client = clients[index]
         guard client.isWriting != isWriting else { return }
         client.isWriting = isWriting
-        let interest: Interest = isWriting ? [.readable, .writable] : .readable
+        let interest = Interest(reads: true, writes: isWriting)
         try loop.change(client.socket.number, token: UInt64(index), interest: interest)
     }
 

@@ -2,11 +2,11 @@ import ConcordLinux
 import Synchronization
 
 /// Runs blocking work on a thread of its own.
-final class BackgroundJob<Value: Sendable>: Sendable {
+package final class BackgroundJob<Value: Sendable>: Sendable {
     private let result = Mutex<Result<Value, any Error>?>(nil)
     private let finished: Wakeup
 
-    init(_ body: @escaping @Sendable () throws -> Value) throws {
+    package init(_ body: @escaping @Sendable () throws -> Value) throws {
         finished = try Wakeup()
         try Thread.start(name: "job") { [self] in
             let outcome = Result { try body() }
@@ -15,10 +15,10 @@ final class BackgroundJob<Value: Sendable>: Sendable {
         }.detach()
     }
 
-    var isFinished: Bool { result.withLock { $0 != nil } }
+    package var isFinished: Bool { result.withLock { $0 != nil } }
 
     /// Waits for the work to finish.
-    func value() throws -> Value {
+    package func value() throws -> Value {
         while true {
             if let outcome = result.withLock({ $0 }) { return try outcome.get() }
             _ = finished.wait()
@@ -26,11 +26,11 @@ final class BackgroundJob<Value: Sendable>: Sendable {
     }
 }
 
-enum Polling {
+package enum Polling {
     /// Blocks until `holds`, which is tried every 10 ms. An error counts as not yet.
     /// - Returns: the time of success, in monotonic nanoseconds.
     @discardableResult
-    static func wait(for what: String, seconds: UInt64, _ holds: () throws -> Bool) throws -> UInt64 {
+    package static func wait(for what: String, seconds: UInt64, _ holds: () throws -> Bool) throws -> UInt64 {
         let deadline = SystemClock.monotonicMilliseconds() + seconds * 1000
         let pause = try Wakeup()
         var reason = ""
@@ -42,6 +42,6 @@ enum Polling {
             }
             _ = pause.wait(milliseconds: 10)
         } while SystemClock.monotonicMilliseconds() < deadline
-        throw TestCluster.Failure(description: "timed out waiting for \(what)\(reason)")
+        throw BenchFailure(description: "timed out waiting for \(what)\(reason)")
     }
 }

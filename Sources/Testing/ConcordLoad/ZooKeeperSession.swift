@@ -1,30 +1,30 @@
 import ConcordBytes
-import ConcordLinux
+package import ConcordLinux
 
 /// A blocking ZooKeeper client for pipelined reads. Like a real one, it resumes its session after losing the
 /// connection, and sets its watches again.
-final class ZooKeeperSession {
-    enum Operation: Int32 {
+package final class ZooKeeperSession {
+    package enum Operation: Int32 {
         case exists = 3
         case getChildren = 8
         case setWatches = 101
         case closeSession = -11
     }
 
-    struct Reply {
-        var error: Int32
+    package struct Reply {
+        package var error: Int32
         /// The first field of the body, which is the length of a list of children.
-        var count: Int
+        package var count: Int
     }
 
-    static let timeoutMilliseconds: Int32 = 600_000
+    package static let timeoutMilliseconds: Int32 = 600_000
     private static let noNode: Int32 = -101
     /// The requests that the server queues for a connection.
     private static let depth = 1000
     /// These paths make a `setWatches` of nearly 1 MiB, which is what ZooKeeper accepts.
     private static let pathsPerPacket = 50_000
 
-    private(set) var connectionsCount = 0
+    package private(set) var connectionsCount = 0
     private let endpoint: HostAndPort
     private let scratch = ScratchBuffer()
     /// Only its socket and its buffer are used.
@@ -37,20 +37,20 @@ final class ZooKeeperSession {
     private var fired: [String] = []
     private var pending: [[UInt8]] = []
 
-    init(_ endpoint: HostAndPort) throws {
+    package init(_ endpoint: HostAndPort) throws {
         self.endpoint = endpoint
         _ = try replies()
     }
 
     /// Lets each session watch its paths with `exists`, all sessions at the same time.
-    static func watch(_ paths: [[String]], in sessions: [ZooKeeperSession]) throws {
+    package static func watch(_ paths: [[String]], in sessions: [ZooKeeperSession]) throws {
         for first in stride(from: 0, to: paths.map(\.count).max() ?? 0, by: depth) {
             let batches = zip(sessions, paths).filter { first < $1.count }.map { ($0, $1[first...].prefix(depth)) }
             for (session, batch) in batches { session.send(batch.map { read(.exists, $0, watches: true) }) }
             for (session, batch) in batches {
                 for (path, reply) in zip(batch, try session.replies()) {
                     guard reply.error == 0 || reply.error == noNode else {
-                        throw TestCluster.Failure(description: "a watch on \(path) got the error \(reply.error)")
+                        throw BenchFailure(description: "a watch on \(path) got the error \(reply.error)")
                     }
                     session.watched[path] = reply.error == 0
                 }
@@ -58,23 +58,23 @@ final class ZooKeeperSession {
         }
     }
 
-    func children(of path: String) throws -> Reply {
+    package func children(of path: String) throws -> Reply {
         send([Self.read(.getChildren, path, watches: false)])
         return try replies()[0]
     }
 
     /// Returns the paths of the notifications since the last call. Those of earlier writes precede the reply to a read.
-    func takeNotifications() throws -> [String] {
+    package func takeNotifications() throws -> [String] {
         send([Self.read(.exists, "/", watches: false)])
         _ = try replies()
         defer { fired = [] }
         return fired
     }
 
-    func disconnect() { connection = nil }
+    package func disconnect() { connection = nil }
 
     /// Asks the server to end the session, and does not wait for it.
-    func close() { send([Self.request(.closeSession) { _ in }]) }
+    package func close() { send([Self.request(.closeSession) { _ in }]) }
 
     // MARK: Exchanges
 
@@ -112,7 +112,7 @@ final class ZooKeeperSession {
         }
         try write([greeting])
         let response = try receive()
-        guard response.int(at: 4) > 0 else { throw TestCluster.Failure(description: "the session has expired") }
+        guard response.int(at: 4) > 0 else { throw BenchFailure(description: "the session has expired") }
         credentials = Array(response[8...])
         connectionsCount += 1
         let all = Array(watched)
@@ -157,7 +157,7 @@ final class ZooKeeperSession {
         while let connection {
             if connection.input.count >= 4 {
                 let length = Int(connection.input.storage.int(at: connection.input.head))
-                guard length >= 16 else { throw TestCluster.Failure(description: "a ZooKeeper packet is too short") }
+                guard length >= 16 else { throw BenchFailure(description: "a ZooKeeper packet is too short") }
                 if connection.input.count >= 4 + length {
                     connection.input.consume(4)
                     return connection.input.take(length)
@@ -166,7 +166,7 @@ final class ZooKeeperSession {
             let deadline = PatientClient.deadline
             if try !connection.stream.receive(into: &connection.input, scratch: scratch, deadline: deadline) { break }
         }
-        throw TestCluster.Failure(description: "the member has closed a ZooKeeper connection")
+        throw BenchFailure(description: "the member has closed a ZooKeeper connection")
     }
 
     // MARK: Packets

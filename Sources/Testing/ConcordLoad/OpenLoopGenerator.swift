@@ -4,17 +4,17 @@ import Foundation
 
 /// Sends requests on a fixed schedule, whether or not earlier ones have been answered. A request for a busy connection
 /// is pipelined, so a slow server cannot lower the load.
-final class OpenLoopGenerator {
-    struct Outcome {
+package final class OpenLoopGenerator {
+    package struct Outcome {
         /// The requests that the kernel has taken.
-        var sent = 0
+        package var sent = 0
         /// The time from when each successful request was due.
-        var latencyNanoseconds = Histogram()
-        var refused = 0
-        var failed = 0
+        package var latencyNanoseconds = Histogram()
+        package var refused = 0
+        package var failed = 0
         /// Only `measure` sets these: the time from when each request was due until it was issued, and the duration.
-        var lateNanoseconds = Histogram()
-        var seconds = 0.0
+        package var lateNanoseconds = Histogram()
+        package var seconds = 0.0
     }
 
     private final class Client {
@@ -40,7 +40,7 @@ final class OpenLoopGenerator {
     private let requests: [[UInt8]]
     private var outcome = Outcome()
 
-    init(_ plan: LoadPlan) throws {
+    package init(_ plan: LoadPlan) throws {
         loop = try EventLoop()
         requests = LoadRequests(plan).all
         clients = try HTTPConnections(plan.clients, to: plan.endpoints).all.map(Client.init)
@@ -50,7 +50,7 @@ final class OpenLoopGenerator {
     }
 
     /// Responses that arrive after `seconds` do not count.
-    func run(rate: Double, seconds: Double) throws -> Outcome {
+    package func run(rate: Double, seconds: Double) throws -> Outcome {
         let start = SystemClock.monotonicNanoseconds()
         var (now, next, ready) = (start, 0, [ReadyDescriptor]())
         while Double(now - start) < seconds * 1e9 {
@@ -68,7 +68,7 @@ final class OpenLoopGenerator {
 
     /// Unlike `run`, skips no request and waits for every response, so that the slowest are not omitted.
     /// - Parameter isOver: ends the schedule early.
-    func measure(rate: Int, seconds: Double, until isOver: () -> Bool = { false }) throws -> Outcome {
+    package func measure(rate: Int, seconds: Double, until isOver: () -> Bool = { false }) throws -> Outcome {
         outcome = Outcome()
         var schedule = OpenLoopSchedule(rate: rate, seconds: seconds, start: SystemClock.monotonicNanoseconds())
         var (now, blocked, ready) = (schedule.start, Set<Int>(), [ReadyDescriptor]())
@@ -87,7 +87,7 @@ final class OpenLoopGenerator {
             now = SystemClock.monotonicNanoseconds()
             for event in ready { try receive(clients[Int(event.token)], now: now) }
             guard schedule.next != nil || now < schedule.end + OpenLoopGenerator.drainNanoseconds else {
-                throw TestCluster.Failure(description: "\(rate) requests a second left a backlog of over a minute")
+                throw BenchFailure(description: "\(rate) requests a second left a backlog of over a minute")
             }
         }
         outcome.seconds = Double(max(now, schedule.end) - schedule.start) / 1e9
@@ -135,7 +135,7 @@ final class OpenLoopGenerator {
     private func receive(_ client: Client, now: UInt64) throws {
         switch client.connection.stream.socket.receive(into: &client.connection.input, scratch: scratch) {
         case .moved, .blocked: break
-        case .ended, .failed: throw TestCluster.Failure(description: "a member closed a connection")
+        case .ended, .failed: throw BenchFailure(description: "a member closed a connection")
         }
         while !client.due.isEmpty, case .response(let status) = client.scanner.next(&client.connection.input) {
             let due = client.due.removeFirst()

@@ -22,7 +22,7 @@ package struct LoadRequests {
             all = stride(from: 0, to: plan.keys, by: LoadRequests.transactionSteps).map { first in
                 let keys = (first..<first + LoadRequests.transactionSteps).map { $0 % plan.keys }
                 let steps = keys.map { LoadRequests.putStep(LoadKeys.path($0), value: value) }
-                return LoadRequests.transaction(steps, token: plan.credentials.token)
+                return LoadRequests.transaction(steps, token: plan.token)
             }
         case .scatteredPut:
             perOperation = 1
@@ -43,20 +43,20 @@ package struct LoadRequests {
     }
 
     /// Returns the step of a transaction that writes one node. `value` must need no escaping.
-    static func putStep(_ path: String, value: String, lease: String? = nil) -> String {
+    package static func putStep(_ path: String, value: String, lease: String? = nil) -> String {
         let owner = lease.map { #","lease":"\#($0)""# } ?? ""
         return #"{"op":"put","path":"\#(path)","value":"\#(value)"\#(owner)}"#
     }
 
-    static func transaction(_ steps: [String], token: String? = nil) -> [UInt8] {
+    package static func transaction(_ steps: [String], token: String? = nil) -> [UInt8] {
         HTTPConnection.request("POST", "/v1/txn", body: #"{"then":[\#(steps.joined(separator: ","))]}"#, token: token)
     }
 
     private static func request(_ plan: LoadPlan, _ path: String, _ value: String) -> [UInt8] {
         switch plan.work {
-        case .put, .scatteredPut: HTTPConnection.request("PUT", path, body: value, token: plan.credentials.token)
-        case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local", token: plan.credentials.token)
-        case .get, .lock, .transaction: HTTPConnection.request("GET", path, token: plan.credentials.token)
+        case .put, .scatteredPut: HTTPConnection.request("PUT", path, body: value, token: plan.token)
+        case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local", token: plan.token)
+        case .get, .lock, .transaction: HTTPConnection.request("GET", path, token: plan.token)
         }
     }
 
@@ -72,7 +72,7 @@ package struct LoadRequests {
         return perOperation == 1 ? Int(random.below(UInt64(all.count))) : client * perOperation
     }
 
-    func isLast(_ request: Int) -> Bool { request % perOperation == perOperation - 1 }
+    package func isLast(_ request: Int) -> Bool { request % perOperation == perOperation - 1 }
 }
 
 /// The paths of the nodes and locks that workloads use.

@@ -1,14 +1,14 @@
 import ConcordBytes
-import ConcordLinux
+package import ConcordLinux
 
 /// Drives one writer and many watchers of the same nodes from one thread. Checks that every watch receives every change
 /// exactly once and in order.
-final class WatchLoad {
-    struct Outcome {
+package final class WatchLoad {
+    package struct Outcome {
         /// The time from sending a write to its delivery, recorded once per watcher.
-        var latencyNanoseconds = Histogram()
-        var changes = 0
-        var nanoseconds: UInt64 = 0
+        package var latencyNanoseconds = Histogram()
+        package var changes = 0
+        package var nanoseconds: UInt64 = 0
     }
 
     private final class Watcher {
@@ -33,10 +33,10 @@ final class WatchLoad {
     private static let drainNanoseconds: UInt64 = 20_000_000_000
     /// The requests in flight while connections and watches are set up. A burst of thousands would raise the members'
     /// peak memory, which would then be mistaken for the cost of a watch.
-    static let setUpInFlightMax = 60
+    package static let setUpInFlightMax = 60
     /// The server's limits.
-    static let watchesPerStreamMax = 100
-    static let streamsPerMemberMax = 8000
+    package static let watchesPerStreamMax = 100
+    package static let streamsPerMemberMax = 8000
 
     private let loop: EventLoop
     private let scratch = ScratchBuffer()
@@ -51,7 +51,8 @@ final class WatchLoad {
     private var latency = Histogram()
 
     /// Starts a watch on each of `paths` on each connection. A change writes all of them, in one transaction.
-    init(_ connections: HTTPConnections, paths: [String], valueBytes: Int, writer endpoint: HostAndPort) throws {
+    package init(_ connections: HTTPConnections, paths: [String], valueBytes: Int, writer endpoint: HostAndPort) throws
+    {
         loop = try EventLoop()
         watchers = connections.all.map { Watcher($0, watches: paths.count) }
         writer = try HTTPConnection(endpoint)
@@ -68,7 +69,7 @@ final class WatchLoad {
     }
 
     /// Returns the request for a stream that watches `paths`. With several, each watch has its index as its id.
-    static func request(_ paths: [String]) -> [UInt8] {
+    package static func request(_ paths: [String]) -> [UInt8] {
         if paths.count == 1 { return HTTPConnection.request("GET", "/v1/watch?path=\(paths[0])&timeout=30s") }
         let watches = paths.enumerated().map { #"{"id":"\#($0)","path":"\#($1)"}"# }.joined(separator: ",")
         return HTTPConnection.request("POST", "/v1/watch?timeout=30s", body: #"{"watches":[\#(watches)]}"#)
@@ -76,7 +77,7 @@ final class WatchLoad {
 
     /// Writes for `seconds`, then waits until every watcher has received every change.
     /// - Parameter depth: the maximum number of changes that have not yet reached every watcher.
-    func run(seconds: Double, depth: Int) throws -> Outcome {
+    package func run(seconds: Double, depth: Int) throws -> Outcome {
         let first = changes.count
         let start = SystemClock.monotonicNanoseconds()
         let end = start + UInt64(seconds * 1e9)
@@ -93,7 +94,7 @@ final class WatchLoad {
     }
 
     /// Writes once and waits until every watcher has received the change.
-    func runOnce() throws {
+    package func runOnce() throws {
         try makeChange(SystemClock.monotonicNanoseconds())
         let deadline = SystemClock.monotonicNanoseconds() + WatchLoad.drainNanoseconds
         try wait(until: deadline, for: "a change to be delivered") { completed == changes.count && !isWriting }
@@ -109,7 +110,7 @@ final class WatchLoad {
         var ready: [ReadyDescriptor] = []
         while try !isOver() {
             guard SystemClock.monotonicNanoseconds() < deadline else {
-                throw TestCluster.Failure(description: "timed out waiting for \(what)")
+                throw BenchFailure(description: "timed out waiting for \(what)")
             }
             try loop.wait(until: SystemClock.monotonicMilliseconds() + 10, into: &ready)
             for descriptor in ready {
@@ -123,13 +124,13 @@ final class WatchLoad {
         switch writer.stream.socket.receive(into: &writer.input, scratch: scratch) {
         case .moved: break
         case .blocked: return
-        case .ended, .failed: throw TestCluster.Failure(description: "the connection of the writer was closed")
+        case .ended, .failed: throw BenchFailure(description: "the connection of the writer was closed")
         }
         switch scanner.next(&writer.input) {
         case .needMore: break
         case .response(let status) where (200...299).contains(status): isWriting = false
-        case .response(let status): throw TestCluster.Failure(description: "a change was answered with \(status)")
-        case .malformed: throw TestCluster.Failure(description: "a write received a malformed response")
+        case .response(let status): throw BenchFailure(description: "a change was answered with \(status)")
+        case .malformed: throw BenchFailure(description: "a write received a malformed response")
         }
     }
 
@@ -137,7 +138,7 @@ final class WatchLoad {
         switch watcher.connection.stream.socket.receive(into: &watcher.connection.input, scratch: scratch) {
         case .moved: break
         case .blocked: return
-        case .ended, .failed: throw TestCluster.Failure(description: "the connection of a watcher was closed")
+        case .ended, .failed: throw BenchFailure(description: "the connection of a watcher was closed")
         }
         let now = SystemClock.monotonicNanoseconds()
         while let line = WatchScanner.next(&watcher.connection.input) {
@@ -145,22 +146,22 @@ final class WatchLoad {
             case .begun: break
             case .events(let revision): try take(revision, watcher, watch: 0, now)
             case .sharedEvents(let watch, let revision): try take(revision, watcher, watch: Int(clamping: watch), now)
-            case .ended(let text): throw TestCluster.Failure(description: "a watch has ended: \(text)")
+            case .ended(let text): throw BenchFailure(description: "a watch has ended: \(text)")
             }
         }
     }
 
     private func take(_ revision: UInt64, _ watcher: Watcher, watch: Int, _ now: UInt64) throws {
         guard watch < watcher.seen.count else {
-            throw TestCluster.Failure(description: "a watcher received events for an unknown watch, at \(revision)")
+            throw BenchFailure(description: "a watcher received events for an unknown watch, at \(revision)")
         }
         let index = watcher.seen[watch]
         guard index < changes.count else {
-            throw TestCluster.Failure(description: "a watcher received more changes than were written, at \(revision)")
+            throw BenchFailure(description: "a watcher received more changes than were written, at \(revision)")
         }
         if changes[index].revision == 0 { changes[index].revision = revision }
         guard changes[index].revision == revision else {
-            throw TestCluster.Failure(
+            throw BenchFailure(
                 description: "a watcher received revision \(revision), and another \(changes[index].revision) instead")
         }
         watcher.seen[watch] += 1

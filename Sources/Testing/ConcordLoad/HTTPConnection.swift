@@ -1,39 +1,41 @@
-import ConcordBytes
-import ConcordHTTP
-import ConcordLinux
+package import ConcordBytes
+package import ConcordHTTP
+package import ConcordLinux
 
 /// A blocking HTTP connection to one member. Sending and receiving are separate steps, so that one thread can have
 /// requests in flight on many connections.
-final class HTTPConnection {
-    let stream: BlockingStream
-    var input = ByteQueue()
+package final class HTTPConnection {
+    package let stream: BlockingStream
+    package var input = ByteQueue()
     private var parser = HTTPResponseParser()
 
-    init(_ endpoint: HostAndPort) throws(SystemError) {
+    package init(_ endpoint: HostAndPort) throws(SystemError) {
         stream = try BlockingStream.connect(to: endpoint, timeoutMilliseconds: 5000)
     }
 
     /// - Parameter target: a path and its query, percent-encoded.
-    static func request(_ method: String, _ target: String, body: String? = nil, token: String? = nil) -> [UInt8] {
+    package static func request(_ method: String, _ target: String, body: String? = nil, token: String? = nil)
+        -> [UInt8]
+    {
         let bearer = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
         let length = body.map { "Content-Length: \($0.utf8.count)\r\n" } ?? ""
         return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: localhost\r\n\(bearer)\(length)\r\n\(body ?? "")".utf8)
     }
 
     /// Describes an unexpected response, or the lack of one.
-    static func failure(of request: [UInt8], _ response: HTTPResponse?) -> TestCluster.Failure {
+    package static func failure(of request: [UInt8], _ response: HTTPResponse?) -> BenchFailure {
         let line = String(decoding: request.prefix { $0 != UInt8(ascii: "\r") }, as: UTF8.self)
         let answer = response.map { "\($0.status) \(String(decoding: $0.body, as: UTF8.self))" }
-        return TestCluster.Failure(description: "\(line): \(answer ?? "the connection was closed")")
+        return BenchFailure(description: "\(line): \(answer ?? "the connection was closed")")
     }
 
-    func send(_ request: [UInt8]) throws(SystemError) {
+    package func send(_ request: [UInt8]) throws(SystemError) {
         try stream.sendAll(request, deadline: SystemClock.monotonicMilliseconds() + 5000)
     }
 
     /// Waits for the next response.
     /// - Returns: `nil` if the connection closes or the response is malformed.
-    func response(_ scratch: borrowing ScratchBuffer, deadline: UInt64) throws(SystemError) -> HTTPResponse? {
+    package func response(_ scratch: borrowing ScratchBuffer, deadline: UInt64) throws(SystemError) -> HTTPResponse? {
         while true {
             switch parser.parse(&input) {
             case .response(let response): return response
@@ -51,17 +53,17 @@ final class HTTPConnection {
 }
 
 /// A set of connections that sends all requests first and then reads the responses in order.
-final class HTTPConnections {
-    let all: [HTTPConnection]
+package final class HTTPConnections {
+    package let all: [HTTPConnection]
     private let scratch = ScratchBuffer()
 
     /// - Parameter endpoints: the connections are distributed round-robin across these.
-    init(_ count: Int, to endpoints: [HostAndPort]) throws {
+    package init(_ count: Int, to endpoints: [HostAndPort]) throws {
         all = try (0..<count).map { try HTTPConnection(endpoints[$0 % endpoints.count]) }
     }
 
     /// Sends `request` on every connection, with at most `inFlightMax` requests outstanding.
-    func askAll(_ request: [UInt8], inFlightMax: Int) throws {
+    package func askAll(_ request: [UInt8], inFlightMax: Int) throws {
         for first in stride(from: 0, to: all.count, by: inFlightMax) {
             _ = try ask(Array(repeating: request, count: min(inFlightMax, all.count - first)), from: first)
         }
@@ -69,7 +71,7 @@ final class HTTPConnections {
 
     /// Starts a watch stream on every connection, and waits until all have begun.
     /// - Parameter request: returns the request for the connection with the given index.
-    func beginWatches(_ request: (Int) -> [UInt8]) throws {
+    package func beginWatches(_ request: (Int) -> [UInt8]) throws {
         for first in stride(from: 0, to: all.count, by: WatchLoad.setUpInFlightMax) {
             let part = first..<min(all.count, first + WatchLoad.setUpInFlightMax)
             for index in part { try all[index].send(request(index)) }
@@ -81,8 +83,8 @@ final class HTTPConnections {
                 {
                     line = WatchScanner.next(&connection.input)
                 }
-                if case .ended(let text) = line { throw TestCluster.Failure(description: "a watch has ended: \(text)") }
-                guard line == .begun else { throw TestCluster.Failure(description: "a watch did not begin") }
+                if case .ended(let text) = line { throw BenchFailure(description: "a watch has ended: \(text)") }
+                guard line == .begun else { throw BenchFailure(description: "a watch did not begin") }
             }
         }
     }
@@ -90,7 +92,7 @@ final class HTTPConnections {
     /// Sends each request on its own connection, beginning with connection `first`.
     /// - Returns: the response bodies.
     /// - Throws: if any request does not succeed within `seconds`.
-    func ask(_ requests: [[UInt8]], from first: Int = 0, seconds: UInt64 = 30) throws -> [[UInt8]] {
+    package func ask(_ requests: [[UInt8]], from first: Int = 0, seconds: UInt64 = 30) throws -> [[UInt8]] {
         let all = all[first...]
         precondition(requests.count <= all.count, "more requests than connections")
         for (connection, request) in zip(all, requests) { try connection.send(request) }

@@ -29,7 +29,7 @@ let folders = [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
         "ConcordZooKeeper", "ConcordHTTP2", "CConcordHTTP2",
     ],
-    "Server": ["ConcordServer", "ConcordProbe", "ConcordLinux", "CConcordLinux", "concordd"],
+    "Server": ["ConcordServer", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux", "concordd"],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
     "Testing": ["ConcordSimulator", "ConcordLoad", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
@@ -144,9 +144,16 @@ let package = Package(
                 "ConcordModel", "ConcordBytes", "ConcordConsole",
             ]),
         module(
+            "ConcordDrivers",
+            [
+                "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
+                "ConcordRaft", "ConcordModel", "ConcordBytes",
+            ]),
+        module(
             "ConcordServer",
             [
-                "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup", "ConcordReplica",
+                "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup",
+                "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
             ]),
@@ -164,7 +171,8 @@ let package = Package(
                 "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
                 "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
             ]),
-        module("ConcordCommandLine"),
+        // It does not use this dependency, but would otherwise be built first and delay the longest chain of modules.
+        module("ConcordCommandLine", ["ConcordBytes"]),
         module(
             "ConcordTool",
             [
@@ -190,7 +198,7 @@ let package = Package(
             "ConcordTrials",
             ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"]),
 
-        program("concordd", ["ConcordServer", "ConcordCommandLine"]),
+        program("concordd", ["ConcordServer", "ConcordDrivers", "ConcordCommandLine"]),
         program("concord", ["ConcordTool", "ConcordCommandLine"]),
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
@@ -239,7 +247,8 @@ let package = Package(
         tests(
             "ConcordServerTests",
             [
-                "ConcordServer", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux", "ConcordBytes",
+                "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux",
+                "ConcordBytes",
                 "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP", "ConcordGateway",
                 "ConcordAPI",
             ]),
@@ -252,7 +261,8 @@ let package = Package(
         tests(
             "ConcordGoldenTests",
             [
-                "ConcordServer", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
+                "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
+                "ConcordModel",
                 "ConcordBytes",
             ]),
         optimizedTests("ConcordCheckerTests", ["ConcordChecker"]),

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordDrivers
 import ConcordModel
 import ConcordRaft
 import ConcordReplica

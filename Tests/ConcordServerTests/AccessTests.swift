@@ -1,3 +1,4 @@
+import ConcordDrivers
 import ConcordGateway
 import ConcordLinux
 import ConcordModel

@@ -1,4 +1,5 @@
 import ConcordDNS
+import ConcordDrivers
 import ConcordEndpoints
 import ConcordModel
 import ConcordReplica

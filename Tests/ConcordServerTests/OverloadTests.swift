@@ -1,3 +1,4 @@
+import ConcordDrivers
 import ConcordEndpoints
 import ConcordGateway
 import ConcordLinux

@@ -1,3 +1,4 @@
+import ConcordDrivers
 import ConcordServer
 import Testing
 

@@ -1,3 +1,4 @@
+import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
 import ConcordServer

@@ -1,3 +1,4 @@
+import ConcordDrivers
 import ConcordLinux
 import ConcordServer
 import Synchronization

@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordCommandLine
+import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
 import ConcordReplica

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordDrivers
 import ConcordRaft
 import ConcordReplica
 import ConcordServer

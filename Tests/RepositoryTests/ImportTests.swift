@@ -28,8 +28,14 @@ import Testing
             "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
             "ConcordModel", "ConcordBytes", "ConcordConsole",
         ],
+        // Client protocols reach the drivers only as a `FrontEnd`.
+        "ConcordDrivers": [
+            "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
+            "ConcordRaft", "ConcordModel", "ConcordBytes",
+        ],
         "ConcordServer": [
-            "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
+            "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica",
+            "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
             "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
         ],
@@ -39,7 +45,7 @@ import Testing
             "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
         ],
-        "ConcordCommandLine": [],
+        "ConcordCommandLine": ["ConcordBytes"],
         "ConcordTool": [
             "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
             "ConcordLinux", "ConcordBytes", "ConcordZooKeeper", "ConcordProbe",
@@ -57,7 +63,7 @@ import Testing
         "ConcordHarness": ["ConcordChecker", "ConcordCommandLine"],
         // The trials test the client library against real members.
         "ConcordTrials": ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"],
-        "concordd": ["ConcordServer", "ConcordCommandLine"],
+        "concordd": ["ConcordServer", "ConcordDrivers", "ConcordCommandLine"],
         "concord": ["ConcordTool", "ConcordCommandLine"],
         "concord-bench": ["ConcordBench", "ConcordCommandLine"],
         "concord-jepsen": ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"],
@@ -73,6 +79,7 @@ import Testing
         "ConcordAPI": ["FoundationEssentials"],
         "ConcordLinux": ["Glibc", "Synchronization"],
         "ConcordProbe": ["Synchronization"],
+        "ConcordDrivers": ["Synchronization"],
         "ConcordServer": ["Synchronization"],
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
         "ConcordTestKit": ["Foundation", "Synchronization"],

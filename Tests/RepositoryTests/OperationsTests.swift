@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test func `every exit code is explained`() {
-        let source = Repository.text(of: "Sources/Server/ConcordServer/ServerExit.swift")
+        let source = Repository.text(of: "Sources/Server/ConcordDrivers/ServerExit.swift")
         let codes = source.matches(of: /case (\w+) = ([0-9]+)/).map { String($0.output.2) }
         #expect(codes.count >= 8)
         let rows = OperationsTests.rows(of: Repository.text(of: OperationsTests.page))
@@ -68,7 +68,7 @@ import Testing
         let unit = Repository.text(of: "docker/concord.service")
         let line = unit.firstMatch(of: /(?m)^RestartPreventExitStatus=(.*)$/)
         let codes = line.map { $0.output.1.split(separator: " ").map(String.init) } ?? []
-        let source = Repository.text(of: "Sources/Server/ConcordServer/ServerExit.swift")
+        let source = Repository.text(of: "Sources/Server/ConcordDrivers/ServerExit.swift")
         let known = source.matches(of: /case (\w+) = ([0-9]+)/).map { String($0.output.2) }
         #expect(source.firstMatch(of: /case removed = ([0-9]+)/).map { codes.contains(String($0.output.1)) } == true)
         #expect(codes.allSatisfy(known.contains))
@@ -85,7 +85,7 @@ import Testing
             #expect(found.count >= 5, "\(path)")
             pieces += found
         }
-        for file in Repository.product where file.target == "ConcordServer" {
+        for file in Repository.product where ["ConcordServer", "ConcordDrivers"].contains(file.target) {
             let text = file.lines.joined(separator: "\n")
             pieces += CaseDescriptions.advice(in: text)
         }

@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordRaft

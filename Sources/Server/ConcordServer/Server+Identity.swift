@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
@@ -121,5 +122,19 @@ struct Addresses {
         let own = SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port))
         let told = HostAndPort(peer).flatMap(SocketAddress.literal)
         isPeerListenElsewhere = own != nil && told != nil && own != told && own?.isWildcard == false
+    }
+}
+
+extension Server {
+    static func loadTLS(
+        _ configuration: ServerConfiguration, name: String, waking wakeup: Wakeup, log: Logger
+    ) throws(StartFailure) -> ServerTLS {
+        do throws(SystemError) {
+            return try ServerTLS(configuration.tls, name: name, waking: wakeup, log: log)
+        } catch {
+            throw StartFailure(
+                exit: .configuration, reason: "\(error)",
+                advice: "correct the TLS files, or issue new ones with 'concord tls member'")
+        }
     }
 }

@@ -1,4 +1,5 @@
 internal import ConcordAPI
+package import ConcordDrivers
 internal import ConcordEndpoints
 internal import ConcordGateway
 internal import ConcordLinux

@@ -1,5 +1,6 @@
 package import ConcordAPI
 internal import ConcordDNS
+package import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordModel
 package import ConcordRaft

@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordDrivers
 import ConcordServer
 
 let environment = ServerFlags.environment

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordDrivers
 import ConcordEndpoints
 import ConcordGateway
 import ConcordLinux

@@ -1,5 +1,6 @@
 internal import ConcordAPI
 internal import ConcordCommandLine
+internal import ConcordDrivers
 internal import ConcordLinux
 
 /// A member's own settings for access control. The tokens and roles are replicated state.

@@ -1,4 +1,5 @@
 internal import ConcordBytes
+package import ConcordDrivers
 internal import ConcordLinux
 
 /// `concordd dev`: runs a local cluster with one process per member.

@@ -1,5 +1,6 @@
 internal import ConcordBackup
 internal import ConcordCommandLine
+internal import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordState

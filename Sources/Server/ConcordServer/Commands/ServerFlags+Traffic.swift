@@ -1,6 +1,7 @@
 internal import ConcordCommandLine
 internal import ConcordEndpoints
 internal import ConcordDNS
+internal import ConcordDrivers
 internal import ConcordLinux
 
 // The flags for DNS, the slow-request log, I/O threads and the limit of connections per address.

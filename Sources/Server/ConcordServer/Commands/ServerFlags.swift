@@ -1,4 +1,5 @@
 package import ConcordCommandLine
+package import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica

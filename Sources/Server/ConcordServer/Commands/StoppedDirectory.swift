@@ -1,4 +1,5 @@
 internal import ConcordBackup
+internal import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordState

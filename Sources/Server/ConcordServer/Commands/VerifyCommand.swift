@@ -1,6 +1,7 @@
 internal import ConcordAPI
 internal import ConcordBackup
 internal import ConcordCommandLine
+internal import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordStorage

@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordLinux
 
 /// The UDP socket of the DNS responder.

@@ -1,5 +1,6 @@
 internal import ConcordBytes
 internal import ConcordDNS
+internal import ConcordDrivers
 internal import ConcordEndpoints
 internal import ConcordGateway
 internal import ConcordLinux

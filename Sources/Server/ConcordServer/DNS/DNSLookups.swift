@@ -1,4 +1,5 @@
 package import ConcordDNS
+internal import ConcordDrivers
 
 /// The DNS queries that wait for a service's instances.
 ///

@@ -1,3 +1,5 @@
+internal import ConcordDrivers
+
 /// The state machine for a graceful shutdown (SIGTERM).
 ///
 /// A leader transfers leadership, or steps down if that fails, and keeps serving until another member leads. The member

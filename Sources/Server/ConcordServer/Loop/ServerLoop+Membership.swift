@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage

@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordModel

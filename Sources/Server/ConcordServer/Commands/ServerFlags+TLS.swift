@@ -1,4 +1,5 @@
 internal import ConcordCommandLine
+internal import ConcordDrivers
 internal import ConcordLinux
 
 extension ServerFlags {

@@ -1,24 +1,26 @@
-internal import ConcordLinux
+package import ConcordLinux
 internal import Synchronization
 
 /// A member's TLS contexts. A dedicated thread reloads them, because reading files can block.
-final class ServerTLS: Sendable {
-    struct Port: Sendable {
-        let name: String
-        let source: TLSContextSource
-        let isRequired: Bool
+package final class ServerTLS: Sendable {
+    package struct Port: Sendable {
+        package let name: String
+        package let source: TLSContextSource
+        package let isRequired: Bool
     }
 
-    let clients: Port?
-    let peers: Port?
+    package let clients: Port?
+    package let peers: Port?
     /// The contexts for the `https` URLs of `--join`.
-    let joinTargets: [HostAndPort: TLSContextSource]
+    package let joinTargets: [HostAndPort: TLSContextSource]
     private let reloadRequests: Wakeup
     private let hasReloaded = Atomic<Bool>(false)
     private let log: Logger
 
     /// - Parameter wakeup: signalled after each reload.
-    init(_ configuration: TLSConfiguration, name: String, waking wakeup: Wakeup, log: Logger) throws(SystemError) {
+    package init(_ configuration: TLSConfiguration, name: String, waking wakeup: Wakeup, log: Logger)
+        throws(SystemError)
+    {
         clients = try configuration.clients.map { port throws(SystemError) in
             Port(name: "client", source: try TLSContextSource(.server, files: port.files), isRequired: port.isRequired)
         }
@@ -45,12 +47,12 @@ final class ServerTLS: Sendable {
     private var ports: [Port] { [clients, peers].compactMap(\.self) }
 
     /// When the certificates of each port expire, in Unix seconds.
-    var expiries: [(port: String, seconds: Int64)] { ports.map { ($0.name, $0.source.current.expiry) } }
+    package var expiries: [(port: String, seconds: Int64)] { ports.map { ($0.name, $0.source.current.expiry) } }
 
-    func requestReload() { reloadRequests.signal() }
+    package func requestReload() { reloadRequests.signal() }
 
     /// Returns whether the files have been read again since the last call.
-    func takeReload() -> Bool {
+    package func takeReload() -> Bool {
         hasReloaded.load(ordering: .relaxed) && hasReloaded.exchange(false, ordering: .acquiring)
     }
 
@@ -90,20 +92,6 @@ final class ServerTLS: Sendable {
                     ("port", .text(port)), ("hours_left", .number(UInt64(seconds / 3600))),
                     ("advice", "renew the certificate or its authority: once it has expired, nobody can connect"),
                 ])
-        }
-    }
-}
-
-extension Server {
-    static func loadTLS(
-        _ configuration: ServerConfiguration, name: String, waking wakeup: Wakeup, log: Logger
-    ) throws(StartFailure) -> ServerTLS {
-        do throws(SystemError) {
-            return try ServerTLS(configuration.tls, name: name, waking: wakeup, log: log)
-        } catch {
-            throw StartFailure(
-                exit: .configuration, reason: "\(error)",
-                advice: "correct the TLS files, or issue new ones with 'concord tls member'")
         }
     }
 }

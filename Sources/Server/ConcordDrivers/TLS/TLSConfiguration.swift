@@ -1,19 +1,26 @@
-internal import ConcordLinux
+package import ConcordLinux
 
 /// The TLS settings of a member's two ports.
 package struct TLSConfiguration: Sendable {
-    struct Port: Sendable {
-        var files: TLSFiles
+    package struct Port: Sendable {
+        package var files: TLSFiles
         /// Whether plaintext is refused. It is allowed while a running cluster changes to TLS.
-        var isRequired: Bool
+        package var isRequired: Bool
+
+        package init(files: TLSFiles, isRequired: Bool) {
+            self.files = files
+            self.isRequired = isRequired
+        }
     }
 
-    var clients: Port?
-    var peers: Port?
+    package var clients: Port?
+    package var peers: Port?
     /// The authorities for the `https` URLs of `--join`. If `nil`, those of the system are used.
-    var joinAuthorities: String?
+    package var joinAuthorities: String?
     /// The addresses in `--join` whose scheme is `https`.
-    var joinTargets: Set<HostAndPort> = []
+    package var joinTargets: Set<HostAndPort> = []
+
+    package init(joinAuthorities: String? = nil) { self.joinAuthorities = joinAuthorities }
 
     package var isRequiredForClients: Bool { clients?.isRequired ?? false }
 

@@ -14,8 +14,8 @@ package final class PeerNetwork {
 
     /// Events for the replica. The event loop drains them every turn.
     package var events: [Event] = []
-    var credentials: PeerCredentials
-    var handshakes = HandshakeQueue()
+    package var credentials: PeerCredentials
+    package var handshakes = HandshakeQueue()
 
     private let poller: Poller
     private let log: Logger
@@ -59,7 +59,7 @@ package final class PeerNetwork {
         links = kept
     }
 
-    func send(_ message: PeerMessage, to member: MemberID, now: UInt64) {
+    package func send(_ message: PeerMessage, to member: MemberID, now: UInt64) {
         for link in links {
             guard let outbound = link.outbound, outbound.identity?.id == member else { continue }
             if let end = outbound.queue(message) { finish(link, end, now: now) }
@@ -69,7 +69,7 @@ package final class PeerNetwork {
     }
 
     /// Flushes the messages queued in this turn, once per peer.
-    func flush(now: UInt64) {
+    package func flush(now: UInt64) {
         for link in links {
             guard let outbound = link.outbound, outbound.identity != nil, let end = outbound.flush() else { continue }
             finish(link, end, now: now)
@@ -284,7 +284,7 @@ package final class PeerNetwork {
     }
 
     /// Reads from the members without waiting for their turn among the ready sockets.
-    func receiveFromMembers(scratch: borrowing ScratchBuffer, now: UInt64) {
+    package func receiveFromMembers(scratch: borrowing ScratchBuffer, now: UInt64) {
         for peer in inbound.elements where peer.isProven {
             let event = ReadyDescriptor(
                 token: peer.token.rawValue, isReadable: true, isWritable: false, isClosed: false)

@@ -1,7 +1,7 @@
-internal import ConcordLinux
+package import ConcordLinux
 
 /// Sockets through which clients reach one front end. The event loop calls these in the order of their declaration.
-protocol Port: AnyObject {
+package protocol Port: AnyObject {
     /// The most descriptors that the port may hold.
     var descriptorsMax: Int { get }
     /// 0 if the port has work that needs no further event.
@@ -25,13 +25,13 @@ protocol Port: AnyObject {
 
 /// A port without connections needs only `handle` and `flush`.
 extension Port {
-    var descriptorsMax: Int { 0 }
-    var nextDeadline: UInt64 { .max }
-    var hasRunnable: Bool { false }
+    package var descriptorsMax: Int { 0 }
+    package var nextDeadline: UInt64 { .max }
+    package var hasRunnable: Bool { false }
 
-    func tick() {}
-    func receiveAhead(_ events: [ReadyDescriptor], scratch: borrowing ScratchBuffer) {}
-    func runWaiting(scratch: borrowing ScratchBuffer, untilNanoseconds end: UInt64) {}
-    func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool) {}
-    func stopListening() {}
+    package func tick() {}
+    package func receiveAhead(_ events: [ReadyDescriptor], scratch: borrowing ScratchBuffer) {}
+    package func runWaiting(scratch: borrowing ScratchBuffer, untilNanoseconds end: UInt64) {}
+    package func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool) {}
+    package func stopListening() {}
 }

@@ -1,15 +1,15 @@
-internal import ConcordLinux
-internal import ConcordReplica
-internal import ConcordStorage
+package import ConcordLinux
+package import ConcordReplica
+package import ConcordStorage
 
 /// Writes, reads, receives and restores snapshots without blocking the event loop or log writes.
 ///
 /// As with the log, a failed write terminates the process.
-final class SnapshotThread: Sendable {
+package final class SnapshotThread: Sendable {
     private let jobs: Mailbox<SnapshotJob>
     private let results: Mailbox<SnapshotResult>
 
-    init(
+    package init(
         _ store: SnapshotStore<FileDisk>, on disk: FileDisk, waking wakeup: Wakeup, log: Logger
     ) throws(SystemError) {
         let jobs = Mailbox<SnapshotJob>(waking: try Wakeup())
@@ -29,11 +29,11 @@ final class SnapshotThread: Sendable {
         }
     }
 
-    func add(_ job: SnapshotJob) {
+    package func add(_ job: SnapshotJob) {
         jobs.post(job)
     }
 
-    func takeResults() -> [SnapshotResult] {
+    package func takeResults() -> [SnapshotResult] {
         results.takeAll()
     }
 }

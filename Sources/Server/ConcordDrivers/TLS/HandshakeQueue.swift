@@ -26,7 +26,7 @@ package struct HandshakeQueue {
     }
 
     /// Repeats `step` until it returns false or a port's time for handshakes in this turn is up.
-    static func withinBudget(_ step: () -> Bool) {
+    package static func withinBudget(_ step: () -> Bool) {
         let end = SystemClock.monotonicNanoseconds() + ServerLimits.handshakeNanosecondsPerTurn
         while step(), SystemClock.monotonicNanoseconds() < end {}
     }

@@ -1,18 +1,18 @@
-internal import ConcordLinux
+package import ConcordLinux
 
 /// Detects copy-on-write file systems. They need free space even to overwrite a preallocated log segment, so a full
 /// disk terminates the member. On btrfs, copy-on-write can be disabled while the directory is still empty.
-enum DirectoryCopyOnWrite {
+package enum DirectoryCopyOnWrite {
     /// Tries to disable copy-on-write if the directory is empty.
     /// - Returns: the file system if copy-on-write remains enabled. Detection errors are ignored, so that they do not
     ///   prevent startup.
-    static func avoid(in directory: borrowing Directory) -> CopyOnWriteFileSystem? {
+    package static func avoid(in directory: borrowing Directory) -> CopyOnWriteFileSystem? {
         guard let fileSystem = (try? directory.copyingFileSystem()) ?? nil else { return nil }
         let isAvoided = fileSystem == .btrfs && isEmpty(directory) && (try? directory.disableCopyOnWrite()) != nil
         return isAvoided ? nil : fileSystem
     }
 
-    static func warn(of fileSystem: CopyOnWriteFileSystem, in directory: borrowing Directory, log: Logger) {
+    package static func warn(of fileSystem: CopyOnWriteFileSystem, in directory: borrowing Directory, log: Logger) {
         log.warning(
             "copy_on_write_disk",
             [

@@ -11,7 +11,7 @@ package final class StreamPort: Port {
         /// There is no limit by default, because all clients behind a proxy share one address.
         package var connectionsPerAddress: Int?
         /// Whether a connection beyond the limit takes the place of the one that would time out first instead.
-        var evictsIdle = false
+        package var evictsIdle = false
 
         package init(connectionsMax: Int, connectionsPerAddress: Int? = nil, evictsIdle: Bool = false) {
             self.connectionsMax = connectionsMax
@@ -25,12 +25,12 @@ package final class StreamPort: Port {
     package var limits: Limits
     /// Whether the clients have all rights.
     package var isAdmin: Bool
-    let gateway: Gateway
-    let log: Logger
-    var tls: ServerTLS.Port?
-    var threads: IOThreads?
-    var handshakes = HandshakeQueue()
-    var throttle = LogThrottle(intervalMilliseconds: 10_000)
+    package let gateway: Gateway
+    package let log: Logger
+    package var tls: ServerTLS.Port?
+    package var threads: IOThreads?
+    package var handshakes = HandshakeQueue()
+    package var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private(set) var links = SlotMap<StreamLink>()
     private let frontEnd: any FrontEnd
     private let listener: Listener
@@ -55,19 +55,19 @@ package final class StreamPort: Port {
     }
 
     package var count: Int { links.count }
-    var hasRunnable: Bool { queues.runnableCount > 0 }
+    package var hasRunnable: Bool { queues.runnableCount > 0 }
 
-    var descriptorsMax: Int {
+    package var descriptorsMax: Int {
         isAdmin ? 0 : limits.connectionsMax + (limits.evictsIdle ? 0 : ServerLimits.reserveConnectionsMax)
     }
 
-    var nextDeadline: UInt64 {
+    package var nextDeadline: UInt64 {
         if hasRunnable || !handshakes.isEmpty || queues.dirtyCount > 0 { return 0 }
         return min(wheel.nextDeadline ?? .max, listener.resumesAt ?? .max)
     }
 
     /// The admin socket stays open to the end, because an operator may need it most during a shutdown.
-    func stopListening() { if !isAdmin { listener.close() } }
+    package func stopListening() { if !isAdmin { listener.close() } }
 
     // MARK: Accepting
 
@@ -106,7 +106,7 @@ package final class StreamPort: Port {
 
     // MARK: Input
 
-    func receiveAhead(_ events: [ReadyDescriptor], scratch: borrowing ScratchBuffer) {
+    package func receiveAhead(_ events: [ReadyDescriptor], scratch: borrowing ScratchBuffer) {
         guard let threads else { return }
         let readers = events.compactMap { event -> StreamLink? in
             let token = Token(rawValue: event.token)

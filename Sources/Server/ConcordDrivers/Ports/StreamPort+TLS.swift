@@ -1,5 +1,5 @@
 internal import ConcordGateway
-internal import ConcordLinux
+package import ConcordLinux
 internal import ConcordModel
 
 extension StreamPort {
@@ -11,7 +11,7 @@ extension StreamPort {
     }
 
     /// Each port has its own budget, so that a flood on one cannot block another.
-    func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool) {
+    package func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool) {
         if !handshakes.isEmpty { HandshakeQueue.withinBudget { continueNextHandshake(scratch: scratch) } }
         guard isReloaded else { return }
         for link in links.elements where isDistrusted(link) { drop(link) }

@@ -1,15 +1,15 @@
 internal import ConcordLinux
-internal import ConcordStorage
+package import ConcordStorage
 
 /// A read-only `Disk` backed by a real directory. Mutations fail without reaching the file system.
-struct ReadOnlyDisk: Disk, Sendable {
+package struct ReadOnlyDisk: Disk, Sendable {
     private var files: OpenFileTable
 
-    init(path: String) throws(DiskError) {
+    package init(path: String) throws(DiskError) {
         files = try OpenFileTable(path: path)
     }
 
-    mutating func open(_ name: String, creating: Bool) throws(DiskError) -> DiskFile {
+    package mutating func open(_ name: String, creating: Bool) throws(DiskError) -> DiskFile {
         if creating { throw refused("make \(name)") }
         return files.add(
             try files.withDirectory { directory throws(SystemError) in
@@ -20,29 +20,29 @@ struct ReadOnlyDisk: Disk, Sendable {
             })
     }
 
-    mutating func close(_ file: DiskFile) { files.close(file) }
+    package mutating func close(_ file: DiskFile) { files.close(file) }
 
-    mutating func size(of file: DiskFile) throws(DiskError) -> Int { try files.size(of: file) }
+    package mutating func size(of file: DiskFile) throws(DiskError) -> Int { try files.size(of: file) }
 
-    mutating func read(_ file: DiskFile, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
+    package mutating func read(_ file: DiskFile, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         try files.read(file, at: offset, count: count)
     }
 
-    mutating func list() throws(DiskError) -> [String] { try files.list() }
+    package mutating func list() throws(DiskError) -> [String] { try files.list() }
 
     // Nothing was written, so nothing has to be made durable.
-    mutating func synchronize(_ file: DiskFile) throws(DiskError) {}
-    mutating func synchronizeDirectory() throws(DiskError) {}
+    package mutating func synchronize(_ file: DiskFile) throws(DiskError) {}
+    mutating package func synchronizeDirectory() throws(DiskError) {}
 
-    mutating func write(_ bytes: [UInt8], to file: DiskFile, at offset: Int) throws(DiskError) {
+    package mutating func write(_ bytes: [UInt8], to file: DiskFile, at offset: Int) throws(DiskError) {
         throw refused("write \(files[file].file.name)")
     }
 
-    mutating func rename(_ name: String, to newName: String) throws(DiskError) {
+    mutating package func rename(_ name: String, to newName: String) throws(DiskError) {
         throw refused("rename \(name)")
     }
 
-    mutating func remove(_ name: String) throws(DiskError) {
+    package mutating func remove(_ name: String) throws(DiskError) {
         throw refused("remove \(name)")
     }
 

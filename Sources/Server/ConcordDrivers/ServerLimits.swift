@@ -50,7 +50,7 @@ package enum ServerLimits {
     /// How long a client may go without reading any of a pending response.
     package static let sendMilliseconds: UInt64 = 10_000
     /// The time that each port may spend on sending per turn. One change can wake thousands of watchers.
-    static let sendNanosecondsPerTurn: UInt64 = 6_000_000
+    package static let sendNanosecondsPerTurn: UInt64 = 6_000_000
     /// How long the input of a closed connection is still read, so that the client gets its last response.
     static let lingerMilliseconds: UInt64 = 1000
 
@@ -58,16 +58,16 @@ package enum ServerLimits {
     package static let dnsQueriesMax = 512
     /// The DNS connections over TCP, and how long each may go without a complete query.
     package static let dnsConnectionsMax = 128
-    static let dnsIdleMilliseconds: UInt64 = 10_000
-    static let dnsDatagramsPerTurn = 128
+    package static let dnsIdleMilliseconds: UInt64 = 10_000
+    package static let dnsDatagramsPerTurn = 128
     /// The timeout of a DNS read. It outlasts an election, and leaves a resolver time to try another member.
-    static let dnsReadMilliseconds: UInt64 = 1000
+    package static let dnsReadMilliseconds: UInt64 = 1000
     /// Paces the reads of a large service, so that a stream of queries for it cannot occupy the event loop.
     package static let dnsInstancesPerMillisecond = 40
     /// The number of uncommitted entries whose commit latency is being measured.
-    static let timedCommitsMax = 256
+    package static let timedCommitsMax = 256
     /// How many changes of checks are logged in a second. An outage can change thousands, which are then only counted.
-    static let checkChangeLinesPerSecond = 100
+    package static let checkChangeLinesPerSecond = 100
 
     /// The time limit for a graceful shutdown.
     package static let stopMilliseconds: UInt64 = 4500

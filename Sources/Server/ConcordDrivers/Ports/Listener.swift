@@ -3,13 +3,13 @@ package import ConcordLinux
 /// A listening socket that survives running out of file descriptors.
 package final class Listener {
     private var socket: ListeningSocket?
-    let token: Token
+    package let token: Token
     package let port: UInt16
     /// When accepting resumes after a pause, or `nil` if it is not paused.
-    private(set) var resumesAt: UInt64?
+    package private(set) var resumesAt: UInt64?
     package let number: Int32
     private let path: LocalSocketPath?
-    let poller: Poller
+    package let poller: Poller
     private var throttle = LogThrottle(intervalMilliseconds: 10_000)
     /// A reserve descriptor. When descriptors run out, it is released briefly to accept and close a pending connection,
     /// so that the client does not hang.
@@ -44,30 +44,30 @@ package final class Listener {
     }
 
     /// Whether this is a Unix socket.
-    var isLocal: Bool { path != nil }
+    package var isLocal: Bool { path != nil }
 
     /// Closes the socket, so that new connections are refused.
-    func close() {
+    package func close() {
         path?.remove()
         socket = nil
         resumesAt = nil
     }
 
     /// Stops accepting until `resume` is called. New connections wait in the kernel's backlog.
-    func pause() {
+    package func pause() {
         guard resumesAt == nil else { return }
         poller.loop.unwatch(number)
         resumesAt = .max
     }
 
-    func resume(now: UInt64) {
+    package func resume(now: UInt64) {
         guard resumesAt == .max else { return }
         resumesAt = now
         tick(now: now)
     }
 
     /// Accepts pending connections and passes each to `take`.
-    func acceptAll(now: UInt64, log: Logger, _ take: (consuming StreamSocket) -> Void) {
+    package func acceptAll(now: UInt64, log: Logger, _ take: (consuming StreamSocket) -> Void) {
         guard let error = acceptAll(now: now, take), throttle.admit("", now: now) != nil else { return }
         log.warning(
             "accept_failed",
@@ -107,7 +107,7 @@ package final class Listener {
     }
 
     /// Resumes accepting once the pause is over.
-    func tick(now: UInt64) {
+    package func tick(now: UInt64) {
         guard let resumesAt, resumesAt <= now else { return }
         if spare == nil { spare = try? Wakeup() }
         do throws(SystemError) {

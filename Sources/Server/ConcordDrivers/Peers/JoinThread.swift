@@ -1,9 +1,9 @@
-internal import ConcordAPI
+package import ConcordAPI
 internal import ConcordBytes
 internal import ConcordHTTP
-internal import ConcordLinux
+package import ConcordLinux
 internal import ConcordModel
-internal import ConcordRaft
+package import ConcordRaft
 internal import ConcordReplica
 
 /// Asks a running cluster to add this member, and retries until it succeeds. The requests block, so they run on their
@@ -14,12 +14,12 @@ internal import ConcordReplica
 ///
 /// An interrupted join is repeated at the next start. This is safe because the cluster never adds a current or pending
 /// member id twice, and the request carries an `Idempotency-Key` derived from the id.
-final class JoinThread: Sendable {
+package final class JoinThread: Sendable {
     private enum Stop {
         case stop
     }
 
-    struct Request: Sendable {
+    package struct Request: Sendable {
         var targets: [HostAndPort]
         /// The contexts for the targets that speak TLS.
         var tls: [HostAndPort: TLSContextSource]
@@ -31,9 +31,22 @@ final class JoinThread: Sendable {
         var ownCluster: ClusterID?
         /// The cluster given by `--cluster-id`, if any.
         var expectedCluster: ClusterID?
+
+        package init(
+            targets: [HostAndPort], tls: [HostAndPort: TLSContextSource], token: String?, addition: NewMemberDocument,
+            boot: UInt64, ownCluster: ClusterID?, expectedCluster: ClusterID?
+        ) {
+            self.targets = targets
+            self.tls = tls
+            self.token = token
+            self.addition = addition
+            self.boot = boot
+            self.ownCluster = ownCluster
+            self.expectedCluster = expectedCluster
+        }
     }
 
-    enum Event: Sendable {
+    package enum Event: Sendable {
         /// The id of the cluster to join is now known.
         case found(ClusterID)
         case rejected(Rejection)
@@ -42,7 +55,7 @@ final class JoinThread: Sendable {
     }
 
     /// The reason the join has failed permanently.
-    enum Rejection: Equatable, Sendable {
+    package enum Rejection: Equatable, Sendable {
         /// The cluster is at this feature level, which this build does not support.
         case buildTooOld(UInt16)
         /// This member was removed, or the change that would have added it was cancelled. Its id cannot be reused.
@@ -58,7 +71,7 @@ final class JoinThread: Sendable {
     private let events: Mailbox<Event>
 
     /// - Parameter wakeup: signalled when an event is available.
-    init(_ request: Request, waking wakeup: Wakeup, log: Logger) throws(SystemError) {
+    package init(_ request: Request, waking wakeup: Wakeup, log: Logger) throws(SystemError) {
         let stops = Mailbox<Stop>(waking: try Wakeup())
         let events = Mailbox<Event>(waking: wakeup)
         let pauseMilliseconds = JoinThread.pauseMilliseconds
@@ -81,10 +94,10 @@ final class JoinThread: Sendable {
         self.events = events
     }
 
-    func takeEvents() -> [Event] { events.takeAll() }
+    package func takeEvents() -> [Event] { events.takeAll() }
 
     /// Stops sending join requests. Called once this member is a voter.
-    func stop() {
+    package func stop() {
         stops.post(.stop)
     }
 

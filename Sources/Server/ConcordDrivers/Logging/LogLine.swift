@@ -7,7 +7,7 @@ package enum LogLevel: UInt8, Comparable, Sendable {
     case warning
     case error
 
-    var name: StaticString {
+    package var name: StaticString {
         switch self {
         case .debug: "debug"
         case .info: "info"

@@ -1,11 +1,11 @@
-internal import ConcordLinux
+package import ConcordLinux
 internal import Synchronization
 
 /// Threads that read, decrypt, encrypt and send for client connections beside the event loop (decision 42).
 ///
 /// The loop hands them a batch of distinct connections, works on it too, and goes on only when the batch is done. No
 /// connection is therefore used by two threads at once, and nothing else is shared.
-final class IOThreads {
+package final class IOThreads {
     enum Work {
         case receive
         case send
@@ -50,7 +50,7 @@ final class IOThreads {
     private let done: Wakeup
 
     /// - Returns: `nil` if `count` is 0.
-    init?(count: Int) throws(SystemError) {
+    package init?(count: Int) throws(SystemError) {
         guard count > 0 else { return nil }
         done = try Wakeup()
         for _ in 0..<count {

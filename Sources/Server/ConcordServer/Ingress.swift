@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordEndpoints
 internal import ConcordGateway
 internal import ConcordLinux

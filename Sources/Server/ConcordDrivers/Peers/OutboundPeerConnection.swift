@@ -144,14 +144,14 @@ final class OutboundPeerConnection {
 
 /// The identity and secret that this member uses in peer handshakes.
 package struct PeerCredentials {
-    var identity: PeerIdentity
+    package var identity: PeerIdentity
     /// Empty if there is no secret, which is allowed only when both listeners are on loopback.
-    var secret: [UInt8]
+    package var secret: [UInt8]
     /// The secret that is being replaced, if any.
-    var previousSecret: [UInt8]?
+    package var previousSecret: [UInt8]?
     /// The only cluster this member may join if it has none yet; `nil` allows any.
-    var expectedCluster: ClusterID?
-    var tls: ServerTLS.Port?
+    package var expectedCluster: ClusterID?
+    package var tls: ServerTLS.Port?
 
     package init(identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]?, expectedCluster: ClusterID?) {
         self.identity = identity

@@ -1,14 +1,14 @@
-internal import ConcordLinux
-internal import ConcordRaft
-internal import ConcordStorage
+package import ConcordLinux
+package import ConcordRaft
+package import ConcordStorage
 
 /// The thread that owns the data directory. It drains its queue in batches, so the writes of several event loop turns
 /// share one fdatasync (group commit). A helper thread preallocates log segments.
 ///
 /// The first failed write or fsync terminates the process. Durability is unknown after such a failure, and a retry
 /// could falsely succeed because the kernel has already cleared the error (Rebello et al., USENIX ATC 2020).
-final class StorageThread: Sendable {
-    enum Completion: Sendable {
+package final class StorageThread: Sendable {
+    package enum Completion: Sendable {
         case logDurable(WriteSequence, nanoseconds: UInt64)
         case logRead(from: LogIndex, [Entry])
         case logUnreadable(from: LogIndex, StorageError)
@@ -28,7 +28,7 @@ final class StorageThread: Sendable {
     private let jobs: Mailbox<Job>
     private let completions: Mailbox<Completion>
 
-    init(
+    package init(
         _ directory: DataDirectory<FileDisk>, lock: DirectoryLock, helperDisk: FileDisk, waking wakeup: Wakeup,
         log: Logger
     ) throws(SystemError) {
@@ -66,24 +66,24 @@ final class StorageThread: Sendable {
         }
     }
 
-    func write(_ writes: [LogWrite]) {
+    package func write(_ writes: [LogWrite]) {
         jobs.post(.log(writes))
     }
 
-    func write(_ record: MemberRecord) {
+    package func write(_ record: MemberRecord) {
         jobs.post(.memberRecord(record))
     }
 
-    func read(from index: LogIndex) {
+    package func read(from index: LogIndex) {
         jobs.post(.read(from: index))
     }
 
     /// Allows the log to be discarded up to this index.
-    func release(upTo index: LogIndex) {
+    package func release(upTo index: LogIndex) {
         jobs.post(.release(index))
     }
 
-    func takeCompletions() -> [Completion] {
+    package func takeCompletions() -> [Completion] {
         completions.takeAll()
     }
 
@@ -182,12 +182,12 @@ final class StorageThread: Sendable {
 }
 
 /// Holds the data directory's lock for the lifetime of this object. Two processes writing one log would corrupt it.
-final class DirectoryLock: Sendable {
-    static let name = "lock"
+package final class DirectoryLock: Sendable {
+    package static let name = "lock"
 
-    let file: File
+    package let file: File
 
-    init(file: consuming File) {
+    package init(file: consuming File) {
         self.file = file
     }
 }

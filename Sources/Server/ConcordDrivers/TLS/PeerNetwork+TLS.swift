@@ -1,9 +1,9 @@
-internal import ConcordLinux
-internal import ConcordReplica
+package import ConcordLinux
+package import ConcordReplica
 
 extension PeerNetwork {
     /// - Returns: false if no connection was waiting.
-    func continueNextHandshake(scratch: borrowing ScratchBuffer, now: UInt64) -> Bool {
+    package func continueNextHandshake(scratch: borrowing ScratchBuffer, now: UInt64) -> Bool {
         guard let key = handshakes.next() else { return false }
         if let connection = inbound[key] { receive(on: connection, scratch: scratch, now: now) }
         return true
@@ -11,7 +11,7 @@ extension PeerNetwork {
 
     /// Closes the connections whose authority has been removed. Those whose certificate has merely expired stay open,
     /// so that a missed renewal does not stop a running cluster.
-    func closeDistrusted(now: UInt64) {
+    package func closeDistrusted(now: UInt64) {
         guard let context = credentials.tls?.source.current else { return }
         func isDistrusted(_ session: TLSSession?) -> Bool {
             session?.peer.map { !context.hasAuthority(of: $0) } ?? false
@@ -25,7 +25,7 @@ extension PeerNetwork {
 
 extension ServerTLS.Port {
     /// Returns why a peer handshake must not go on, if TLS has failed or the certificate does not match the hello.
-    func failure(of session: TLSSession?, claiming identity: PeerIdentity?) -> HandshakeFailure? {
+    package func failure(of session: TLSSession?, claiming identity: PeerIdentity?) -> HandshakeFailure? {
         guard let session, session.stage != .plaintext else { return nil }
         if let failure = session.failure { return failure == .notTLS ? .notTLS : .tls("\(failure)") }
         guard let identity else { return nil }

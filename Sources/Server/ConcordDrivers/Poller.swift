@@ -19,13 +19,13 @@ package struct Token: Hashable {
         case port(Int)
     }
 
-    let rawValue: UInt64
+    package let rawValue: UInt64
 
     package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
-    init(_ kind: Kind, key: UInt64 = 0) {
+    package init(_ kind: Kind, key: UInt64 = 0) {
         let number =
             switch kind {
             case .peerListener: 1
@@ -47,7 +47,7 @@ package struct Token: Hashable {
         }
     }
 
-    var key: UInt64 { rawValue & (1 << 56 - 1) }
+    package var key: UInt64 { rawValue & (1 << 56 - 1) }
 }
 
 /// A table with generational keys. Keys are never reused, so a stale event cannot reach a slot's next occupant.

@@ -42,7 +42,7 @@ import Testing
             why == "unlisted"
             ? "the loopback address or its port is not named in --probe-allow" : ProbeAllowList.memberPortRefusal
         let hasConnection = try target.listener.descriptor.waitReadable(milliseconds: 0)
-        #expect(result == .unanswered(.failing, reason: reason) && !hasConnection)
+        #expect(result == .unanswered(.unreachable, reason: reason) && !hasConnection)
     }
 
     @Test func `a TCP target reads a plain end of file, and keeps no connection`() throws {

@@ -153,7 +153,8 @@ final class ProbeLoop: @unchecked Sendable {
                 return finish(attempt, .void)
             }
         }
-        if attempt.addresses.isEmpty, let firstRefusal { return finish(attempt, .failed(firstRefusal)) }
+        // As `failing`, members that were restarted without their list would empty every service and remove instances.
+        if attempt.addresses.isEmpty, let firstRefusal { return finish(attempt, .unreachable(firstRefusal)) }
         connectToNextAddress(attempt)
     }
 

@@ -83,6 +83,15 @@ import Testing
         #expect(target.results(slow.count + 1).suffix(2) == [.void, accepted])
     }
 
+    @Test func `names that were slow to resolve leave threads for other names`() throws {
+        let target = try MockTarget()
+        let late = (0..<ProbeLimits.lookupThreadsMax).map { target.probe(host: "late\($0).test") }
+        target.submit(late)
+        #expect(target.results(late.count).count == late.count)
+        target.submit(late + [target.probe(host: "both.test", timeout: 400)])
+        #expect(target.results().last == accepted)
+    }
+
     private func serverContext() throws -> TLSContext {
         let identity = try CertificateAuthority(name: "own", days: 1).issue(
             "a", for: .server(hosts: ["a.test"]), days: 1)

@@ -1,6 +1,9 @@
 internal import ConcordLinux
+internal import ConcordModel
 
 /// Resolves names on a bounded number of threads. All probes that wait for one name share its lookup.
+///
+/// Names whose last lookup was slow get only half of the threads, so that a dead name server delays only its own names.
 final class NameLookups {
     struct Answer {
         var name: String
@@ -20,6 +23,10 @@ final class NameLookups {
     private var idle: [Worker] = []
     /// The names that wait for a thread, oldest first. Each has a waiter, so the probes in flight bound it.
     private var queue: [String] = []
+    private var slowQueue: [String] = []
+    private var slowNames: Set<String> = []
+    /// The slow names that occupy a thread.
+    private var slowRunning: Set<String> = []
     private var pending: [String: (waiters: Set<UInt64>, startedAt: UInt64?)] = [:]
 
     init(waking wakeup: Wakeup, lookup: @escaping Prober.Lookup) {
@@ -32,7 +39,9 @@ final class NameLookups {
     }
 
     func add(_ waiter: UInt64, for name: String, now: UInt64) {
-        if pending[name] == nil { queue.append(name) }
+        if pending[name] == nil {
+            if slowNames.contains(name) { slowQueue.append(name) } else { queue.append(name) }
+        }
         pending[name, default: ([], nil)].waiters.insert(waiter)
         dispatch(now: now)
     }
@@ -42,6 +51,7 @@ final class NameLookups {
         guard let entry = pending[name], entry.waiters.isEmpty, entry.startedAt == nil else { return }
         pending[name] = nil
         if let index = queue.firstIndex(of: name) { queue.remove(at: index) }
+        if let index = slowQueue.firstIndex(of: name) { slowQueue.remove(at: index) }
     }
 
     /// When a thread took the name, or `nil` if it still waits for one.
@@ -55,13 +65,26 @@ final class NameLookups {
             var answer = found
             answer.waiters = entry?.waiters ?? []
             answer.startedAt = entry?.startedAt ?? now
+            noteEnd(of: found.name, isSlow: now - answer.startedAt >= ProbeLimits.slowLookupMilliseconds)
             return answer
         }
     }
 
+    private func noteEnd(of name: String, isSlow: Bool) {
+        slowRunning.remove(name)
+        slowNames.remove(name)
+        guard isSlow else { return }
+        // Only names that no check has any more can exceed this.
+        if slowNames.count > HealthLimits.probedChecksMax { slowNames = [] }
+        slowNames.insert(name)
+    }
+
     private func dispatch(now: UInt64) {
-        while let name = queue.first, let worker = idle.popLast() ?? startWorker() {
-            queue.removeFirst()
+        while !queue.isEmpty || !slowQueue.isEmpty && slowRunning.count < ProbeLimits.lookupThreadsMax / 2 {
+            guard let worker = idle.popLast() ?? startWorker() else { return }
+            let isSlow = queue.isEmpty
+            let name = isSlow ? slowQueue.removeFirst() : queue.removeFirst()
+            if isSlow { slowRunning.insert(name) }
             pending[name]?.startedAt = now
             worker.post(name)
         }

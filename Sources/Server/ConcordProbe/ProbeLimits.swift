@@ -29,6 +29,8 @@ package enum ProbeLimits {
 
     /// A lookup blocks its thread, for seconds if a name server is down.
     package static let lookupThreadsMax = 16
+    /// A resolver waits at least a second for a name server that is silent.
+    static let slowLookupMilliseconds: UInt64 = 500
     /// How often the names of members are looked up again while probes run.
     static let memberLookupMilliseconds: UInt64 = 10_000
 }

@@ -11,7 +11,8 @@ struct MockTarget: ~Copyable {
     let prober: Prober
     private let wakeup: Wakeup
 
-    /// The prober resolves `both.test` to both loopback addresses, hangs on `slow*`, and knows no other name.
+    /// The prober resolves `both.test` to both loopback addresses, hangs on `slow*`, takes 600 ms over `late*`, and
+    /// knows no other name.
     init(allowing allowed: String = "127.0.0.1,::1", isOwnPort: Bool = false) throws {
         let listener = try ListeningSocket(SocketAddress(ipBytes: [127, 0, 0, 1], port: 0), name: "a target")
         let port = try listener.localPort()
@@ -21,6 +22,7 @@ struct MockTarget: ~Copyable {
             allowList: ProbeAllowList(parsing: allowed), ownPorts: isOwnPort ? [port] : [], waking: wakeup
         ) { target in
             if target.host.hasPrefix("slow") { _ = never.wait(milliseconds: 5000) }
+            if target.host.hasPrefix("late") { _ = never.wait(milliseconds: 600) }
             let hosts = target.host == "both.test" ? ["::1", "127.0.0.1"] : []
             return hosts.compactMap { SocketAddress.literal(HostAndPort(host: $0, port: 0)) }
         }

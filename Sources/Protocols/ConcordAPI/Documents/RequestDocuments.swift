@@ -5,10 +5,13 @@ package protocol RequestDocument: Codable {
     static var members: [String] { get }
     /// A member that is an array of objects, and the members that these may have.
     static var elementMembers: (array: String, members: [String])? { get }
+    /// What to send as a required member, for the message when it is missing.
+    static var forms: [(member: String, form: String)] { get }
 }
 
 extension RequestDocument {
     package static var elementMembers: (array: String, members: [String])? { nil }
+    package static var forms: [(member: String, form: String)] { [] }
 }
 
 /// The body of `PATCH /v1/kv/{path}`.
@@ -60,6 +63,9 @@ package enum JSONDocument {
             throw Problem(.invalidRequest, "the body must be a JSON object")
         }
         try refuseUnknown(object.names, of: "the body", known: Document.members)
+        for (member, form) in Document.forms where !object.names.contains(member) {
+            throw Problem(.invalidRequest, "the member '\(member)' of the body is missing: send \(form)")
+        }
         if let (array, members) = Document.elementMembers {
             try refuseUnknown(object.names(inElementsOf: array), of: "an element of \(array)", known: members)
         }

@@ -18,6 +18,9 @@ package struct RegistrationRequest: RequestDocument, Equatable, Sendable {
 
     package static var members: [String] { CodingKeys.allCases.map(\.rawValue) }
 
+    package static var forms: [(member: String, form: String)] {
+        [("lease", #"a lease's id, or "none" for a permanent instance"#)]
+    }
     package static var elementMembers: (array: String, members: [String])? {
         ("checks", CheckRequest.CodingKeys.allCases.map(\.rawValue))
     }

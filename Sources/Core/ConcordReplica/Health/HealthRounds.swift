@@ -151,6 +151,8 @@ struct HealthRounds: Sendable {
             }
             return end(confirmation.check, nil, now: now)
         }
+        // Otherwise panic would list an instance that the leader cannot reach and that has told the voter it is sick.
+        if case .answered = report.result { return end(confirmation.check, other, now: now) }
         end(confirmation.check, other.status < confirmation.own.status ? other : confirmation.own, now: now)
     }
 

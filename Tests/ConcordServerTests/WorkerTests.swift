@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordDrivers
 import ConcordGateway
 import ConcordLinux
 import ConcordModel

@@ -2,7 +2,6 @@ import ConcordBytes
 import ConcordDrivers
 import ConcordRaft
 import ConcordReplica
-import ConcordServer
 
 /// Fuzzes the peer port before authentication, with raw bytes or with frames that have valid checksums. A peer without
 /// the secret must never be accepted, and splitting the input must not change the result. Input after a failure is

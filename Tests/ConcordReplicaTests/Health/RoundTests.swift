@@ -38,7 +38,8 @@ import Testing
     @Test func `an answer decides a round, and any other failure takes the better of two results`() {
         let cases = [
             (Harness.sick, Harness.passing, "f"), (Harness.silent, Harness.passing, "p"),
-            (Harness.silent, Harness.sick, "f"), (Harness.refused, Harness.silent, "u"), (Harness.silent, Harness.refused, "u"),
+            (Harness.silent, Harness.sick, "f"), (Harness.refused, Harness.silent, "u"),
+            (Harness.silent, Harness.refused, "u"),
             (Harness.refused, Harness.refused, "f"), (Harness.refused, .void, "p"), (.void, Harness.refused, "p"),
         ]
         let harness = Harness.passingCheck(fall: 1)

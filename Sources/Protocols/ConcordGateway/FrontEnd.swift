@@ -57,3 +57,9 @@ package enum StopPhase: Sendable {
     /// The process exits. What is still in flight can only be recorded.
     case ended
 }
+
+/// Refers to a front end without keeping it alive. A struct must not hold an optional `unowned` protocol value itself:
+/// Swift 6.3 then encodes the struct's own `nil` differently in specialized and in generic code.
+struct FrontEndReference {
+    unowned let frontEnd: any FrontEnd
+}

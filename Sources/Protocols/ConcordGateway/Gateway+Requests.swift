@@ -65,7 +65,7 @@ extension Gateway {
     package func deliver(_ reply: ReplicaReply) {
         guard let entry = tickets.remove(Ticket(id: reply.id)) else { return }
         if let cost = entry.cost { admission.release(cost) }
-        if let frontEnd = entry.frontEnd {
+        if let frontEnd = entry.owner?.frontEnd {
             frontEnd.deliver(reply, for: entry.ticket, queuedMilliseconds: entry.queuedMilliseconds)
         } else if let number = barriers.inFlight.removeValue(forKey: entry.ticket), case .answer = reply.result {
             barriers.confirmed = max(barriers.confirmed, number)
@@ -97,7 +97,7 @@ extension Gateway {
         for ticket in admission.removeOverdue(of: tickets, now: now) { refuse(ticket) }
     }
 
-    private func refuse(_ ticket: Ticket) { tickets.remove(ticket)?.frontEnd?.refuse(ticket) }
+    private func refuse(_ ticket: Ticket) { tickets.remove(ticket)?.owner?.frontEnd.refuse(ticket) }
 
     // MARK: Read barriers
 

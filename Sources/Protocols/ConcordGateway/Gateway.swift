@@ -19,10 +19,6 @@ package final class Gateway {
         }
     }
 
-    private struct Registration {
-        unowned let frontEnd: any FrontEnd
-    }
-
     package let environment: Environment
     package var limits = OverloadLimits()
     package var member: MemberView
@@ -46,7 +42,7 @@ package final class Gateway {
     var channelSlots = SlotAllocator()
     package internal(set) var buffered = BufferedBytes()
     private var rates = TokenRates()
-    private var registrations: [Registration] = []
+    private var registrations: [FrontEndReference] = []
     private var nextScan: UInt64 = 0
     var nextSlowReaderScan: UInt64 = 0
 
@@ -57,7 +53,7 @@ package final class Gateway {
     }
 
     /// Gives a front end its calls in every turn. The caller must keep it alive as long as it uses the gateway.
-    package func add(_ frontEnd: any FrontEnd) { registrations.append(Registration(frontEnd: frontEnd)) }
+    package func add(_ frontEnd: any FrontEnd) { registrations.append(FrontEndReference(frontEnd: frontEnd)) }
 
     // MARK: A turn
 

@@ -35,7 +35,8 @@ struct TurnTimes {
     /// Returns the CPU time since the last call. Waiting for events takes next to none.
     mutating func takeWork(threadNanoseconds now: UInt64) -> UInt64 {
         defer { threadNanoseconds = now }
-        return now - threadNanoseconds
+        // Under libfaketime, even this clock can go back.
+        return now - min(now, threadNanoseconds)
     }
 
     mutating func add(turn nanoseconds: UInt64) {

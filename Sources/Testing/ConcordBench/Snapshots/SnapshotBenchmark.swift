@@ -31,9 +31,9 @@ struct SnapshotBenchmark {
         }
         output.fillSeconds = seconds(since: filled)
         output.filled = try cluster.largestMemory()
-        output.snapshots = try logs.drain(phase: "filling")
+        let early = try logs.endFilling()
         line.clear()
-        note("filled in \(NumberFormat.text(output.fillSeconds)) s, \(output.snapshots.count) snapshots meanwhile")
+        note("filled in \(NumberFormat.text(output.fillSeconds)) s, \(early) snapshots meanwhile")
 
         let replaced = SystemClock.monotonicNanoseconds()
         let writes = try await load.replace {
@@ -43,7 +43,7 @@ struct SnapshotBenchmark {
         }
         output.replaceSeconds = seconds(since: replaced)
         line.clear()
-        output.snapshots += try logs.drain(phase: "replacing")
+        output.snapshots = try logs.snapshots()
         note("\(writes.count) values replaced in \(NumberFormat.text(output.replaceSeconds)) s")
         (output.quiet, output.during) = logs.split(writes)
         output.elections = Int(try await highestTerm() - term)
@@ -150,6 +150,8 @@ private final class SnapshotEvents: Sendable {
     private struct State {
         var logs: [ServerLogReader]
         var written: [SnapshotOutput.Snapshot] = []
+        /// A snapshot belongs to the phase in which it began, because it holds the state of that moment.
+        var filledAt = UInt64.max
         /// The periods in which each member was writing a snapshot, in monotonic nanoseconds, accurate to 1 ms.
         var intervals: [[ClosedRange<UInt64>]]
     }
@@ -173,37 +175,34 @@ private final class SnapshotEvents: Sendable {
                     guard let milliseconds = event.numbers["milliseconds"] else {
                         throw BenchFailure(description: "\(names[index]) did not log how long a snapshot took")
                     }
-                    state.written.append(
-                        SnapshotOutput.Snapshot(
-                            member: names[index], phase: "", bytes: Int(clamping: event.numbers["bytes"] ?? 0),
-                            seconds: Double(milliseconds) / 1000,
-                            longestTurn: Double(event.numbers["longest_turn_us"] ?? 0) / 1000))
                     let end = UInt64(max(0, Int64(event.wallMilliseconds) - wallClockOffsetMilliseconds)) * 1_000_000
                     let length = (milliseconds + 1) * 1_000_000
+                    state.written.append(
+                        SnapshotOutput.Snapshot(
+                            member: names[index], phase: end > length && end - length >= state.filledAt ? "replacing" : "filling", bytes: Int(clamping: event.numbers["bytes"] ?? 0),
+                            seconds: Double(milliseconds) / 1000,
+                            longestTurn: Double(event.numbers["longest_turn_us"] ?? 0) / 1000))
                     state.intervals[index].append((end > length ? end - length : 0)...(end + 1_000_000))
                 }
             }
         }
     }
 
-    /// Returns the snapshots written since the last call.
-    func drain(phase: String) throws -> [SnapshotOutput.Snapshot] {
-        try read()
-        return state.withLock { state in
-            defer { state.written = [] }
-            return state.written.map { made in
-                var made = made
-                made.phase = phase
-                return made
-            }
-        }
+    /// - Returns: the number of snapshots so far.
+    func endFilling() throws -> Int {
+        state.withLock { $0.filledAt = SystemClock.monotonicNanoseconds() }
+        return try snapshots().count
     }
 
-    /// Waits until every member has written `count` snapshots since the last `drain`.
+    func snapshots() throws -> [SnapshotOutput.Snapshot] {
+        try read()
+        return state.withLock { $0.written }
+    }
+
+    /// Waits until every member has written `count` snapshots of the filled state.
     func wait(forEach count: Int, _ report: (Int) -> Void) async throws {
         while true {
-            try read()
-            let made = state.withLock { $0.written.map(\.member) }
+            let made = try snapshots().filter { $0.phase == "replacing" }.map(\.member)
             report(made.count)
             if names.allSatisfy({ name in made.count { $0 == name } >= count }) { return }
             try await Task.sleep(for: .milliseconds(20))

@@ -46,7 +46,8 @@ struct TicketTable {
         precondition(slot < 1 << Ticket.slotBits, "more requests are open than the connection limits allow")
         serial += 1
         let ticket = Ticket(id: RequestID(serial << Ticket.slotBits | UInt64(slot)))
-        entries.insert(Entry(ticket: ticket, owner: frontEnd.map { FrontEndReference(frontEnd: $0) }, cost: cost), at: slot)
+        entries.insert(
+            Entry(ticket: ticket, owner: frontEnd.map { FrontEndReference(frontEnd: $0) }, cost: cost), at: slot)
         return ticket
     }
 

@@ -201,6 +201,8 @@ private final class SingleMember {
 
     @Test func `random bytes on the peer port do not change a member's state`() throws {
         let single = try SingleMember()
+        // A lease waits for the feature level, so the write follows the entries that a new leader makes on its own.
+        #expect(try single.client().request("POST", "/v1/leases", body: #"{"ttl":"1h"}"#).status < 300)
         #expect(try single.client().request("PUT", "/v1/kv/a", body: "1").status == 201)
         let before = try single.client().request("GET", "/v1/status").body
         for seed in 0..<50 as Range<UInt64> {

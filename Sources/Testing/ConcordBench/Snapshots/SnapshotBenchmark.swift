@@ -179,7 +179,9 @@ private final class SnapshotEvents: Sendable {
                     let length = (milliseconds + 1) * 1_000_000
                     state.written.append(
                         SnapshotOutput.Snapshot(
-                            member: names[index], phase: end > length && end - length >= state.filledAt ? "replacing" : "filling", bytes: Int(clamping: event.numbers["bytes"] ?? 0),
+                            member: names[index],
+                            phase: end > length && end - length >= state.filledAt ? "replacing" : "filling",
+                            bytes: Int(clamping: event.numbers["bytes"] ?? 0),
                             seconds: Double(milliseconds) / 1000,
                             longestTurn: Double(event.numbers["longest_turn_us"] ?? 0) / 1000))
                     state.intervals[index].append((end > length ? end - length : 0)...(end + 1_000_000))

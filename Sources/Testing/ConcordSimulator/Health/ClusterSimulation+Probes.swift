@@ -123,7 +123,8 @@ extension ClusterSimulation {
             if other.isGood { coverage.reached(.leaderOverruled) }
             // The leader waits for half a second longer than the timeout.
             let isInTime = now < round.endedAt + round.probe.timeoutMilliseconds * 1000 + 400_000
-            end(position, min(own, other), mustCount: isInTime)
+            let isAnswer = if case .answered = report.result { true } else { false }
+            end(position, isAnswer ? other : min(own, other), mustCount: isInTime)
             health.rounds[position].endedAt = now
         }
     }

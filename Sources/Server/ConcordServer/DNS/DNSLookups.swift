@@ -37,7 +37,10 @@ package struct DNSLookups<Client> {
     }
 
     var nextDeadline: UInt64 {
-        answerable.isEmpty ? lookups.values.lazy.filter(\.reading.isEmpty).map(\.notBefore).min() ?? .max : 0
+        // This runs in every turn, and a key path of a generic type would be built anew each time.
+        var deadline: UInt64 = answerable.isEmpty ? .max : 0
+        for lookup in lookups.values where lookup.reading.isEmpty { deadline = min(deadline, lookup.notBefore) }
+        return deadline
     }
 
     /// Returns the reads that are due.

@@ -94,7 +94,7 @@ package enum ReplicaLimits {
     /// The change budget of one expiry entry, small enough to apply in a turn. A lease is never split across entries.
     static let expiredChangesPerEntry = 500
     /// Rounds of health checks start only at multiples of this time, so that many share a turn and a wake-up.
-    package static let roundGridMilliseconds: UInt64 = 20
+    package static let roundGridMilliseconds: UInt64 = 100
     /// The rounds that one turn starts. It also bounds the prober's burst of connections.
     static let roundsPerTurn = 256
     /// The instances that one turn reads from the state, or one entry changes. With 8 checks, a removal and the end of

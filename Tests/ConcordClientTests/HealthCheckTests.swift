@@ -1,5 +1,7 @@
+import ConcordAPI
 import ConcordClient
 import ConcordTestKit
+import Foundation
 import Synchronization
 import Testing
 
@@ -91,6 +93,24 @@ extension RecipeScenario {
             try await scenario.noteHealth(after: 30)
         }
         #expect(events == ["a warning slow", "a warning slow"])
+    }
+
+    @Test func `a healthy instance stays listed through an outage that outlasts its lease`() async throws {
+        let events = try await RecipeScenario.events { scenario, client in
+            try await scenario.serve(.local("x") {})
+            try await scenario.wait(1)
+            let before = try await client.allInstances(of: "web", tag: nil, zone: nil)
+            scenario.cluster.members[0].kill()
+            try await scenario.wait(100)
+            scenario.cluster.members[0].restart()
+            try await scenario.noteHealth(after: 10)
+            let request = TransportRequest(method: "GET", target: "/v1/services/web?changes")
+            let changes = String(decoding: try await client.send(request).body, as: UTF8.self)
+            scenario.note(changes.contains("removed") || changes.contains("failing"))
+            scenario.note(changes.components(separatedBy: "passing").count <= 2)
+            scenario.note(try await client.registrations(of: "web").first?.lease == before.instances.first?.lease)
+        }
+        #expect(events == ["a passing", "false", "true", "false"])
     }
 
     @Test func `a report that times out is repeated under the same lease, and a long reason is cut`() async throws {

@@ -44,6 +44,13 @@ final class LocalChecks: Sendable {
         }
     }
 
+    /// Returns the check with its latest status, if it has one, as its initial status.
+    func resumed(_ check: ServiceCheck) -> ServiceCheck {
+        var check = check
+        check.initialStatus = state.withLock { $0.results[check.name]?.status } ?? check.initialStatus
+        return check
+    }
+
     private func repeatRounds(of check: ServiceCheck, _ test: @escaping ServiceCheck.Test) async {
         var damper = StatusDamper(fall: check.fall, rise: check.rise)
         var overdue: Attempt?

@@ -17,6 +17,8 @@ final class Registrar: Sendable {
     private struct State {
         /// The lease under which the instance is currently registered.
         var lease: KeptLease?
+        /// A lease that was lost in an outage. The cluster may still list the instance under it.
+        var lapsed: KeptLease?
         var isDraining = false
     }
 
@@ -40,7 +42,10 @@ final class Registrar: Sendable {
     /// Registers the instance, and re-registers it after each lost lease, until the task is cancelled.
     /// - Returns: the error that prevents registration, or `nil` if the task was cancelled.
     func run() async -> ConcordError? {
-        defer { localChecks.stop() }
+        defer {
+            localChecks.stop()
+            endLapsed()
+        }
         var formerLease: KeptLease?
         while true {
             await waitUntilListening()
@@ -62,9 +67,9 @@ final class Registrar: Sendable {
                     // From here on the instance may be registered under this lease, even if no reply arrives.
                     formerLease = lease
                     try await keepRegistered(lease)
-                    await leases.endAndWait(lease)
+                    if !keepsLapsed(lease) { await leases.endAndWait(lease) }
                 } catch {
-                    leases.end(lease)
+                    if !keepsLapsed(lease) { leases.end(lease) }
                     throw error
                 }
             } catch {
@@ -72,6 +77,18 @@ final class Registrar: Sendable {
                 await executor.environment.sleep(.milliseconds(ClientLimits.backoffMillisecondsMax))
             }
         }
+    }
+
+    /// Postpones the revocation of a lost lease until the next one has the instance, so that the list has no gap.
+    private func keepsLapsed(_ lease: KeptLease) -> Bool {
+        guard lease.isLost, !Task.isCancelled, state.withLock({ $0.lapsed == nil }) else { return false }
+        leases.keeper.drop(lease)
+        state.withLock { $0.lapsed = lease }
+        return true
+    }
+
+    private func endLapsed() {
+        if let lease = state.withLock({ $0.lapsed.take() }) { leases.end(lease) }
     }
 
     /// Returns whether the error is transient. A service keeps running through a cluster outage.
@@ -97,6 +114,7 @@ final class Registrar: Sendable {
     private func keepRegistered(_ lease: KeptLease) async throws(ConcordError) {
         defer { state.withLock { $0.lease = nil } }
         var known = try await register(lease)
+        endLapsed()
         let wasDrained = state.withLock { state in
             state.lease = lease
             return state.isDraining
@@ -127,7 +145,8 @@ final class Registrar: Sendable {
 
     /// - Returns: the revision of the registration.
     private func register(_ lease: KeptLease) async throws(ConcordError) -> UInt64 {
-        let body = JSONDocument.encode(instance.request(lease: lease.id, checks: checks))
+        // Under a new lease, a reported check starts afresh.
+        let body = JSONDocument.encode(instance.request(lease: lease.id, checks: checks.map(localChecks.resumed)))
         let call = RequestExecutor.Call(request: .json("PUT", target, body), isWrite: false, lease: lease)
         let reply =
             if checks.isEmpty { try await executor.run(call) } else { try await executor.runNeedingChecks(call) }

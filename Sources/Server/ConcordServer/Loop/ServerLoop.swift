@@ -277,9 +277,10 @@ final class ServerLoop {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
+        // The turn that makes a member ready may have replayed old changes.
+        let leads = wasReady && isReady && status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }
-        let leads = isReady && status.raftStatus.role == .leader
         withReplica { checkChanges.follow($0.state, isLogging: leads, now: now, log: log) }
         // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
         let awaitsJoin = join != nil && status.lastIndex == .zero

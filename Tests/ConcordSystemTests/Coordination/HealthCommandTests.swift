@@ -43,7 +43,8 @@ import Testing
             """
             add() { concord service add db --address 127.0.0.1 --port 5432 --id a "$@"; }
             add --check-tcp 5432 2>&1 | grep -o -m 1 -e --probe-allow | head -n 1
-            for flag in '--check-interval 10ms' '--meta k' '--check-command true' '--check-tcp db'; do
+            for flag in '--check-interval 10ms' '--meta k' '--check-command true' '--check-tcp db' \\
+                '--check-interval 1s' '--check-http health'; do
                 add $flag 2>/dev/null || echo $?
             done
             add; concord service drain db a; concord service list db 2>&1 >/dev/null
@@ -52,7 +53,7 @@ import Testing
             """)
         #expect(
             run.output.split(separator: "\n") == [
-                "--probe-allow", "2", "2", "2", "1", "added a to db", "a of db: draining",
+                "--probe-allow", "2", "2", "2", "1", "2", "2", "added a to db", "a of db: draining",
                 "concord service list: db: 1 draining; --all shows more", "a of db: undrained",
                 "db a 127.0.0.1:5432 yes - none", "a of db: removed", "1",
             ])

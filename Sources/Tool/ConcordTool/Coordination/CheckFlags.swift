@@ -58,6 +58,16 @@ extension Tool {
             + checks(ToolDeclaration.checkGRPC) { .grpc(completed($0)) }
     }
 
+    /// Returns what is wrong with flags that would otherwise be accepted, and do nothing or the wrong thing.
+    func mistakeInChecks(hasCommands: Bool) -> String? {
+        for target in parsed[ToolDeclaration.checkHTTP] ?? [] where target.allSatisfy({ $0.isLetter || $0 == "_" }) {
+            return "--check-http needs /\(target) for a path, or http://\(target)/ for a host"
+        }
+        guard !hasCommands, ToolDeclaration.probeFlags.allSatisfy({ parsed.source(of: $0) == nil }) else { return nil }
+        let given = ToolDeclaration.scheduleFlags.first { parsed.source(of: $0) != .byDefault }
+        return given.map { "--\($0.declaration.name) needs a check, such as --check-tcp" }
+    }
+
     /// Returns the checks of all flags, as this process runs them.
     func localChecks(of instance: ServiceInstance) throws(ConcordError) -> [ServiceCheck] {
         var all = probedChecks(of: instance)

@@ -41,7 +41,9 @@ extension Tool {
             guard !parsed[ToolDeclaration.draining] else { return failUsage("--all already includes --draining") }
             try await listAllInstances()
         case "list": try await listServices()
-        case "add": try await addInstance()
+        case "add":
+            if let mistake = mistakeInChecks(hasCommands: false) { return failUsage(mistake) }
+            try await addInstance()
         case "drain": try await drainInstance()
         case "remove": try await removeInstance()
         case "watch": try await watchService()

@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
 import Foundation
@@ -55,13 +56,17 @@ extension Tool {
     func register(_ words: [String]) async throws(ConcordError) -> Int32 {
         let service = parsed[ToolDeclaration.serviceName]
         let checks = try localChecks(of: try instance())
-        guard !words.isEmpty || !checks.isEmpty else {
-            _ = failUsage("give a command after '--', or a check such as --check-tcp")
+        let nothing =
+            words.isEmpty && checks.isEmpty ? "give a command after '--', or a check such as --check-tcp" : nil
+        if let mistake = nothing ?? mistakeInChecks(hasCommands: parsed[ToolDeclaration.checkCommand] != nil) {
+            _ = failUsage(mistake)
             return Tool.wrapperFailure
         }
         let process = try CommandProcess()
         if words.isEmpty { return try await keepListedAlone(service, process) }
         let work = Task { await keepListed(service, words, process) }
+        let reminder = Task { try await noteIfUnregistered(as: service) }
+        defer { reminder.cancel() }
         process.onSignal { signal in
             // Only the first SIGTERM starts a drain. Once shutdown has begun, signals are forwarded immediately.
             guard signal == SIGTERM, !work.isCancelled, !process.isTerminated else { return false }
@@ -75,6 +80,15 @@ extension Tool {
         if let failure { throw failure }
         if let launchError = launchError(about: ending, words[0]) { _ = fail(launchError) }
         return ending.code
+    }
+
+    /// A wrong port would otherwise leave the command running unlisted, without a word.
+    private func noteIfUnregistered(as service: String) async throws {
+        try await Task.sleep(for: .seconds(30))
+        let own = try instance()
+        let registered = try await client.allInstances(of: service, tag: nil, zone: nil).instances
+        guard !registered.contains(where: { $0.id == own.id }) else { return }
+        note("not registered yet: waiting for \(own.authority) to accept connections")
     }
 
     /// Starts the child and keeps it registered until it exits, re-registering when the local address changes.

@@ -21,7 +21,7 @@ import Testing
         for _ in 0..<interval / 10 { harness.step(10) }
         let turns = Dictionary(grouping: harness.started, by: \.at).mapValues(\.count)
         #expect(harness.started.count == count && harness.leader.lastIndex == index)
-        #expect(turns.count <= count / 20 && turns.values.max() ?? 0 <= 25)
+        #expect(turns.count <= count / 100 && turns.values.max() ?? 0 <= 105)
 
         harness.answer = { _, probe in probe.port % 2 == 0 ? Harness.silent : Harness.passing }
         harness.pass((3 + 1) * (interval + 2 * timeout))

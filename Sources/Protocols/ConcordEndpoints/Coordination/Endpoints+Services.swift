@@ -26,7 +26,9 @@ extension Endpoints {
             guard let probe = check.probe,
                 let refusal = settings.probeAllowList.refusal(ofHost: probe.host, port: probe.port)
             else { continue }
-            throw Problem(.invalidRequest, "in the check '\(check.name)', \(probe.kindName) is refused: \(refusal)")
+            let target = AuthorityText.text(address: probe.host, port: probe.port)
+            let cause = settings.probeAllowList.isEmpty ? "concordd was started without --probe-allow" : refusal
+            throw Problem(.invalidRequest, "the check '\(check.name)' may not probe \(target): \(cause)")
         }
         var operation = ServiceOperation.registerWithHealth(instance, registration)
         if let lease = registration.lease, registration.checks.isEmpty {

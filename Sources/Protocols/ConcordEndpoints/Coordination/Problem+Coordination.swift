@@ -48,7 +48,10 @@ extension Problem {
         let (code, detail): (ErrorCode, String) =
             switch rule {
             case .instanceIsLeased:
-                (.conflict, "the instance has a lease; name that lease, or remove the instance to make it permanent")
+                (
+                    .conflict,
+                    "the instance has a lease; name that lease, or stop its process to make the instance permanent"
+                )
             case .instanceIsPermanent:
                 (.conflict, "the instance is permanent; name the lease none, or remove the instance to give it a lease")
             case .noSuchCheck: (.notFound, "the instance has no check of this name")

@@ -33,7 +33,9 @@ final class MemberProbes {
             members = current
             let addresses = current.flatMap { member in
                 let client = member.info?.clientURL.split(separator: "/").last.map(String.init)
-                return [member.peerAddress, member.info?.peerAddress, client].compactMap { $0.flatMap { HostAndPort($0) } }
+                return [member.peerAddress, member.info?.peerAddress, client].compactMap {
+                    $0.flatMap { HostAndPort($0) }
+                }
             }
             prober.setMembers(Array(Set(addresses)))
         }

@@ -11,6 +11,8 @@ import Testing
         try cluster.waitUntilReady()
         let leader = try cluster.leader()
         let last = (leader + 1) % 3
+        // A follower can apply an entry before its own disk has it, unless the quorum needs that disk.
+        cluster.kill((leader + 2) % 3)
         let client = try cluster.client(leader)
         for number in 0..<50 {
             #expect(try client.request("PUT", "/v1/kv/n\(number)", body: "value \(number)").status == 201)

@@ -44,10 +44,12 @@ final class LocalChecks: Sendable {
         }
     }
 
-    /// Returns the check with its latest status, if it has one, as its initial status.
+    /// Returns the check with an initial status that keeps the instance listed or unlisted, as its latest result does.
     func resumed(_ check: ServiceCheck) -> ServiceCheck {
+        guard let status = state.withLock({ $0.results[check.name]?.status }) else { return check }
         var check = check
-        check.initialStatus = state.withLock { $0.results[check.name]?.status } ?? check.initialStatus
+        // A warning is left to the report, which would otherwise be a repetition and lose its reason.
+        check.initialStatus = status.isGood ? .passing : .failing
         return check
     }
 

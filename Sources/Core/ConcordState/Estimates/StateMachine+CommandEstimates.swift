@@ -7,7 +7,7 @@ extension StateMachine {
     /// Returns about how many records the commands change. The events that they evict from the history are added if
     /// the sum could exceed `limit`. The estimate stops soon after it does, which bounds its own work.
     package func estimatedWork(of commands: [Command], limit: Int) -> Int {
-        // Looking up every node would add a tenth to the cost of a write, so the first attempt assumes the worst.
+        // The first attempt assumes the worst, so that most entries need no lookups and no walk over the history.
         let bound = estimate(commands, limit: limit, bodyBytes: tree.bodyBytesMax)
         if bound.left < 0 || evictionsSurelyFit(bound) { return bound.changes }
         let exact = estimate(commands, limit: limit, bodyBytes: nil)
@@ -20,9 +20,13 @@ extension StateMachine {
             historyRevisionsMax: settings[.historyRevisionsMax])
         // Any command removes the containers that an earlier one had to leave.
         if tree.deadlines.next == 0 { add(.dueNodes, to: &estimate) }
+        var targets: [OperationTarget] = []
         for index in commands.indices where estimate.left >= 0 {
             let before = estimate.changes
-            commands[index].operation.forEachTarget { if estimate.left >= 0 { add($0, to: &estimate) } }
+            // A closure that used `self` would copy the whole state machine for each command.
+            targets.removeAll(keepingCapacity: true)
+            commands[index].operation.forEachTarget { targets.append($0) }
+            for target in targets where estimate.left >= 0 { add(target, to: &estimate) }
             estimate.changes = Swift.max(estimate.changes, before + 1)
         }
         return estimate

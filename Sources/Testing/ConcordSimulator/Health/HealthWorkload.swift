@@ -80,7 +80,7 @@ struct HealthWorkload {
 
     var random: SeededRandom
     var targets = instances.map { _ in ProbeTarget() }
-    /// Whether a member without a link fails at once, as if its allow-list refused the target.
+    /// Whether a member without a link fails at once, as if a firewall refused the connection.
     let linksRefuse: Bool
     /// A member whose prober fails every probe locally, or never returns.
     let brokenProber: (member: Int, isSilent: Bool)?

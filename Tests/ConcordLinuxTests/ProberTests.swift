@@ -24,9 +24,10 @@ import Testing
         #expect(cases.map { target.result(of: $0.0) } == cases.map(\.1))
     }
 
-    @Test func `a closed port fails`() throws {
+    @Test(arguments: [false, true])
+    func `a closed port fails`(isHTTP: Bool) throws {
         let target = try MockTarget(allowing: "127.0.0.0/8")
-        let result = target.result(of: target.probe(host: "127.0.0.2"))
+        let result = target.result(of: target.probe(isHTTP ? get : .tcp, host: "127.0.0.2"))
         #expect(result == .unanswered(.failing, reason: "the connection was refused"))
     }
 
@@ -56,7 +57,8 @@ import Testing
     @Test(arguments: [false, true])
     func `an HTTP target gets its request, and is judged before its body`(usesTLS: Bool) throws {
         let target = try MockTarget()
-        target.submit([target.probe(get, tls: usesTLS ? .init(verifies: false) : nil)])
+        // The name's first address refuses the connection.
+        target.submit([target.probe(get, host: "both.test", tls: usesTLS ? .init(verifies: false) : nil)])
         let stream = try target.accept(tls: usesTLS ? serverContext() : nil)
         let request = try stream.readText()
         try stream.write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n")

@@ -79,17 +79,16 @@ int concord_accept(int listener) {
     return descriptor;
 }
 
-int concord_connect(const uint8_t *address, int length, int *in_progress) {
+int concord_connect(const uint8_t *address, int length, int writes_once) {
     struct sockaddr_storage storage;
     int descriptor = stream_socket(address);
     if (descriptor < 0) return descriptor;
     memcpy(&storage, address, (size_t)length);
-    set_no_delay(descriptor);
-    *in_progress = 0;
-    if (connect(descriptor, (struct sockaddr *)&storage, (socklen_t)length) < 0) {
-        if (errno != EINPROGRESS && errno != EINTR) return close_with(descriptor, errno);
-        *in_progress = 1;
-    }
+    int zero = 0;
+    if (writes_once) setsockopt(descriptor, IPPROTO_TCP, TCP_QUICKACK, &zero, sizeof zero);
+    else set_no_delay(descriptor);
+    if (connect(descriptor, (struct sockaddr *)&storage, (socklen_t)length) < 0 && errno != EINPROGRESS && errno != EINTR)
+        return close_with(descriptor, errno);
     return descriptor;
 }
 

@@ -59,11 +59,13 @@ package struct StreamSocket: ~Copyable, Sendable {
     package var number: Int32 { descriptor.number }
 
     /// Starts connecting. Once the socket is writable, call `connectionResult` for the outcome.
-    package static func connect(to address: SocketAddress) throws(SystemError) -> StreamSocket {
-        var inProgress: Int32 = 0
-        // Safe: the buffer and the flag outlive the call, and the buffer's length is passed with it.
+    /// - Parameter writesOnce: the caller sends one request as soon as it can, and nothing else. The request then carries
+    ///   the handshake's last acknowledgement, and Nagle's algorithm stays on because it has nothing to delay.
+    package static func connect(to address: SocketAddress, writesOnce: Bool = false) throws(SystemError) -> StreamSocket
+    {
+        // Safe: the buffer outlives the call and its length is passed with it.
         let result = unsafe address.bytes.withUnsafeBufferPointer {
-            unsafe concord_connect($0.baseAddress, Int32($0.count), &inProgress)
+            unsafe concord_connect($0.baseAddress, Int32($0.count), writesOnce ? 1 : 0)
         }
         return StreamSocket(Descriptor(owning: try checked(result, "connect")))
     }

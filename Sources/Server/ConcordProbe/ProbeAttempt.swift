@@ -67,7 +67,7 @@ final class ProbeAttempt {
         interest = nil
         while let address = addresses.popFirst() {
             do throws(SystemError) {
-                socket = try StreamSocket.connect(to: address)
+                socket = try StreamSocket.connect(to: address, writesOnce: isPlainHTTP)
                 return true
             } catch {
                 // A machine without IPv6 fails as if it had no free port. That must not hide the other addresses.
@@ -91,6 +91,23 @@ final class ProbeAttempt {
     }
 
     private static let reset = "the connection was reset"
+
+    var isPlainHTTP: Bool {
+        if case .http = probe.kind { probe.tls == nil } else { false }
+    }
+
+    /// Returns whether the connection is established. Only a plain HTTP probe may ask before its socket is writable,
+    /// because it finds out by sending its request.
+    func isConnected() throws(SystemError) -> Bool {
+        guard isPlainHTTP else {
+            if let error = socket?.connectionResult() { throw error }
+            return true
+        }
+        if exchange == nil { exchange = ProbeExchange(probe) }
+        let sent = sendOutput()
+        if case .failed(let code) = sent { throw SystemError(code: code, operation: "connect") }
+        return sent != .blocked
+    }
 
     /// Handles an established connection. This and the following steps return the result once it is known.
     func begin() -> ProbeResult? {
@@ -120,16 +137,20 @@ final class ProbeAttempt {
     private func sendRequest() -> ProbeResult? {
         stage = .exchanging
         if probe.kind == .tcp { return .answered(.passing, reason: "the connection was accepted") }
-        exchange = ProbeExchange(probe)
+        if exchange == nil { exchange = ProbeExchange(probe) }
         return exchange == nil ? .void : send()
     }
 
+    private func sendOutput() -> SocketIOResult? {
+        guard exchange?.output.isEmpty == false, var output = exchange?.output else { return nil }
+        exchange?.output = ByteQueue()
+        defer { exchange?.output = output }
+        return socket?.send(from: &output)
+    }
+
     func send() -> ProbeResult? {
-        guard var output = exchange?.output, !output.isEmpty else { return nil }
-        let sent = socket?.send(from: &output)
-        exchange?.output = output
         // A target that has closed the connection may have answered first, so the next read decides.
-        guard case .failed(let code) = sent else { return nil }
+        guard case .failed(let code) = sendOutput() else { return nil }
         exchange?.output = ByteQueue()
         return SystemError(code: code, operation: "send").isLocalShortage ? .void : nil
     }

@@ -21,24 +21,14 @@ package struct ProbeExchange {
 
     /// Returns `nil` for a TCP probe, if memory is short, or if a text would break out of its line of the request.
     package init?(_ probe: Probe) {
-        let authority = HostAndPort(host: probe.host, port: probe.port).description
         switch probe.kind {
         case .tcp: return nil
         case .http(let isHead, let target, let headers):
-            let hasUsualPort = probe.port == (probe.tls == nil ? 80 : 443)
-            let host = hasUsualPort ? String(authority.prefix(authority.count - ":\(probe.port)".count)) : authority
-            var lines = ["\(isHead ? "HEAD" : "GET") \(target) HTTP/1.1"]
-            for (name, value) in [("Host", host), ("User-Agent", ProbeExchange.userAgent), ("Connection", "close")]
-            where !headers.contains(where: { $0.name.lowercased() == name.lowercased() }) {
-                lines.append(name + ": " + value)
-            }
-            for line in lines + headers.map({ $0.name + ": " + $0.value }) + [""] {
-                guard !line.utf8.contains(where: { $0 < 0x20 && $0 != 0x09 }) else { return nil }
-                output.storage.append(contentsOf: line.utf8)
-                output.storage.append(contentsOf: "\r\n".utf8)
-            }
+            guard let request = ProbeExchange.request(probe, isHead: isHead, target, headers) else { return nil }
+            output.storage = request
             answer = .http(HTTPAnswer())
         case .grpc(let service):
+            let authority = HostAndPort(host: probe.host, port: probe.port).description
             let headers = [
                 (":method", "POST"), (":scheme", probe.tls == nil ? "http" : "https"),
                 (":path", "/grpc.health.v1.Health/Check"), (":authority", probe.tls?.serverName ?? authority),
@@ -50,6 +40,32 @@ package struct ProbeExchange {
             session.send(into: &output)
             answer = .grpc(session, HealthAnswer())
         }
+    }
+
+    private static func request(_ probe: Probe, isHead: Bool, _ target: String, _ headers: [Probe.Header]) -> [UInt8]? {
+        var text = ""
+        text.reserveCapacity(256)
+        var linesCount = 0
+        func addLine(_ first: String, _ second: String = "", _ third: String = "") {
+            text += first
+            text += second
+            text += third
+            text += "\r\n"
+            linesCount += 1
+        }
+        func addDefault(_ name: String, _ value: String) {
+            if !headers.contains(where: { $0.name.lowercased() == name.lowercased() }) { addLine(name, ": ", value) }
+        }
+        let host = probe.host.utf8.contains(UInt8(ascii: ":")) ? "[\(probe.host)]" : probe.host
+        addLine(isHead ? "HEAD " : "GET ", target, " HTTP/1.1")
+        addDefault("Host", probe.port == (probe.tls == nil ? 80 : 443) ? host : host + ":" + String(probe.port))
+        addDefault("User-Agent", userAgent)
+        addDefault("Connection", "close")
+        for header in headers { addLine(header.name, ": ", header.value) }
+        addLine("")
+        let bytes = Array(text.utf8)
+        // The ends of the lines must be the only control characters besides tabs.
+        return bytes.count { $0 < 0x20 && $0 != 0x09 } == 2 * linesCount ? bytes : nil
     }
 
     /// Reads the next bytes from the target. Returns the result once it is known; do not call it again after that.

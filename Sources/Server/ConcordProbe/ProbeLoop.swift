@@ -160,7 +160,19 @@ final class ProbeLoop: @unchecked Sendable {
 
     private func connectToNextAddress(_ attempt: ProbeAttempt) {
         guard attempt.connectToNextAddress() else { return finish(attempt, attempt.connectFailure ?? .void) }
-        proceed(attempt, Int(attempt.socket?.number ?? 0) < descriptorCeiling ? nil : .void)
+        guard Int(attempt.socket?.number ?? 0) < descriptorCeiling else { return finish(attempt, .void) }
+        // A target on this machine has accepted the connection by now.
+        if attempt.isPlainHTTP { continueConnecting(attempt) } else { proceed(attempt, nil) }
+    }
+
+    private func continueConnecting(_ attempt: ProbeAttempt) {
+        do throws(SystemError) {
+            let result = try attempt.isConnected() ? attempt.begin() : nil
+            if attempt.stage == .handshaking { queueHandshake(attempt) } else { proceed(attempt, result) }
+        } catch {
+            attempt.noteConnectFailure(error)
+            connectToNextAddress(attempt)
+        }
     }
 
     // MARK: Events
@@ -169,13 +181,7 @@ final class ProbeLoop: @unchecked Sendable {
         guard let attempt = attempts[event.token] else { return }
         switch attempt.stage {
         case .resolving: break
-        case .connecting:
-            if let error = attempt.socket?.connectionResult() {
-                attempt.noteConnectFailure(error)
-                return connectToNextAddress(attempt)
-            }
-            let result = attempt.begin()
-            if attempt.stage == .handshaking { queueHandshake(attempt) } else { proceed(attempt, result) }
+        case .connecting: continueConnecting(attempt)
         case .handshaking: queueHandshake(attempt)
         case .exchanging, .draining:
             proceed(attempt, event.isReadable ? attempt.receive(scratch: scratch) : attempt.send())

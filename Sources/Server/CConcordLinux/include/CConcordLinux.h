@@ -36,8 +36,8 @@ int concord_listen(const uint8_t *address, int length, int backlog);
 int concord_listen_local(int directory, const char *name);
 int concord_connect_local(int directory, const char *name);
 int concord_accept(int listener);
-// Sets `in_progress` if the connection is not established yet.
-int concord_connect(const uint8_t *address, int length, int *in_progress);
+// Starts to connect. `writes_once` delays acknowledgements instead of disabling Nagle's algorithm.
+int concord_connect(const uint8_t *address, int length, int writes_once);
 // Returns 0 if a pending connect has succeeded.
 int concord_connect_result(int descriptor);
 int concord_local_port(int descriptor);

@@ -12,8 +12,9 @@ import Testing
         #expect(milliseconds("1h") == 3_600_000)
         #expect(milliseconds("0s") == 0)
         #expect(milliseconds("007s") == 7000)
+        #expect(milliseconds("1h1m30s5ms") == 3_690_005)
         for text in [
-            "", "s", "5", "5 s", " 5s", "5s ", "-5s", "+5s", "1.5s", "5S", "5d", "5sec", "5mss", "1m30s", "1e3ms", "٥s",
+            "", "s", "5", "5 s", " 5s", "5s ", "-5s", "+5s", "1.5s", "5S", "5d", "5sec", "5mss", "1m30", "1e3ms", "٥s",
         ] {
             #expect(milliseconds(text) == nil, "\(text)")
         }
@@ -22,6 +23,7 @@ import Testing
     @Test func `durations that overflow are refused`() {
         #expect(milliseconds("18446744073709551615ms") == .max)
         #expect(milliseconds("18446744073709551616ms") == nil)
+        #expect(milliseconds("18446744073709551615ms1ms") == nil)
         #expect(milliseconds("18446744073709552s") == nil)
         #expect(milliseconds("5124095576030431h") == nil)
         #expect(milliseconds(String(repeating: "9", count: 1000) + "ms") == nil)

@@ -9,8 +9,9 @@ import Testing
         #expect(parser.parse("5m") == .seconds(300))
         #expect(parser.parse("1h") == .seconds(3600))
         #expect(parser.parse("7d") == .seconds(604_800))
+        #expect(parser.parse("1d1m30s") == .seconds(86_490) && parser.parse("9223372036854775807ms1ms") == nil)
         #expect(parser.parse("0ms") == .zero && parser.parse("0") == .zero)
-        for wrong in ["", "5", "s", "-1s", "+1s", "1.5s", "1 s", "1sec", "1s2", "9223372036854775807h", "٣s"] {
+        for wrong in ["", "5", "s", "-1s", "+1s", "1.5s", "1 s", "1sec", "1s2", "1s0", "9223372036854775807h", "٣s"] {
             #expect(parser.parse(wrong) == nil, "\(wrong)")
         }
     }

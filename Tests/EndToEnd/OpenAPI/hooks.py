@@ -18,8 +18,9 @@ def shorten(fields, name, limit):
     value = fields.get(name)
     if isinstance(value, list) and len(value) == 1:
         value = value[0]
-    match = re.fullmatch(r"([0-9]+)(ms|s|m|h)", str(value))
-    if match and 100 < int(match[1]) * UNITS[match[2]] <= limit:
+    part = r"([0-9]+)(ms|s|m|h)"
+    milliseconds = sum(int(number) * UNITS[unit] for number, unit in re.findall(part, str(value)))
+    if re.fullmatch(f"({part})+", str(value)) and 100 < milliseconds <= limit:
         fields[name] = "100ms"
 
 

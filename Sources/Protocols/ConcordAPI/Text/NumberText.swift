@@ -1,14 +1,21 @@
 import ConcordBytes
 
-/// Formats and parses the API's durations: an integer and a unit, such as `250ms`, `2s`, `5m` or `1h`.
+/// Formats and parses the API's durations: integers with units, such as `250ms`, `2s`, `1h` or `1m30s`.
 package enum DurationText {
     /// Parses a duration into milliseconds. Returns `nil` if it is malformed or overflows 64 bits.
     package static func milliseconds(_ text: ArraySlice<UInt8>) -> UInt64? {
-        let digits = text.prefix { $0.isASCIIDigit }
-        guard !digits.isEmpty, let factor = factor(text[digits.endIndex...]) else { return nil }
-        guard let number = DecimalText.number(digits) else { return nil }
-        let (milliseconds, overflow) = number.multipliedReportingOverflow(by: factor)
-        return overflow ? nil : milliseconds
+        var rest = text
+        var total: UInt64 = 0
+        repeat {
+            let digits = rest.prefix { $0.isASCIIDigit }
+            let unit = rest[digits.endIndex...].prefix { !$0.isASCIIDigit }
+            guard let number = DecimalText.number(digits), let factor = factor(unit),
+                number <= (.max - total) / factor
+            else { return nil }
+            total += number * factor
+            rest = rest[unit.endIndex...]
+        } while !rest.isEmpty
+        return total
     }
 
     /// Formats a duration in the largest unit that represents it exactly.

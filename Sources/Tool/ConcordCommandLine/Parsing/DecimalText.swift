@@ -26,21 +26,20 @@ package enum DecimalText {
         return overflow ? nil : product
     }
 
-    /// Parses an integer with exactly one time unit, such as `250ms`, `2s`, `5m`, `1h` or `1d`.
+    /// Parses a duration such as `250ms`, `2s`, `7d` or `1m30s`. Only zero may omit the unit.
     package static func duration(_ text: String) -> Duration? {
-        guard let (number, unit) = split(text) else { return nil }
-        let factor: Int
-        switch unit {
-        case "" where number == 0: return .zero
-        case "ms": factor = 1
-        case "s": factor = 1000
-        case "m": factor = 60_000
-        case "h": factor = 3_600_000
-        case "d": factor = 86_400_000
-        default: return nil
-        }
-        let (milliseconds, overflow) = number.multipliedReportingOverflow(by: factor)
-        return overflow ? nil : .milliseconds(milliseconds)
+        if let (number, unit) = split(text), number == 0, unit.isEmpty { return .zero }
+        let factors: [Substring: Int] = ["ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000]
+        var rest = text
+        var total = 0
+        repeat {
+            guard let (number, tail) = split(rest) else { return nil }
+            let unit = tail.prefix(while: \.isLetter)
+            guard let factor = factors[unit], number <= (.max - total) / factor else { return nil }
+            total += number * factor
+            rest = String(tail[unit.endIndex...])
+        } while !rest.isEmpty
+        return .milliseconds(total)
     }
 
     /// Formats a duration in the largest unit that divides it evenly.

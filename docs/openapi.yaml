@@ -3159,12 +3159,12 @@ components:
       properties:
         name: {type: string, pattern: "^[A-Za-z0-9_:-][A-Za-z0-9_.:-]{0,63}$", description: Unique within the instance.}
         status: {type: string, enum: [passing, warning, failing], default: failing, description: Until the first result.}
-        tcp: {type: string, description: "`HOST:PORT`. Passes on a connection."}
+        tcp: {type: string, description: "`[tcp://]HOST:PORT`. Passes on a connection."}
         http:
           type: string
           maxLength: 2048
           description: "`http[s]://HOST[:PORT]/PATH`, without user info. Passes on 2xx or 3xx; 429 is `warning`."
-        grpc: {type: string, description: "`HOST:PORT[/SERVICE]`. Passes if the standard health call says SERVING."}
+        grpc: {type: string, description: "`[grpc://]HOST:PORT[/SERVICE]`. Passes if the standard health call says SERVING."}
         report: {type: boolean, description: "If true, a client reports the status."}
         interval: {$ref: "#/components/schemas/Duration", description: "Probed only. From 1s to 1h; default 10s."}
         timeout: {$ref: "#/components/schemas/Duration", description: "Probed only. From 50ms to 1m; default 2s."}
@@ -3196,7 +3196,7 @@ components:
         kind: {type: string, enum: [tcp, http, grpc, report]}
         target: {type: string, description: "What is probed, without headers and query."}
         status: {$ref: "#/components/schemas/CheckStatus"}
-        reason: {type: string, description: Why the status last changed.}
+        reason: {type: string, description: "Why the status last changed, or that a new check has no result yet."}
         since_ms: {type: integer, description: "When it did, in milliseconds since 1970."}
     CheckReport:
       type: object

@@ -57,7 +57,7 @@ import Testing
     @Test(arguments: [
         ("db.example", "not an IP"), ("10.0.0.0/8,", "not an IP"), ("127.1", "not an IP"),
         ("fe80::1%eth0", "not an IP"),
-        ("10.0.0.0/8:80,443", "'443' is not"), ("10.0.0.0/33", "0 to 32"), ("::/129", "0 to 128"), ("::/", "0 to 128"),
+        ("10.0.0.0/8:80,443", "+ joins ports"), ("10.0.0.0/33", "0 to 32"), ("::/129", "0 to 128"), ("::/", "0 to 128"),
         ("10.0.0.7/8", "beyond its prefix"), ("10.0.0.1:", "ports"), ("10.0.0.1:0", "ports"), ("[::1]:65536", "ports"),
         ("10.0.0.1:9-8", "ports"), ("10.0.0.1:1-2-3", "ports"), ("169.254.0.0/16", "never"), ("2002::/16", "IPv4"),
         ("::1/128:1" + String(repeating: "+1", count: ProbeAllowList.rulesMax), "limit"),

@@ -174,7 +174,9 @@ import Testing
         (#""report":true,"ttl":"25h""#, "ttl must be a duration from 1s to 24h"),
         (#""tcp":"h:1","intervall":"1s""#, "unknown member 'intervall'"), (#""report":false"#, "one is needed"),
         (#""tcp":"h:1","report":true"#, "exclude each other"), (#""tcp":"h:1","ttl":"1s""#, "ttl applies only"),
-        (#""report":true,"fall":1"#, "fall applies only"),
+        (#""report":true,"fall":1"#, "fall applies only"), (#""tcp":"http://h:1""#, "no scheme other than tcp://"),
+        (#""tcp":"h:1","interval":10"#, "'checks[0].interval' of the body is of the wrong type: send a string"),
+        (#""http":"http://h","headers":{"7":7}"#, "'checks[0].headers.7'"),
         (#""http":"http://h","tls_verify":false"#, "tls_verify applies"),
         (#""tcp":"h""#, "PORT is from 1 to 65535"), (#""grpc":"h:65536""#, "PORT is from 1 to 65535"),
         (#""tcp":"::1:80""#, "in brackets"), (#""tcp":"[::1""#, "in brackets"), (#""tcp":"127.1:80""#, "HOST is"),
@@ -205,6 +207,16 @@ import Testing
         ]
         #expect(details.map { $0.problem?.detail.suffix(16) } == ["it needs a check", "from 1s to 8760h"])
         #expect(state.revision == .zero)
+    }
+
+    @Test mutating func `a scheme may have any case, and a new check says what it waits for`() throws {
+        let checks = """
+            {"name":"t","tcp":"tcp://h:1"},{"name":"h","http":"HTTPS://h/Up","tls_verify":false,"status":"passing"},
+            {"name":"g","grpc":"GRPC://h:1/a.B","interval":"1m30s"},{"name":"r","report":true}
+            """
+        try add("a", checks)
+        let shown = try list("?all").first?.checks?.map { "\($0.target ?? "-") \($0.reason)" }
+        #expect(shown == ["h:1 not probed yet", "https://h:443/Up ", "h:1/a.B not probed yet", "- no report yet"])
     }
 
     @Test func `targets are parsed into what the prober sends`() throws {

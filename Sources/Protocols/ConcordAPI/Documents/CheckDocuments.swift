@@ -61,7 +61,7 @@ package struct CheckRequest: Codable, Equatable, Sendable {
             if isPresent, !applies { throw Problem(.invalidRequest, "\(member) applies only to \(kind)") }
         }
         let (isProbed, probed) = (report != true, "tcp, http and grpc checks")
-        let (usesTLS, secure) = (tls == true || http?.hasPrefix("https://") == true, "https, and to grpc with tls")
+        let (usesTLS, secure) = (tls == true || Probe.hasScheme("https", http ?? ""), "https, and to grpc with tls")
         try refuse("interval", if: interval != nil, unless: isProbed, probed)
         try refuse("timeout", if: timeout != nil, unless: isProbed, probed)
         try refuse("fall", if: fall != nil, unless: isProbed, probed)
@@ -155,7 +155,8 @@ package struct CheckDocument: Codable, Equatable, Sendable {
         kind = check.definition.probe?.kindName ?? "report"
         target = check.definition.probe?.shownTarget
         status = check.status.name
-        reason = check.reason
+        let awaited = check.definition.isProbed ? "not probed yet" : "no report yet"
+        reason = check.hasResult || check.status.isGood ? check.reason : awaited
         sinceMilliseconds = check.changedWallMilliseconds
     }
 

@@ -97,11 +97,20 @@ package enum JSONDocument {
         switch error {
         case .keyNotFound(let key, let context): (path, what) = (context.codingPath + [key], "is missing")
         case .valueNotFound(_, let context): (path, what) = (context.codingPath, "is null")
-        case .typeMismatch(_, let context): (path, what) = (context.codingPath, "is of the wrong type")
+        case .typeMismatch(let type, let context):
+            (path, what) = (context.codingPath, "is of the wrong type" + (type == String.self ? ": send a string" : ""))
         case .dataCorrupted(let context): (path, what) = (context.codingPath, "has an invalid value")
         @unknown default: (path, what) = ([], "does not match this request's schema")
         }
-        let names = path.map(\.stringValue).joined(separator: ".")
+        var names = ""
+        for key in path {
+            // The key of a dictionary has an integer value too if it consists of digits.
+            if let index = key.intValue, Int(key.stringValue) == nil {
+                names += "[\(index)]"
+            } else {
+                names += (names.isEmpty ? "" : ".") + key.stringValue
+            }
+        }
         return "the member \(UTF8Text.quoted([UInt8](names.utf8)[...])) of the body \(what)"
     }
 }

@@ -90,6 +90,10 @@ package struct ProbeAllowList: Equatable, Sendable {
     }
 
     private mutating func add(_ entry: ArraySlice<UInt8>) throws(ParseError) {
+        if entry.first?.isASCIIDigit == true, entry.allSatisfy({ $0.isASCIIDigit || "+-".utf8.contains($0) }) {
+            throw ParseError(
+                description: "has no network: commas separate networks, and + joins ports, as in 10.0.0.0/8:80+443")
+        }
         let (networkText, portsText) = ProbeAllowList.splitPorts(entry)
         let network = try Network(parsing: networkText)
         if let kind = network.forbiddenKind {

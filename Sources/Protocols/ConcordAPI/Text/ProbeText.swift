@@ -1,11 +1,13 @@
+import ConcordBytes
 package import ConcordModel
 
 // Parses and shows the targets of checks. An error never quotes a target or a header's value, which may hold a secret.
 
 extension Probe {
-    /// Parses `HOST:PORT`.
+    /// Parses `[tcp://]HOST:PORT`.
     package init(tcp text: String, timeoutMilliseconds: UInt64) throws(Problem) {
-        let (host, port) = try Probe.authority(Array(text.utf8)[...], defaultPort: nil, "tcp must be HOST:PORT")
+        let form = "tcp must be HOST:PORT"
+        let (host, port) = try Probe.authority(try Probe.target(text, of: "tcp", form), defaultPort: nil, form)
         self.init(kind: .tcp, host: host, port: port, timeoutMilliseconds: timeoutMilliseconds)
     }
 
@@ -16,8 +18,8 @@ extension Probe {
         timeoutMilliseconds: UInt64
     ) throws(Problem) {
         let form = "http must be a URL like http://HOST:PORT/PATH or https://HOST/PATH"
-        let isSecure = url.utf8.starts(with: "https://".utf8)
-        guard isSecure || url.utf8.starts(with: "http://".utf8) else { throw Problem(.invalidRequest, form) }
+        let isSecure = Probe.hasScheme("https", url)
+        guard isSecure || Probe.hasScheme("http", url) else { throw Problem(.invalidRequest, form) }
         guard Probe.isWord(url), !url.utf8.contains(UInt8(ascii: "#")) else {
             throw Problem(
                 .invalidRequest,
@@ -37,13 +39,13 @@ extension Probe {
             tls: isSecure ? tls : nil, timeoutMilliseconds: timeoutMilliseconds)
     }
 
-    /// Parses `HOST:PORT[/SERVICE]`.
+    /// Parses `[grpc://]HOST:PORT[/SERVICE]`.
     package init(grpc text: String, tls: TLS? = nil, timeoutMilliseconds: UInt64) throws(Problem) {
         let form = "grpc must be HOST:PORT or HOST:PORT/SERVICE"
         guard Probe.isWord(text) else {
             throw Problem(.invalidRequest, "\(form), in at most \(HealthLimits.probeTextBytesMax) visible characters")
         }
-        let bytes = Array(text.utf8)
+        let bytes = try Probe.target(text, of: "grpc", form)
         let authority = bytes.prefix { $0 != UInt8(ascii: "/") }
         let (host, port) = try Probe.authority(authority, defaultPort: nil, form)
         let service = String(decoding: bytes[authority.endIndex...].dropFirst(), as: UTF8.self)
@@ -70,6 +72,21 @@ extension Probe {
             return "\(tls == nil ? "http" : "https")://\(authority)\(path)"
         case .grpc(let service): return service.isEmpty ? authority : "\(authority)/\(service)"
         }
+    }
+
+    /// Schemes ignore case (RFC 3986 §3.1).
+    static func hasScheme(_ scheme: String, _ text: String) -> Bool {
+        text.utf8.starts(with: (scheme + "://").utf8) { $0.asciiLowercased == $1 }
+    }
+
+    /// Removes the scheme that names the check's kind, and refuses any other.
+    private static func target(_ text: String, of kind: String, _ form: String) throws(Problem) -> ArraySlice<UInt8> {
+        let bytes = Array(text.utf8)
+        if hasScheme(kind, text) { return bytes.dropFirst(kind.utf8.count + 3) }
+        guard !bytes.drop(while: { $0 != UInt8(ascii: ":") }).starts(with: "://") else {
+            throw Problem(.invalidRequest, "\(form), with no scheme other than \(kind)://")
+        }
+        return bytes[...]
     }
 
     private static func authority(_ text: ArraySlice<UInt8>, defaultPort: UInt16?, _ form: String) throws(Problem) -> (

@@ -17,8 +17,8 @@ private let tool = CommandDeclaration(
         CommandDeclaration(
             "put", summary: "Writes.", arguments: [key, value], flags: [raw, timeout],
             examples: [.init("put /a 'b'", "Write b"), .init("put /a - < file", "Write a file")]),
-        CommandDeclaration("serve", summary: "Serves.", flags: [directory]),
-    ])
+        CommandDeclaration("serve", summary: "Serves.", flags: [directory], advice: ["--date": "it has none"]),
+    ], advice: ["unput": "it stays"])
 
 private func parsed(_ line: String, _ environment: [String: String] = [:]) throws -> ParsedArguments {
     let invocation = tool.parse(line.split(separator: " ").map(String.init), environment: environment)
@@ -86,6 +86,16 @@ private func refusal(_ line: String, _ environment: [String: String] = [:]) -> U
         #expect(refusal("serve --raw") == .unknownFlag("--raw", nearest: nil))
         #expect(refusal("put /x -hello") == .unknownFlag("-hello", nearest: nil))
         #expect(refusal("ptu /x") == .unknownCommand("ptu", nearest: "put"))
+    }
+
+    @Test func `advice replaces the nearest name, and a shared prefix makes no names similar`() {
+        let command = UsageError.Reason.rule("unknown command 'unput'; it stays")
+        let flag = UsageError.Reason.rule("unknown flag '--date'; it has none")
+        #expect([refusal("unput"), refusal("help unput"), refusal("serve --date")] == [command, command, flag])
+        let nearest = ["check-udp", "check-ttl", "check-time", "check-htp", "chekc-tcp"].map {
+            NearestName.of($0, among: ["check-http", "check-tcp", "check-rise"])
+        }
+        #expect(nearest == [nil, nil, nil, "check-http", "check-tcp"])
     }
 
     @Test func `the error for an invalid value describes what was expected`() {

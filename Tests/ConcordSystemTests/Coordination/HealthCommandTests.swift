@@ -53,7 +53,7 @@ import Testing
             """)
         #expect(
             run.output.split(separator: "\n") == [
-                "--probe-allow", "2", "2", "2", "1", "2", "2", "added a to db", "a of db: draining",
+                "--probe-allow", "2", "2", "2", "2", "2", "2", "added a to db", "a of db: draining",
                 "concord service list: db: 1 draining; --all shows more", "a of db: undrained",
                 "db a 127.0.0.1:5432 yes - none", "a of db: removed", "1",
             ])

@@ -1,11 +1,12 @@
 """Reported checks with a TTL, `remove_after`, permanent instances, and the tool's commands for them."""
+import json
 import signal
 import time
 from argparse import Namespace
 from collections.abc import Sequence
 from pathlib import Path
 
-from launcher import Member, Process, check, urls
+from launcher import Member, Process, check, concord, until, urls
 from support import (
     ALLOW_LOOPBACK,
     CALM,
@@ -34,6 +35,7 @@ def main(_: Namespace) -> None:
     reporting(Service(members[1], "backup"))
     removal(Service(members[1], "removed"))
     tool(members)
+    tool_details(members[1])
 
 
 def registering_again(members: Sequence[Member], service: Service) -> None:
@@ -147,3 +149,29 @@ def tool(members: Sequence[Member]) -> None:
         equal(service.listed(), listed, f"the list after {words}")
     equal(service.statuses(), {}, "the instances after 'remove'")
     print("'service register' and 'service add' follow their checks; 'drain' and 'remove' work")
+
+
+def tool_details(member: Member) -> None:
+    command = ["--endpoints", member.url, "service"]
+    add = ["add", "tagged", "--address", HOST, "--port", "8000"]
+    for words, code, message in [
+        ([*add, "--check-tcp", "http://a:1"], 2, "no scheme other than tcp://"),
+        ([*add, "--check-http", "http://a:0/"], 2, "PORT is from"),
+        ([*add, "--check-tcp", "[::1]:8000"], 1, "--probe-allow"),
+        ([*add, "--check-command", "true"], 2, "'concord service register' does"),
+        (["deregister"], 2, "use 'remove'"), (["undrain"], 2, "--undo"),
+    ]:
+        said = concord(*command, *words, code=code)
+        check(message in said, f"{words} said: {said}")
+    concord(*command, *add, "--id", "both", "--tag", "b,a", "--weight", 3, "--meta", "k=v")
+    for name, tag in [("comma", "a,b"), ("one", "a")]:
+        Service(member, "tagged").register(name, permanent(HOST, 8000, tags=[tag]))
+    for flags, expected in [("--tag a", ["both", "one"]), ("--tag a,b", ["both", "comma"]),
+                            ("--all --tag a --tag b", ["both"])]:
+        found = json.loads(concord(*command, "list", "tagged", "--json", *flags.split()))["instances"]
+        equal([one["id"] for one in found], expected, f"the list with {flags}")
+    watch = Process("watch", ["concord", *command, "watch", "tagged", "--json"])
+    until(lambda: "\n" in watch.out, "the watch has its first list")
+    equal(json.loads(watch.out)[0], {"id": "both", "address": HOST, "port": 8000, "weight": 3, "tags": ["a", "b"],
+                                     "metadata": {"k": "v"}}, "an instance of 'watch --json'")
+    print("mistakes get their exit code and advice, 'list' filters by several tags, and 'watch' shows them")

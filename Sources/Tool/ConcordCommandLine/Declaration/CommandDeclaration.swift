@@ -24,11 +24,13 @@ package struct CommandDeclaration: Sendable {
     package let flags: [FlagDeclaration]
     package let examples: [Example]
     package let subcommands: [CommandDeclaration]
+    /// What to say about a subcommand or `--flag` that users may expect, in place of the nearest name.
+    let advice: [String: String]
 
     package init(
         _ name: String, summary: String, discussion: String = "", version: String? = nil,
         arguments: [any ArgumentProtocol] = [], flags: [any FlagProtocol] = [], examples: [Example] = [],
-        subcommands: [CommandDeclaration] = []
+        subcommands: [CommandDeclaration] = [], advice: [String: String] = [:]
     ) {
         precondition(arguments.isEmpty || subcommands.isEmpty, "a command has arguments or subcommands, not both")
         self.name = name
@@ -39,6 +41,7 @@ package struct CommandDeclaration: Sendable {
         self.flags = flags.map(\.declaration)
         self.examples = examples
         self.subcommands = subcommands
+        self.advice = advice
     }
 
     /// Parses a command line. The result depends only on the parameters.

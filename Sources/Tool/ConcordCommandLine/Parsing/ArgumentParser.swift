@@ -59,17 +59,20 @@ struct ArgumentParser {
         } else if word == "help" {
             try showHelp(of: &rest)
         } else {
-            let names = command.subcommands.map(\.name) + ["help"]
-            throw .refuse(.unknownCommand(word, nearest: NearestName.of(word, among: names)))
+            throw unknownCommand(word, among: command.subcommands.map(\.name) + ["help"])
         }
+    }
+
+    private func unknownCommand(_ word: String, among names: [String]) -> Stop {
+        if let advice = command.advice[word] { return .refuse(.rule("unknown command '\(word)'; \(advice)")) }
+        return .refuse(.unknownCommand(word, nearest: NearestName.of(word, among: names)))
     }
 
     /// Handles `help COMMAND…` by showing the help for the named subcommand.
     private mutating func showHelp(of rest: inout ArraySlice<String>) throws(Stop) {
         while let word = rest.popFirst() {
             guard let next = command.subcommands.first(where: { $0.name == word }) else {
-                let names = command.subcommands.map(\.name)
-                throw .refuse(.unknownCommand(word, nearest: NearestName.of(word, among: names)))
+                throw unknownCommand(word, among: command.subcommands.map(\.name))
             }
             path.append(next)
         }
@@ -84,6 +87,7 @@ struct ArgumentParser {
         if name == "help" { throw .show(HelpText.of(path)) }
         if name == "version", let version = path[0].version { throw .show("\(path[0].name) \(version)\n") }
         guard let flag = flags.first(where: { $0.name == name }) else {
+            if let advice = command.advice["--\(name)"] { throw .refuse(.rule("unknown flag '--\(name)'; \(advice)")) }
             let nearest = NearestName.of(name, among: flags.map(\.name) + ["help"])
             throw .refuse(.unknownFlag("--\(name)", nearest: nearest.map { "--\($0)" }))
         }

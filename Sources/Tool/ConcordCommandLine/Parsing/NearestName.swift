@@ -1,12 +1,13 @@
 /// Finds "did you mean" suggestions for mistyped names.
 package enum NearestName {
     /// Returns the candidate closest to `name`, if the edit distance is at most two and less than half the length of
-    /// the longer word. Ties go to the first candidate.
+    /// the longer word. A shared prefix such as `check-` does not count towards that. Ties go to the first candidate.
     package static func of(_ name: String, among candidates: [String]) -> String? {
         var best: (name: String, distance: Int)?
         for candidate in candidates {
             let distance = distance(name, candidate)
-            guard distance <= 2, distance * 2 < max(name.count, candidate.count) else { continue }
+            let shared = zip(name, candidate).prefix { $0 == $1 }.map(\.0).lastIndex(of: "-").map { $0 + 1 } ?? 0
+            guard distance <= 2, distance * 2 < max(name.count, candidate.count) - shared else { continue }
             if distance < best?.distance ?? Int.max {
                 best = (candidate, distance)
             }

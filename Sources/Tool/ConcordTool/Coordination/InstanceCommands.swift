@@ -25,6 +25,10 @@ extension ToolDeclaration {
         examples: [
             .init("service add db --address 10.0.0.7 --port 5432 --check-tcp 5432", "Add a database"),
             .init("service add web --address 10.0.0.8 --port 80 --check-http /health", "Add a web server"),
+        ],
+        advice: [
+            "--check-command": "members never run commands, but 'concord service register' does",
+            "--ttl": "an added instance has no lease, but one of 'concord service register' has",
         ])
 
     static let drainInstance = CommandDeclaration(
@@ -43,15 +47,24 @@ extension ToolDeclaration {
 }
 
 extension Tool {
-    func addInstance() async throws(ConcordError) {
+    func addInstance() async throws(ConcordError) -> ExitCode {
+        if let mistake = mistakeInChecks(hasCommands: false) { return failUsage(mistake) }
         let service = parsed[ToolDeclaration.serviceName]
         let instance = try instance(at: parsed[ToolDeclaration.givenAddress])
-        let added = try await client.add(
-            instance, to: service, checks: probedChecks(of: instance), removeAfter: parsed[ToolDeclaration.removeAfter])
-        if isJSON { return console.print(ToolJSON.inertText(of: added)) }
+        let added: InstanceDocument
+        do {
+            added = try await client.add(
+                instance, to: service, checks: probedChecks(of: instance),
+                removeAfter: parsed[ToolDeclaration.removeAfter])
+        } catch {
+            guard error.code == .invalidArgument else { throw error }
+            return failUsage(error.detail)
+        }
         let isWaiting = added.status.flatMap(HealthStatus.init)?.isGood == false
         let remark = added.draining ? "; it is still draining" : isWaiting ? "; it is listed once its checks pass" : ""
-        console.print(Tool.sanitized("added \(instance.id) to \(service)\(remark)"))
+        console.print(
+            isJSON ? ToolJSON.inertText(of: added) : Tool.sanitized("added \(instance.id) to \(service)\(remark)"))
+        return .success
     }
 
     func drainInstance() async throws(ConcordError) {

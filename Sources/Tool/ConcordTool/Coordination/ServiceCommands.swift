@@ -6,7 +6,7 @@ extension ToolDeclaration {
     static let serviceName = Argument("NAME", .text.named("NAME"), help: "The service name.")
     static let optionalServiceName = OptionalArgument(
         "NAME", .text, help: "The service name. If omitted, all services are listed.")
-    static let tag = OptionalFlag("tag", .text.named("TAG"), help: "List only instances with this tag.")
+    static let tag = OptionalFlag("tag", .repeated("TAG,…"), help: "List only instances with all these tags.")
     static let zone = OptionalFlag("zone", .text.named("ZONE"), help: "List only instances in this zone.")
     static let draining = Switch("draining", help: "List only draining instances, which are normally hidden.")
     static let allInstances = Switch(
@@ -31,7 +31,13 @@ extension ToolDeclaration {
                 arguments: [serviceName],
                 examples: [.init("service watch web | ./reload-proxy.sh", "Reload a proxy on each change")]),
             register, addInstance, drainInstance, removeInstance,
+        ],
+        advice: [
+            "deregister": removalAdvice, "unregister": removalAdvice, "delete": removalAdvice, "rm": removalAdvice,
+            "undrain": "use 'drain NAME ID --undo'", "ls": "use 'list'", "status": "use 'list --all'",
         ])
+
+    private static let removalAdvice = "use 'remove' for an instance that was added, and stop the process of any other"
 }
 
 extension Tool {
@@ -41,9 +47,7 @@ extension Tool {
             guard !parsed[ToolDeclaration.draining] else { return failUsage("--all already includes --draining") }
             try await listAllInstances()
         case "list": try await listServices()
-        case "add":
-            if let mistake = mistakeInChecks(hasCommands: false) { return failUsage(mistake) }
-            try await addInstance()
+        case "add": return try await addInstance()
         case "drain": try await drainInstance()
         case "remove": try await removeInstance()
         case "watch": try await watchService()
@@ -67,11 +71,11 @@ extension Tool {
             return
         }
         var query: [String] = []
-        if let tag = parsed[ToolDeclaration.tag] { query.append("tag=" + Tool.queryText(tag)) }
+        if let tag = plainTag { query.append("tag=" + Tool.queryText(tag)) }
         if let zone = parsed[ToolDeclaration.zone] { query.append("zone=" + Tool.queryText(zone)) }
         if parsed[ToolDeclaration.draining] { query.append("draining") }
         let target = "/v1/services/\(Tool.encoded(name))" + (query.isEmpty ? "" : "?" + query.joined(separator: "&"))
-        let service = try await request(ServiceDocument.self, "GET", target)
+        let service = withAllTags(try await request(ServiceDocument.self, "GET", target))
         if isJSON { return console.print(ToolJSON.inertText(of: service)) }
         var table = TextTable([
             ("ID", .left), ("ADDRESS", .left), ("ZONE", .left), ("WEIGHT", .right), ("TAGS", .left), ("LEASE", .left),
@@ -98,7 +102,20 @@ extension Tool {
     }
 
     private func allInstances(of service: String) async throws(ConcordError) -> ServiceDocument {
-        try await client.allInstances(of: service, tag: parsed[ToolDeclaration.tag], zone: parsed[ToolDeclaration.zone])
+        withAllTags(try await client.allInstances(of: service, tag: plainTag, zone: parsed[ToolDeclaration.zone]))
+    }
+
+    /// The API filters by a single tag.
+    private var plainTag: String? { parsed[ToolDeclaration.tag]?.first { !$0.contains(",") } }
+
+    /// Commas separate tags, as in `register`. A tag that was set through the API may also contain one.
+    private func withAllTags(_ service: ServiceDocument) -> ServiceDocument {
+        var service = service
+        for text in parsed[ToolDeclaration.tag] ?? [] {
+            let tags = ValueParser<[String]>.list(of: .text).parse(text) ?? [text]
+            service.instances.removeAll { !$0.tags.contains(text) && !tags.allSatisfy($0.tags.contains) }
+        }
+        return service
     }
 
     private func listAllInstances() async throws(ConcordError) {
@@ -136,7 +153,7 @@ extension Tool {
     private func watchService() async throws(ConcordError) {
         for try await instances in client.instances(of: parsed[ToolDeclaration.serviceName]) {
             if isJSON {
-                console.print(ToolJSON.text(of: instances.map(InstanceOutput.init)))
+                console.print(ToolJSON.inertText(of: instances.map(InstanceOutput.init)))
             } else {
                 console.print(instances.map(\.authority).joined(separator: " "))
             }
@@ -155,11 +172,17 @@ private struct InstanceOutput: Encodable {
     var address: String
     var port: Int
     var zone: String?
+    var weight: Int
+    var tags: [String]
+    var metadata: [String: String]
 
     init(_ instance: ServiceInstance) {
         id = instance.id
         address = instance.address
         port = instance.port
         zone = instance.zone
+        weight = instance.weight
+        tags = instance.tags.sorted()
+        metadata = instance.metadata
     }
 }

@@ -111,6 +111,34 @@ import Testing
         }
     }
 
+    @Test func `a port that stays closed and an outage are each told once, and so is their end`() async throws {
+        let listens = Mutex(false)
+        let notices = Mutex<[String]>([])
+        let client = try leaseClient(cluster) { _, _ in listens.withLock(\.self) }
+        func pass(_ seconds: Int) async {
+            await cluster.pass(.seconds(seconds))
+            notices.withLock { $0.append("\(seconds) s") }
+        }
+        try await client.withRegistration(
+            of: ServiceInstance(address: "h", port: 1), as: "web", checks: [], ttl: .seconds(15), drain: .zero,
+            waitsForPort: true, notify: { text in notices.withLock { $0.append(String(text.prefix { $0 != "," })) } }
+        ) {
+            await pass(29)
+            await pass(35)
+            listens.withLock { $0 = true }
+            await pass(5)
+            cluster.setFault { _ in .lost }
+            await pass(40)
+            cluster.setFault(nil)
+            await pass(20)
+        }
+        let expected = [
+            "29 s", "not registered yet: waiting for h:1 to accept connections", "35 s", "h:1 is registered", "5 s",
+            "cannot keep h:1 registered", "40 s", "h:1 is registered", "20 s",
+        ]
+        #expect(notices.withLock(\.self) == expected)
+    }
+
     @Test func `a process that takes over an instance keeps it`() async throws {
         let client = try leaseClient(cluster)
         let successor = try leaseClient(cluster)

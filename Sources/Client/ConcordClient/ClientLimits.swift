@@ -69,6 +69,8 @@ enum ClientLimits {
     static let watchBufferBytesMax = 1 << 20
     /// The interval between probes that check whether a service is listening before it is registered.
     static let listeningPollMilliseconds: Int64 = 100
+    /// Most servers listen within this time, so a longer wait suggests a wrong port.
+    static let listeningReminderMilliseconds: Int64 = 30_000
     /// How much longer than its timeout a check may take that enforces that timeout itself.
     static let checkSlackMilliseconds: Int64 = 1000
     /// Keeps sums and products of weights from overflowing.

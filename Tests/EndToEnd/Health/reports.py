@@ -36,6 +36,7 @@ def main(_: Namespace) -> None:
     removal(Service(members[1], "removed"))
     tool(members)
     tool_details(members[1])
+    outage(members)
 
 
 def registering_again(members: Sequence[Member], service: Service) -> None:
@@ -175,3 +176,14 @@ def tool_details(member: Member) -> None:
     equal(json.loads(watch.out)[0], {"id": "both", "address": HOST, "port": 8000, "weight": 3, "tags": ["a", "b"],
                                      "metadata": {"k": "v"}}, "an instance of 'watch --json'")
     print("mistakes get their exit code and advice, 'list' filters by several tags, and 'watch' shows them")
+
+
+def outage(members: Sequence[Member]) -> None:
+    wrapper = Process("register", ["concord", "--endpoints", urls(members), "service", "register", "outage",
+                                   "--address", HOST, "--port", 8000, "--ttl", "2s", "--check-command", "true"])
+    becomes(Service(members[1], "outage").listed, [f"{HOST}:8000"], "the list")
+    for number, words in [(signal.SIGSTOP, "will keep trying"), (signal.SIGCONT, "is registered")]:
+        for member in members:
+            member.process.signal(number)
+        becomes(lambda words=words: words in wrapper.err, True, f"whether 'register' says '{words}'")
+    print("'service register' tells of an outage and its end: " + " / ".join(wrapper.err.splitlines()[1:]))

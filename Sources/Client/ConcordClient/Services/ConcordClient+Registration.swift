@@ -36,15 +36,17 @@ extension ConcordClient {
             body)
     }
 
+    /// - Parameter notify: is told why the instance cannot be kept registered, and when that has ended.
     package func withRegistration<Result>(
         of instance: ServiceInstance, as service: String, checks: [ServiceCheck], ttl: Duration, drain: Duration,
-        waitsForPort: Bool, isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> sending Result
+        waitsForPort: Bool, notify: @escaping @Sendable (String) -> Void = { _ in },
+        isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> sending Result
     ) async throws -> sending Result {
         try instance.check()
         try ServiceCheck.validate(checks)
         let registrar = Registrar(
             leases: leases, instance: instance, service: service, checks: checks, ttl: ttl, waitsForPort: waitsForPort,
-            target: try RequestTarget(service: service, instance: instance.id).text)
+            target: try RequestTarget(service: service, instance: instance.id).text, notify: notify)
         let handover = try await withoutActuallyEscaping(body) { body in
             let task = Task {
                 // The task inherits the actor's isolation only if it captures `isolation`.

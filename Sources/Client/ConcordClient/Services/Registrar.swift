@@ -12,6 +12,7 @@ final class Registrar: Sendable {
     private let waitsForPort: Bool
     /// The instance's request path.
     private let target: String
+    private let notify: @Sendable (String) -> Void
     private let state = Mutex(State())
 
     private struct State {
@@ -20,11 +21,13 @@ final class Registrar: Sendable {
         /// A lease that was lost in an outage. The cluster may still list the instance under it.
         var lapsed: KeptLease?
         var isDraining = false
+        /// Whether `notify` has been told of an obstacle, and not yet of its end.
+        var isObstructed = false
     }
 
     init(
         leases: LeasePool, instance: ServiceInstance, service: String, checks: [ServiceCheck], ttl: Duration,
-        waitsForPort: Bool, target: String
+        waitsForPort: Bool, target: String, notify: @escaping @Sendable (String) -> Void
     ) {
         self.leases = leases
         self.instance = instance
@@ -34,6 +37,7 @@ final class Registrar: Sendable {
         self.ttl = ttl
         self.waitsForPort = waitsForPort
         self.target = target
+        self.notify = notify
     }
 
     private var executor: RequestExecutor { leases.executor }
@@ -67,6 +71,7 @@ final class Registrar: Sendable {
                     // From here on the instance may be registered under this lease, even if no reply arrives.
                     formerLease = lease
                     try await keepRegistered(lease)
+                    if let cause = lease.lossCause { noteFailure(cause) }
                     if !keepsLapsed(lease) { await leases.endAndWait(lease) }
                 } catch {
                     if !keepsLapsed(lease) { leases.end(lease) }
@@ -74,6 +79,7 @@ final class Registrar: Sendable {
                 }
             } catch {
                 guard isTransient(error) else { return error.code == .cancelled ? nil : error }
+                noteFailure(error.detail)
                 await executor.environment.sleep(.milliseconds(ClientLimits.backoffMillisecondsMax))
             }
         }
@@ -101,7 +107,30 @@ final class Registrar: Sendable {
 
     private func waitUntilListening() async {
         let pause = Duration.milliseconds(ClientLimits.listeningPollMilliseconds)
-        while !Task.isCancelled, !isDraining, !(await isListening()) { await executor.environment.sleep(pause) }
+        var reminderAt: Duration? =
+            executor.environment.now() + .milliseconds(ClientLimits.listeningReminderMilliseconds)
+        while !Task.isCancelled, !isDraining, !(await isListening()) {
+            if let due = reminderAt, executor.environment.now() >= due {
+                reminderAt = nil
+                state.withLock { $0.isObstructed = true }
+                notify("not registered yet: waiting for \(instance.authority) to accept connections")
+            }
+            await executor.environment.sleep(pause)
+        }
+    }
+
+    /// Only the first failure of an outage is told.
+    private func noteFailure(_ cause: String) {
+        guard !Task.isCancelled, setObstructed(true) else { return }
+        notify("cannot keep \(instance.id) registered, and will keep trying: \(cause)")
+    }
+
+    /// Returns whether that is a change.
+    private func setObstructed(_ isObstructed: Bool) -> Bool {
+        state.withLock { state in
+            defer { state.isObstructed = isObstructed }
+            return state.isObstructed != isObstructed
+        }
     }
 
     private func isListening() async -> Bool {
@@ -130,8 +159,10 @@ final class Registrar: Sendable {
                 guard isTransient(failure) || failure.code == .notFound || failure.code == .conflict else {
                     throw failure
                 }
+                if isTransient(failure) { noteFailure(failure.detail) }
                 await executor.environment.sleep(.milliseconds(ClientLimits.backoffMillisecondsMax))
             } else {
+                if failure == nil, setObstructed(false) { notify("\(instance.id) is registered") }
                 lease.onChange(since: known) { change.fire() }
                 await change.wait()
             }

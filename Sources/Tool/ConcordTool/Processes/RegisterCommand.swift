@@ -65,8 +65,6 @@ extension Tool {
         let process = try CommandProcess()
         if words.isEmpty { return try await keepListedAlone(service, process) }
         let work = Task { await keepListed(service, words, process) }
-        let reminder = Task { try await noteIfUnregistered(as: service) }
-        defer { reminder.cancel() }
         process.onSignal { signal in
             // Only the first SIGTERM starts a drain. Once shutdown has begun, signals are forwarded immediately.
             guard signal == SIGTERM, !work.isCancelled, !process.isTerminated else { return false }
@@ -80,15 +78,6 @@ extension Tool {
         if let failure { throw failure }
         if let launchError = launchError(about: ending, words[0]) { _ = fail(launchError) }
         return ending.code
-    }
-
-    /// A wrong port would otherwise leave the command running unlisted, without a word.
-    private func noteIfUnregistered(as service: String) async throws {
-        try await Task.sleep(for: .seconds(30))
-        let own = try instance()
-        let registered = try await client.allInstances(of: service, tag: nil, zone: nil).instances
-        guard !registered.contains(where: { $0.id == own.id }) else { return }
-        note("not registered yet: waiting for \(own.authority) to accept connections")
     }
 
     /// Starts the child and keeps it registered until it exits, re-registering when the local address changes.
@@ -105,7 +94,7 @@ extension Tool {
                 let moved: ServiceInstance? = try await client.withRegistration(
                     of: listed, as: service, checks: try localChecks(of: listed),
                     ttl: parsed[ToolDeclaration.registrationTTL],
-                    drain: parsed[ToolDeclaration.drain]
+                    drain: parsed[ToolDeclaration.drain], waitsForPort: true, notify: { note($0) }
                 ) {
                     if !process.hasStarted { process.start(words, variables: []) }
                     return await withTaskCancellationHandler {
@@ -145,7 +134,7 @@ extension Tool {
                 next = try await client.withRegistration(
                     of: listed, as: service, checks: try localChecks(of: listed),
                     ttl: parsed[ToolDeclaration.registrationTTL], drain: parsed[ToolDeclaration.drain],
-                    waitsForPort: false
+                    waitsForPort: false, notify: { note($0) }
                 ) {
                     for await _ in lookups {
                         if let seen = try? instance(), seen.address != listed.address { return seen }

@@ -250,7 +250,7 @@ let package = Package(
                 "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux",
                 "ConcordBytes",
                 "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP", "ConcordGateway",
-                "ConcordAPI",
+                "ConcordAPI", "ConcordState",
             ]),
         tests(
             "ConcordSimulatorTests",

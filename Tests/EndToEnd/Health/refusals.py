@@ -8,6 +8,7 @@ from pathlib import Path
 
 from launcher import LOOPBACK, Member, check, until
 from support import (
+    ALLOW_LOOPBACK,
     CALM,
     LEVEL,
     Backend,
@@ -71,6 +72,7 @@ def main(_: Namespace) -> None:
     secrets(members)
     without_flag = Member("d", port=7430).launch().ready(LEVEL)
     refuse(Service(without_flag), bystander.registration(), "--probe-allow")
+    restart_without_flag(without_flag)
 
     equal([trap.callers for trap in traps], [[], [], []], "the callers of forbidden addresses")
     equal(watch.lists(), [["bystander"]], "the lists of another service")
@@ -87,6 +89,18 @@ def refuse(service: Service, registration: Document, word: str) -> None:
         check(reply.status == 400 and word in reply.body["detail"] and SECRET not in str(reply.body),
               f"{registration} should get 400 with '{word}', and got {reply.status} {reply.body}")
     equal(revision(service.member), before, "the revision after a refusal")
+
+
+def restart_without_flag(member: Member) -> None:
+    member.stop()
+    service = Service(member.launch(*ALLOW_LOOPBACK).ready(LEVEL))
+    service.register("one", permanent(INSIDE, 8000, {"tcp": f"{INSIDE}:8000"}))
+    until(lambda: member.events("check_changed", status="passing"), "the first result is logged")
+    equal(member.events("probes_not_allowed"), [], "the warnings with an allow-list")
+    member.stop()
+    member.launch().ready(LEVEL)
+    until(lambda: member.events("probes_not_allowed", checks=1), "the missing allow-list is logged")
+    equal(member.events("check_changed", status="passing"), [], "the replayed changes in the log")
 
 
 def refused_at_registration(web: Service, good: Backend) -> None:

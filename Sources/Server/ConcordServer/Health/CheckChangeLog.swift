@@ -1,9 +1,13 @@
-internal import ConcordDrivers
+package import ConcordDrivers
 internal import ConcordModel
-internal import ConcordState
+package import ConcordState
 
-/// Logs the changes of checks' statuses that the state has applied, up to a limit for each second.
-struct CheckChangeLog {
+/// Logs the changes of checks' statuses that the state has applied, up to a limit for each second. It also warns if
+/// the state has checks that this member may not probe.
+package struct CheckChangeLog {
+    private let canProbe: Bool
+    private var hasWarned = false
+    private var wasReady = false
     /// The state's count of changes, and its revision, up to which all changes were logged or counted as left out.
     private var seenCount: UInt64 = 0
     private var seenRevision = Revision(0)
@@ -11,12 +15,23 @@ struct CheckChangeLog {
     private var linesLeft = 0
     private var omittedCount: UInt64 = 0
 
+    /// - Parameter canProbe: whether the allow-list has any entry.
+    package init(canProbe: Bool) {
+        self.canProbe = canProbe
+    }
+
     /// When `follow` must be called to report the changes that were left out.
     var nextDeadline: UInt64 { omittedCount > 0 ? secondEndsAt : .max }
 
     /// Call this after each turn, while its changes are the newest in the history.
-    /// - Parameter isLogging: whether this member leads. The others apply the same changes, and replay old ones.
-    mutating func follow(_ state: borrowing StateMachine, isLogging: Bool, now: UInt64, log: Logger) {
+    /// - Parameter leads: only the leader logs changes, because the others apply the same ones.
+    package mutating func follow(
+        _ state: borrowing StateMachine, isReady: Bool, leads: Bool, now: UInt64, log: some EventLog
+    ) {
+        // The turn that makes a member ready may have replayed old changes.
+        let isLogging = leads && isReady && wasReady
+        wasReady = isReady
+        if isReady, !canProbe { warnOnce(checksCount: state.probedChecksCount, log: log) }
         // The count starts again with a snapshot.
         let newCount = state.checkChangesCount - min(seenCount, state.checkChangesCount)
         let after = seenRevision
@@ -46,4 +61,23 @@ struct CheckChangeLog {
         }
         omittedCount += newCount - min(loggedCount, newCount)
     }
+
+    private mutating func warnOnce(checksCount: Int, log: some EventLog) {
+        defer { hasWarned = checksCount > 0 }
+        guard checksCount > 0, !hasWarned else { return }
+        log.warning(
+            "probes_not_allowed",
+            [
+                ("checks", .number(UInt64(checksCount))),
+                ("advice", "give every member the same --probe-allow; this one finds every target unreachable"),
+            ])
+    }
 }
+
+/// The server's log, or a test's record of it.
+package protocol EventLog {
+    func info(_ event: StaticString, _ fields: [(StaticString, LogValue)])
+    func warning(_ event: StaticString, _ fields: [(StaticString, LogValue)])
+}
+
+extension Logger: EventLog {}

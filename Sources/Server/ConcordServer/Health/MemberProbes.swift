@@ -21,7 +21,8 @@ final class MemberProbes {
     }
 
     /// With an empty allow-list, no probe opens a socket.
-    var descriptorsMax: Int { allowList.isEmpty ? 0 : ProbeLimits.descriptorsMax }
+    var canProbe: Bool { !allowList.isEmpty }
+    var descriptorsMax: Int { canProbe ? ProbeLimits.descriptorsMax : 0 }
 
     func submit(_ probes: [(id: ProbeID, probe: Probe)], members current: [ClusterMember]) {
         if prober == nil { prober = try? Prober(allowList: allowList, ownPorts: ownPorts, waking: wakeup) }

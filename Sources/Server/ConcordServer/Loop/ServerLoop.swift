@@ -26,7 +26,7 @@ final class ServerLoop {
     /// Applies entries that are too large for a turn. The log must not wait behind responses.
     private let stateWorker: WorkerThread
     private let probes: MemberProbes
-    private var checkChanges = CheckChangeLog()
+    private var checkChanges: CheckChangeLog
     let metrics = Metrics()
     private let signals: StopSignals
     let peerListener: Listener
@@ -75,6 +75,7 @@ final class ServerLoop {
         stateWorker = try WorkerThread(name: "state", isUrgent: true, waking: poller.wakeup)
         peerListener = components.peerListener
         probes = components.probes
+        checkChanges = CheckChangeLog(canProbe: components.probes.canProbe)
         join = components.join
         guard let replica = components.replica.take() else { preconditionFailure("two loops share a replica") }
         self.replica = replica
@@ -277,11 +278,10 @@ final class ServerLoop {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
-        // The turn that makes a member ready may have replayed old changes.
-        let leads = wasReady && isReady && status.raftStatus.role == .leader
+        let leads = status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }
-        withReplica { checkChanges.follow($0.state, isLogging: leads, now: now, log: log) }
+        withReplica { checkChanges.follow($0.state, isReady: isReady, leads: leads, now: now, log: log) }
         // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
         let awaitsJoin = join != nil && status.lastIndex == .zero
         let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil && !awaitsJoin

@@ -6,7 +6,7 @@ internal import ConcordReplica
 internal import ConcordStorage
 
 /// Tracks the duration of event loop turns. A long turn delays everything else, including heartbeats.
-struct TurnTimes {
+package struct TurnTimes {
     /// The longest turn so far, in nanoseconds.
     private(set) var longest: UInt64 = 0
     /// The CPU time of the loop's thread at the end of the last turn.
@@ -23,6 +23,8 @@ struct TurnTimes {
         var longest: UInt64 = 0
     }
 
+    package init() {}
+
     mutating func beginSnapshot(nanoseconds now: UInt64) { snapshotInProgress = SnapshotSpan(beganAt: now) }
 
     mutating func dropSnapshot() { snapshotInProgress = nil }
@@ -33,7 +35,7 @@ struct TurnTimes {
     }
 
     /// Returns the CPU time since the last call. Waiting for events takes next to none.
-    mutating func takeWork(threadNanoseconds now: UInt64) -> UInt64 {
+    package mutating func takeWork(threadNanoseconds now: UInt64) -> UInt64 {
         defer { threadNanoseconds = now }
         // Under libfaketime, even this clock can go back.
         return now - min(now, threadNanoseconds)

@@ -68,6 +68,24 @@ import Testing
                 == "GET /up?a=1 HTTP/1.1\r\nUser-Agent: concord-health-check\r\nConnection: close\r\nhost: web\r\n\r\n")
     }
 
+    @Test func `a probe inherits neither the connection nor the bytes of an earlier one`() throws {
+        let target = try MockTarget(allowing: "127.0.0.0/8")
+        // An endless body leaves unread bytes behind, and a head without an end is judged only when the stream ends.
+        let endless = "HTTP/1.1 200 OK\r\n\r\n" + String(repeating: "HTTP/1.1 200 OK\r\n\r\n", count: 1000)
+        var found: [ProbeResult] = []
+        for answer in [endless, "HTTP/1.1 204 OK\r\n\r\n", "HTTP/1.1 302 OK\r\n", "HTTP/1.1 200 OK\r\n\r\n"] {
+            target.submit([target.probe(get)])
+            let stream = try target.accept()
+            _ = try stream.readText()
+            try stream.write(answer)
+            stream.socket.shutdownWrite()
+            found += target.results()
+        }
+        #expect(found == [200, 204, 302, 200].map { .answered(.passing, reason: "HTTP status \($0)") })
+        let closed = target.result(of: target.probe(get, host: "127.0.0.2"))
+        #expect(closed == .unanswered(.failing, reason: "the connection was refused"))
+    }
+
     @Test(arguments: [false, true])
     func `TLS fails for an unknown authority, and for gRPC without h2`(isGRPC: Bool) throws {
         let target = try MockTarget()

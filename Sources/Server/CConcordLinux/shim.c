@@ -45,6 +45,7 @@ int concord_epoll_wait(int epoll, struct epoll_event *events, int capacity, int 
 uint32_t concord_epoll_readable(void) { return EPOLLIN; }
 uint32_t concord_epoll_writable(void) { return EPOLLOUT; }
 uint32_t concord_epoll_closed(void) { return EPOLLHUP | EPOLLERR; }
+uint32_t concord_epoll_edge_triggered(void) { return EPOLLET; }
 uint32_t concord_epoll_peer_closed(void) { return EPOLLRDHUP; }
 
 int concord_eventfd_create(void) { return answer(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)); }

@@ -79,17 +79,30 @@ int concord_accept(int listener) {
     return descriptor;
 }
 
-int concord_connect(const uint8_t *address, int length, int writes_once) {
+static int start_connecting(int descriptor, const uint8_t *address, int length, int writes_once) {
     struct sockaddr_storage storage;
-    int descriptor = stream_socket(address);
-    if (descriptor < 0) return descriptor;
     memcpy(&storage, address, (size_t)length);
     int zero = 0;
     if (writes_once) setsockopt(descriptor, IPPROTO_TCP, TCP_QUICKACK, &zero, sizeof zero);
     else set_no_delay(descriptor);
-    if (connect(descriptor, (struct sockaddr *)&storage, (socklen_t)length) < 0 && errno != EINPROGRESS && errno != EINTR)
-        return close_with(descriptor, errno);
-    return descriptor;
+    int result = answer(connect(descriptor, (struct sockaddr *)&storage, (socklen_t)length));
+    return result == -EINPROGRESS || result == -EINTR ? 0 : result;
+}
+
+int concord_connect(const uint8_t *address, int length, int writes_once) {
+    int descriptor = stream_socket(address);
+    if (descriptor < 0) return descriptor;
+    int result = start_connecting(descriptor, address, length, writes_once);
+    return result < 0 ? close_with(descriptor, -result) : descriptor;
+}
+
+int concord_disconnect(int descriptor) {
+    struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
+    return answer(connect(descriptor, &nowhere, sizeof nowhere));
+}
+
+int concord_reconnect(int descriptor, const uint8_t *address, int length) {
+    return start_connecting(descriptor, address, length, 1);
 }
 
 int concord_connect_result(int descriptor) {

@@ -17,12 +17,15 @@ package struct Interest: OptionSet, Sendable {
     package static let writable = Interest(rawValue: 2)
     /// The other side has finished sending. Unlike `readable`, this ignores data.
     package static let ended = Interest(rawValue: 4)
+    /// Makes the others edge-triggered, so the owner must read until the socket would block.
+    package static let edges = Interest(rawValue: 8)
 
     fileprivate var events: UInt32 {
         // Even with an empty interest set, epoll reports hang-ups and errors.
         (contains(.readable) ? concord_epoll_readable() | concord_epoll_peer_closed() : 0)
             | (contains(.writable) ? concord_epoll_writable() : 0)
             | (contains(.ended) ? concord_epoll_peer_closed() : 0)
+            | (contains(.edges) ? concord_epoll_edge_triggered() : 0)
     }
 }
 

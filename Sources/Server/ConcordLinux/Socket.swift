@@ -70,6 +70,19 @@ package struct StreamSocket: ~Copyable, Sendable {
         return StreamSocket(Descriptor(owning: try checked(result, "connect")))
     }
 
+    /// Resets the connection and discards its bytes, but keeps the socket and its place in an event loop (connect(2)).
+    /// - Returns: false if the kernel cannot do that.
+    package func disconnect() -> Bool { concord_disconnect(descriptor.number) == 0 }
+
+    /// Starts connecting a disconnected socket to an address of its family, as `connect` does with `writesOnce`.
+    /// - Returns: false if that failed at once.
+    package func reconnect(to address: SocketAddress) -> Bool {
+        // Safe: the buffer outlives the call and its length is passed with it.
+        unsafe address.bytes.withUnsafeBufferPointer {
+            unsafe concord_reconnect(descriptor.number, $0.baseAddress, Int32($0.count)) == 0
+        }
+    }
+
     /// Returns the connect error, or `nil` if the connection is established.
     package func connectionResult() -> SystemError? {
         let result = concord_connect_result(descriptor.number)

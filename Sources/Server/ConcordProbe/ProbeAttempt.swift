@@ -16,6 +16,8 @@ final class ProbeAttempt {
     let id: ProbeID
     let probe: Probe
     let token: UInt64
+    /// Such a probe may use a spare socket. Its socket is edge-triggered, and watched for everything from the start.
+    let isPlainHTTP: Bool
     var stage = Stage.resolving
     var socket: StreamSocket?
     /// What epoll watches the socket for, or `nil` if it does not know the socket.
@@ -26,6 +28,9 @@ final class ProbeAttempt {
     private(set) var connectFailure: ProbeResult?
     private var exchange: ProbeExchange?
     private var readsCount = 0
+    /// Whether the last read got bytes, so that more or their end may be waiting.
+    private(set) var mayReadMore = false
+    private var isIPv6 = false
 
     let startedAt: UInt64
     /// The loop's total of stalled time when the probe started.
@@ -40,11 +45,15 @@ final class ProbeAttempt {
         self.id = id
         self.probe = probe
         self.token = token
+        isPlainHTTP = if case .http = probe.kind { probe.tls == nil } else { false }
         startedAt = now
         self.stalledBefore = stalledBefore
     }
 
+    private static let allEdges: Interest = [.readable, .writable, .edges]
+
     var wantedInterest: Interest {
+        if isPlainHTTP { return ProbeAttempt.allEdges }
         if stage == .connecting { return .writable }
         return stage == .exchanging && exchange?.output.isEmpty == false ? [.readable, .writable] : .readable
     }
@@ -61,11 +70,17 @@ final class ProbeAttempt {
     // MARK: Connecting
 
     /// Starts to connect to the next address that does not fail at once. Returns false if there is none.
-    func connectToNextAddress() -> Bool {
+    func connectToNextAddress(spares: inout SpareSockets) -> Bool {
         stage = .connecting
         socket = nil
         interest = nil
         while let address = addresses.popFirst() {
+            isIPv6 = address.isIPv6
+            if isPlainHTTP, let spare = spares.connect(to: address) {
+                socket = consume spare
+                interest = ProbeAttempt.allEdges
+                return true
+            }
             do throws(SystemError) {
                 socket = try StreamSocket.connect(to: address, writesOnce: isPlainHTTP)
                 return true
@@ -92,12 +107,8 @@ final class ProbeAttempt {
 
     private static let reset = "the connection was reset"
 
-    var isPlainHTTP: Bool {
-        if case .http = probe.kind { probe.tls == nil } else { false }
-    }
-
-    /// Returns whether the connection is established. Only a plain HTTP probe may ask before its socket is writable,
-    /// because it finds out by sending its request.
+    /// Returns whether the connection is established, after an event. A plain HTTP probe finds out by sending its request,
+    /// which also exposes an event that is left from the socket's last connection.
     func isConnected() throws(SystemError) -> Bool {
         guard isPlainHTTP else {
             if let error = socket?.connectionResult() { throw error }
@@ -157,14 +168,16 @@ final class ProbeAttempt {
 
     func receive(scratch: borrowing ScratchBuffer) -> ProbeResult? {
         readsCount += 1
-        guard readsCount <= ProbeLimits.readsMax else { return .failed("the answer does not end") }
+        mayReadMore = false
+        guard isPlainHTTP || readsCount <= ProbeLimits.readsMax else { return .failed("the answer does not end") }
         var input = ByteQueue()
         switch socket?.receive(into: &input, scratch: scratch, atMost: exchange?.remainingBytes ?? .max) {
         case .ended, nil: return exchange?.resultAtEnd ?? .failed("the connection was closed during the TLS handshake")
         case .failed(let code):
             guard input.isEmpty else { break }
             return (socket?.error(code, in: "receive")).map(failure) ?? .void
-        case .moved, .blocked: break
+        case .moved: mayReadMore = true
+        case .blocked: break
         }
         if stage == .draining {
             exchange?.skip(input.count)
@@ -190,7 +203,8 @@ final class ProbeAttempt {
 
     /// Ends the connection in order, and then resets it. A Linux target reads a plain end of file, and neither side
     /// keeps the connection in TIME_WAIT, where a thousand probes a second would use up the ephemeral ports.
-    func close() {
+    func close(spares: inout SpareSockets) {
+        if isPlainHTTP, stage == .draining { spares.keep(&socket, isIPv6: isIPv6) }
         if stage != .connecting, stage != .draining { socket?.shutdownWrite() }
         socket?.resetOnClose()
         socket = nil

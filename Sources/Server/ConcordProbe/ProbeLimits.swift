@@ -2,7 +2,8 @@ internal import ConcordModel
 
 package enum ProbeLimits {
     /// All descriptors that a prober may hold. A lookup thread has an eventfd, and the resolver opens a few more.
-    package static let descriptorsMax = HealthLimits.probesInFlightMax + drainingMax + 4 * lookupThreadsMax + 2
+    package static let descriptorsMax =
+        HealthLimits.probesInFlightMax + drainingMax + 2 * spareSocketsMax + 4 * lookupThreadsMax + 2
     /// Probes leave this many descriptors to others, or half of a low limit. A member that cannot open a file must stop.
     static let descriptorsLeft = 1024
 
@@ -26,6 +27,8 @@ package enum ProbeLimits {
     /// How many HTTP targets may finish their response after it has been judged, and for how long.
     static let drainingMax = 128
     static let drainMilliseconds: UInt64 = 250
+    /// For each address family. It covers the 100 probes that start together when 10,000 checks are due every 10 s.
+    static let spareSocketsMax = 128
 
     /// A lookup blocks its thread, for seconds if a name server is down.
     package static let lookupThreadsMax = 16

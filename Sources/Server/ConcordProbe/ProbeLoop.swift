@@ -21,6 +21,11 @@ final class ProbeLoop: @unchecked Sendable {
     private var waitingForTLS: ArraySlice<Waiting> = []
     private var attempts: [UInt64: ProbeAttempt] = [:]
     private var drainingCount = 0
+    private var spares = SpareSockets()
+    /// A socket for plain HTTP outlives its probe, so epoll knows it by its number plus `socketTokens`. This maps that to
+    /// the token of the probe that used it last.
+    private var socketUsers: [UInt64: UInt64] = [:]
+    private static let socketTokens: UInt64 = 1 << 62
     private var handshakes: ArraySlice<UInt64> = []
     /// Token 0 waits for the names of members.
     private var lastToken: UInt64 = 0
@@ -159,10 +164,15 @@ final class ProbeLoop: @unchecked Sendable {
     }
 
     private func connectToNextAddress(_ attempt: ProbeAttempt) {
-        guard attempt.connectToNextAddress() else { return finish(attempt, attempt.connectFailure ?? .void) }
-        guard Int(attempt.socket?.number ?? 0) < descriptorCeiling else { return finish(attempt, .void) }
-        // A target on this machine has accepted the connection by now.
-        if attempt.isPlainHTTP { continueConnecting(attempt) } else { proceed(attempt, nil) }
+        guard attempt.connectToNextAddress(spares: &spares) else {
+            return finish(attempt, attempt.connectFailure ?? .void)
+        }
+        if attempt.isPlainHTTP { socketUsers[eventToken(of: attempt)] = attempt.token }
+        proceed(attempt, Int(attempt.socket?.number ?? 0) < descriptorCeiling ? nil : .void)
+    }
+
+    private func eventToken(of attempt: ProbeAttempt) -> UInt64 {
+        attempt.isPlainHTTP ? ProbeLoop.socketTokens + UInt64(attempt.socket?.number ?? 0) : attempt.token
     }
 
     private func continueConnecting(_ attempt: ProbeAttempt) {
@@ -178,13 +188,24 @@ final class ProbeLoop: @unchecked Sendable {
     // MARK: Events
 
     private func handle(_ event: ReadyDescriptor) {
-        guard let attempt = attempts[event.token] else { return }
+        let token = event.token < ProbeLoop.socketTokens ? event.token : socketUsers[event.token]
+        guard let token, let attempt = attempts[token] else { return }
         switch attempt.stage {
         case .resolving: break
-        case .connecting: continueConnecting(attempt)
+        case .connecting:
+            continueConnecting(attempt)
+            // The target may have answered or hung up already, and no second edge would tell of that.
+            if attempt.isPlainHTTP, attempt.stage == .exchanging, event.isReadable { receive(attempt) }
         case .handshaking: queueHandshake(attempt)
         case .exchanging, .draining:
-            proceed(attempt, event.isReadable ? attempt.receive(scratch: scratch) : attempt.send())
+            if event.isReadable { receive(attempt) } else { proceed(attempt, attempt.send()) }
+        }
+    }
+
+    private func receive(_ attempt: ProbeAttempt) {
+        while attempt.socket != nil {
+            proceed(attempt, attempt.receive(scratch: scratch))
+            guard attempt.isPlainHTTP, attempt.mayReadMore else { return }
         }
     }
 
@@ -216,7 +237,7 @@ final class ProbeLoop: @unchecked Sendable {
         guard wanted != attempt.interest, let number = attempt.socket?.number else { return }
         do throws(SystemError) {
             if attempt.interest == nil {
-                try events.watch(number, token: attempt.token, interest: wanted)
+                try events.watch(number, token: eventToken(of: attempt), interest: wanted)
             } else {
                 try events.change(number, token: attempt.token, interest: wanted)
             }
@@ -246,7 +267,7 @@ final class ProbeLoop: @unchecked Sendable {
             }
         }
         if attempt.stage == .resolving { lookups.remove(attempt.token, for: attempt.probe.host) }
-        attempt.close()
+        attempt.close(spares: &spares)
         attempts[attempt.token] = nil
     }
 

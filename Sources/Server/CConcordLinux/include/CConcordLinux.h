@@ -19,6 +19,7 @@ int concord_epoll_wait(int epoll, struct epoll_event *events, int capacity, int 
 uint32_t concord_epoll_readable(void);
 uint32_t concord_epoll_writable(void);
 uint32_t concord_epoll_closed(void);
+uint32_t concord_epoll_edge_triggered(void);
 uint32_t concord_epoll_peer_closed(void);
 
 int concord_eventfd_create(void);
@@ -38,6 +39,9 @@ int concord_connect_local(int directory, const char *name);
 int concord_accept(int listener);
 // Starts to connect. `writes_once` delays acknowledgements instead of disabling Nagle's algorithm.
 int concord_connect(const uint8_t *address, int length, int writes_once);
+// Resets the connection and keeps the socket, which `concord_reconnect` can then connect as with `writes_once`.
+int concord_disconnect(int descriptor);
+int concord_reconnect(int descriptor, const uint8_t *address, int length);
 // Returns 0 if a pending connect has succeeded.
 int concord_connect_result(int descriptor);
 int concord_local_port(int descriptor);

@@ -19,6 +19,16 @@ let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])
 /// A failed `#expect` names its own line, and emitting a test module separately would expand every macro twice.
 let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])
 
+/// Checks of exclusive access at run time are a fifth of a read. Debug builds and the fuzzers keep them.
+let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
+/// A value ends at its last use, so the compiler moves it instead of copying it. Keep an owner alive explicitly.
+let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])
+/// The pure modules that every request passes, and the program that counts what they cost.
+let hotModules = [
+    "ConcordModel", "ConcordRaft", "ConcordState", "ConcordReplica", "ConcordGateway", "ConcordHTTP",
+    "ConcordEndpoints", "concord-work",
+]
+
 /// The folders of `Sources`, and the targets in each.
 let folders = [
     "Core": [
@@ -29,7 +39,10 @@ let folders = [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
         "ConcordZooKeeper", "ConcordHTTP2", "CConcordHTTP2",
     ],
-    "Server": ["ConcordServer", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux", "concordd"],
+    "Server": [
+        "ConcordServer", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux", "CConcordAllocator",
+        "concordd",
+    ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
     "Testing": ["ConcordSimulator", "ConcordLoad", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
@@ -48,7 +61,8 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
 let waitingModules = ["ConcordBench", "ConcordHarness", "ConcordTrials"]
 
 func settings(_ name: String) -> [SwiftSetting] {
-    strict + [lineTables] + (waitingModules.contains(name) ? [unoptimized] : [])
+    strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
+        + (waitingModules.contains(name) ? [unoptimized] : [])
 }
 
 /// A module of the product. `ImportTests` checks its dependencies.
@@ -65,7 +79,7 @@ func checker(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, path: path(name), swiftSettings: strict + [lineTables])
+    .executableTarget(name: name, dependencies: dependencies, path: path(name), swiftSettings: settings(name))
 }
 
 /// A program in `docs/examples`. Like any user's program, it sees only the library's public API.
@@ -112,6 +126,7 @@ let package = Package(
     targets: [
         cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
         cModule("CConcordHTTP2", libraries: ["nghttp2"]),
+        cModule("CConcordAllocator", libraries: ["mimalloc"]),
         cModule("CConcordProcess"),
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
@@ -198,7 +213,7 @@ let package = Package(
             "ConcordTrials",
             ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"]),
 
-        program("concordd", ["ConcordServer", "ConcordDrivers", "ConcordCommandLine"]),
+        program("concordd", ["ConcordServer", "ConcordDrivers", "ConcordCommandLine", "CConcordAllocator"]),
         program("concord", ["ConcordTool", "ConcordCommandLine"]),
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
@@ -207,7 +222,7 @@ let package = Package(
             "concord-work",
             [
                 "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes", "ConcordCommandLine",
+                "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "CConcordAllocator",
             ]),
 
         example("scheduler"),

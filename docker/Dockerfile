@@ -8,12 +8,14 @@
 FROM swift:6.3-bookworm AS build
 
 RUN apt-get update -q \
-    && apt-get install -y -q --no-install-recommends libssl-dev libnghttp2-dev ca-certificates \
+    && apt-get install -y -q --no-install-recommends libssl-dev libnghttp2-dev libmimalloc-dev ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     # Put the libraries' archives in a directory that the linker searches first, so that they are linked statically.
     && mkdir /static \
     && ln -s /usr/lib/*-linux-gnu/libcrypto.a /usr/lib/*-linux-gnu/libssl.a \
-        /usr/lib/*-linux-gnu/libnghttp2.a /static/
+        /usr/lib/*-linux-gnu/libnghttp2.a /static/ \
+    # Debian has no archive of mimalloc.
+    && cp -L /usr/lib/*-linux-gnu/libmimalloc.so.2 /
 
 WORKDIR /source
 COPY Package.swift ./
@@ -56,6 +58,7 @@ RUN groupadd --gid 7400 concord \
     && install -d -o concord -g concord -m 0700 /var/lib/concord
 
 COPY --from=build /programs/ /usr/local/bin/
+COPY --from=build /libmimalloc.so.2 /usr/lib/
 # The base image has no authorities. OpenSSL reads this file unless --ca-file or --tls-ca is given.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
 COPY --chmod=0755 docker/health /usr/local/bin/concord-health

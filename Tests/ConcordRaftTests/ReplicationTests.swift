@@ -56,6 +56,16 @@ struct ReplicationTests {
         #expect(node.allWrites.flatMap(\.entries).count == 4, "nothing is written twice")
     }
 
+    @Test func `a follower does not answer the mere news of a commit, but it answers each round`() {
+        var node = TestNode(1)
+        #expect(node.receive(message(2, 1, 1, append(after: 0, 0, [1]))).map(\.body) == [matched(1)])
+        #expect(node.receive(message(2, 1, 1, append(after: 1, 1, commit: 1))).isEmpty)
+        #expect(node.committed.count == 1)
+        let nextRound = append(after: 1, 1, commit: 1, round: 2)
+        #expect(node.receive(message(2, 1, 1, nextRound)).map(\.body) == [matched(1, round: 2)])
+        #expect(node.receive(message(3, 1, 2, nextRound)).map(\.body) == [matched(1, round: 2)])
+    }
+
     @Test func `a conflict removes the conflicting entry and all later ones`() {
         var node = TestNode(1, term: 3, log: entries([1, 2, 2, 2, 3]))
         node.receive(message(2, 1, 4, append(after: 1, 1, [4])))

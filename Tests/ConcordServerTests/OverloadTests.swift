@@ -11,7 +11,8 @@ import Testing
 @Suite struct OverloadTests {
     private let driver: ConnectionDriver
     private var server: Gateway { driver.gateway }
-    private let read = "GET /v1/kv/a?timeout=9s HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    /// A local read goes to the replica at once, without a barrier.
+    private let read = "GET /v1/kv/a?timeout=9s&consistency=local HTTP/1.1\r\nHost: localhost\r\n\r\n"
     private let keepAlive = "POST /v1/leases/0000000000000001/keepalive HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
     init() throws { driver = try ConnectionDriver(connectionsMax: 100) }
@@ -80,7 +81,7 @@ import Testing
         server.limits.admittedRequestsMax = 1
         let clients = try [read, read].map { try send($0) }
         serveQueue(at: OverloadLimits.standingQueueMilliseconds)
-        try clients[0].send("GET /v1/kv/a")
+        try clients[0].send("GET /v1/kv/a?consistency=local")
         var turns = 0..<3
         try driver.run { turns.popFirst() == nil }
         answer(0)

@@ -49,7 +49,7 @@ import Testing
         try driver.run { driver.port.count == 0 }
 
         let reader = try driver.connect()
-        try reader.send("GET /v1/kv/b")
+        try reader.send("GET /v1/kv/b?consistency=local")
         try driver.run { driver.gateway.requests.count == 2 }
         let results: [ReplicaReply.Result] = [.failed(.outcomeUnknown), .answer(.notFound)]
         for (request, result) in zip(driver.gateway.requests, results) {

@@ -5,9 +5,14 @@ import Testing
 @Suite struct HotTypeTests {
     /// Each hot type, with its file and the members that are exempt.
     static let types: [(name: String, path: String, cold: Set<String>)] = [
-        ("ByteReader", "Sources/Core/ConcordBytes/ByteReader.swift", []),
-        ("ByteWriter", "Sources/Core/ConcordBytes/ByteWriter.swift", []),
-        ("ByteQueue", "Sources/Core/ConcordBytes/ByteQueue.swift", []),
+        ("ByteReader", "Sources/Core/ConcordBytes/ByteReader.swift", ["readBytes", "readString"]),
+        // Inlined, these copy an array's growth into each caller. Hot code writes to `ReservedBytes` instead.
+        (
+            "ByteWriter", "Sources/Core/ConcordBytes/ByteWriter.swift",
+            ["write", "writeDecimal", "writeRaw", "writeBytes", "writeString", "patch", "pad"]
+        ),
+        ("ReservedBytes", "Sources/Core/ConcordBytes/ReservedBytes.swift", []),
+        ("ByteQueue", "Sources/Core/ConcordBytes/ByteQueue.swift", ["consume", "take"]),
         (
             "Key", "Sources/Core/ConcordModel/Tree/Key.swift",
             ["init(text", "parent", "name", "isBelow", "text", "separator"]
@@ -18,7 +23,10 @@ import Testing
         ("LogIndex", "Sources/Core/ConcordRaft/Identity.swift", []),
         ("MemberID", "Sources/Core/ConcordRaft/Identity.swift", []),
         ("HTTPField", "Sources/Protocols/ConcordHTTP/HTTPHeaders.swift", []),
-        ("HTTPHeaders", "Sources/Protocols/ConcordHTTP/HTTPHeaders.swift", ["first", "count", "all", "subscript"]),
+        (
+            "HTTPHeaders", "Sources/Protocols/ConcordHTTP/HTTPHeaders.swift",
+            ["first", "range", "count", "all", "subscript"]
+        ),
         ("HTTPRequest", "Sources/Protocols/ConcordHTTP/HTTPRequest.swift", ["isHTTP10"]),
     ]
 

@@ -63,14 +63,14 @@ import Testing
         "ConcordHarness": ["ConcordChecker", "ConcordCommandLine"],
         // The trials test the client library against real members.
         "ConcordTrials": ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"],
-        "concordd": ["ConcordServer", "ConcordDrivers", "ConcordCommandLine"],
+        "concordd": ["ConcordServer", "ConcordDrivers", "ConcordCommandLine", "CConcordAllocator"],
         "concord": ["ConcordTool", "ConcordCommandLine"],
         "concord-bench": ["ConcordBench", "ConcordCommandLine"],
         "concord-jepsen": ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"],
         "concord-sim": ["ConcordSimulator", "ConcordLinux", "ConcordCommandLine"],
         "concord-work": [
             "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-            "ConcordModel", "ConcordBytes", "ConcordCommandLine",
+            "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "CConcordAllocator",
         ],
     ]
 

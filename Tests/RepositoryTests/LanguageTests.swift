@@ -41,11 +41,13 @@ import Testing
     ]
     /// The number of lines that a `Safe:` comment covers, roughly one function.
     static let reasonLinesMax = 24
-    /// The only lines of the manifest that may set compiler flags. Each shortens the build.
+    /// The only lines of the manifest that may set compiler flags. Each shortens the build or the path of a request.
     static let approvedFlags = [
         #"let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))"#,
         #"let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])"#,
         #"let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])"#,
+        #"let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))"#,
+        #"let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])"#,
     ]
     static let realTimeTargets: Set = ["ConcordLinuxTests", "ConcordSystemTests"]
 
@@ -87,6 +89,17 @@ import Testing
             )
             .isEmpty)
         #expect(findings("let a: UnsafeRawPointer // unsafe", in: "Sources/Core/ConcordRaft/a.swift").isEmpty)
+    }
+
+    /// The optimizer trusts `@_effects`, and frees a value too early if a function that "releases nothing" owns it.
+    @Test func `a function with declared effects owns none of its arguments`() {
+        expectNone(Repository.swift.flatMap(LanguageTests.ownershipFindings))
+        func findings(_ text: String) -> Int {
+            LanguageTests.ownershipFindings(SourceText(path: "a.swift", text: text)).count
+        }
+        #expect(findings("@_effects(releasenone) init(_ headers: HTTPHeaders) {") == 1)
+        #expect(findings("@_effects(releasenone)\nfunc a(\n_ b: consuming B\n) {") == 1)
+        #expect(findings("@_effects(releasenone) func a(_ b: B) {\n}\ninit(_ b: consuming B) {") == 0)
     }
 
     @Test func `the code has no banned shortcuts or to-do comments`() {
@@ -165,6 +178,15 @@ import Testing
             }
             guard index > reasonEnds else { return nil }
             return Finding(file.path, line: index + 1, "unsafe without a Safe: comment")
+        }
+    }
+
+    static func ownershipFindings(_ file: SourceText) -> [Finding] {
+        file.code.indices.filter { file.code[$0].mentions("@_effects") }.compactMap { index in
+            let end = file.code[index...].firstIndex { $0.contains("{") } ?? index
+            let signature = file.code[index...end].joined(separator: " ")
+            let isOwning = !signature.mentions("func") || ["consuming", "__owned"].contains(where: signature.mentions)
+            return isOwning ? Finding(file.path, line: index + 1, "@_effects on a function that owns a value") : nil
         }
     }
 

@@ -13,20 +13,20 @@ package enum ByteOrder {
         return unsafe left.withUnsafeBytes { left in
             unsafe right.withUnsafeBytes { right in
                 var position = 0
-                while position + 8 <= common {
-                    let one = unsafe left.loadUnaligned(fromByteOffset: position, as: UInt64.self)
-                    let other = unsafe right.loadUnaligned(fromByteOffset: position, as: UInt64.self)
-                    if one != other {
-                        return UInt64(bigEndian: one) < UInt64(bigEndian: other) ? -1 : 1
-                    }
-                    position += 8
+                while position < common, common >= 8 {
+                    // The last word overlaps bytes that are known to be equal.
+                    let start = Swift.min(position, common &- 8)
+                    let one = unsafe left.loadUnaligned(fromByteOffset: start, as: UInt64.self)
+                    let other = unsafe right.loadUnaligned(fromByteOffset: start, as: UInt64.self)
+                    if one != other { return UInt64(bigEndian: one) < UInt64(bigEndian: other) ? -1 : 1 }
+                    position &+= 8
                 }
                 while position < common {
                     let (one, other) = unsafe (left[position], right[position])
                     if one != other { return one < other ? -1 : 1 }
-                    position += 1
+                    position &+= 1
                 }
-                return leftCount - rightCount
+                return leftCount &- rightCount
             }
         }
     }
@@ -45,14 +45,18 @@ package enum ByteOrder {
 extension ByteOrder {
     /// Returns the eight bytes at `start` as a big-endian sort key, using zeros for bytes at or after `count`. Equal
     /// keys do not imply equal strings.
-    @inlinable package static func word(_ bytes: [UInt8], from start: Int, count: Int) -> UInt64 {
+    @inlinable @inline(__always) package static func word(_ bytes: [UInt8], from start: Int, count: Int) -> UInt64 {
         precondition(start >= 0 && count <= bytes.count, "a word reaches beyond its bytes")
-        if start + 8 <= count {
-            // Safe: the eight bytes lie within the count checked above.
-            return unsafe bytes.withUnsafeBytes {
-                UInt64(bigEndian: unsafe $0.loadUnaligned(fromByteOffset: start, as: UInt64.self))
-            }
-        }
+        guard count >= 8, start < count else { return shortWord(bytes, from: start, count: count) }
+        let loaded = Swift.min(start, count &- 8)
+        // Safe: the eight bytes lie within the count checked above.
+        let word = unsafe bytes.withUnsafeBytes { unsafe $0.loadUnaligned(fromByteOffset: loaded, as: UInt64.self) }
+        return UInt64(bigEndian: word) &<< UInt64(truncatingIfNeeded: (start &- loaded) &* 8)
+    }
+
+    @usableFromInline @_effects(releasenone) static func shortWord(_ bytes: [UInt8], from start: Int, count: Int)
+        -> UInt64
+    {
         var word: UInt64 = 0
         var shift: UInt64 = 64
         var position = start

@@ -3,10 +3,16 @@
 /// Consuming bytes does not move the rest. Space is reclaimed when the queue empties or when the consumed prefix is
 /// larger than both 64 KiB and the remaining bytes.
 @usableFromInline package struct ByteQueue: Sendable {
-    @usableFromInline package var storage: [UInt8] = []
+    @usableFromInline var writer = ByteWriter()
     @usableFromInline package var head = 0
 
     @inlinable package init() {}
+
+    /// The consumed bytes, followed by the queued ones from `head` on.
+    @inlinable package var storage: [UInt8] {
+        get { writer.bytes }
+        _modify { yield &writer.bytes }
+    }
 
     @inlinable package var count: Int { storage.count - head }
     @inlinable package var isEmpty: Bool { storage.count == head }
@@ -18,7 +24,7 @@
     }
 
     @inlinable package mutating func append(_ bytes: [UInt8]) {
-        storage.append(contentsOf: bytes)
+        writer.writeRaw(bytes)
     }
 
     @inlinable package mutating func append(_ bytes: ArraySlice<UInt8>) {
@@ -28,14 +34,11 @@
     /// Lets `body` append directly to the queue through a writer. The writer's `count` includes the queue's existing
     /// storage, and offsets for `patch` are valid only within `body`.
     @inlinable package mutating func write<Result>(_ body: (inout ByteWriter) -> Result) -> Result {
-        var writer = ByteWriter()
-        swap(&writer.bytes, &storage)
-        defer { swap(&writer.bytes, &storage) }
-        return body(&writer)
+        body(&writer)
     }
 
     /// Removes `count` bytes at the front.
-    @inlinable package mutating func consume(_ count: Int) {
+    package mutating func consume(_ count: Int) {
         precondition(count >= 0 && count <= self.count, "more bytes were consumed than are queued")
         head += count
         if head == storage.count {
@@ -48,9 +51,9 @@
     }
 
     /// Removes and returns `count` bytes at the front.
-    @inlinable package mutating func take(_ count: Int) -> [UInt8] {
+    package mutating func take(_ count: Int) -> [UInt8] {
         precondition(count >= 0 && count <= self.count, "more bytes were taken than are queued")
-        let taken = [UInt8](storage[head..<head + count])
+        let taken = [UInt8](atMost: count) { $0.writeRaw(storage, in: head..<head + count) }
         consume(count)
         return taken
     }
@@ -58,7 +61,7 @@
 
 extension ByteQueue {
     /// Removes `count` bytes at the front and appends them to `target`.
-    @inlinable package mutating func move(_ count: Int, to target: inout [UInt8]) {
+    package mutating func move(_ count: Int, to target: inout [UInt8]) {
         precondition(count >= 0 && count <= self.count, "more bytes were moved than are queued")
         target.append(contentsOf: storage[head..<head + count])
         consume(count)

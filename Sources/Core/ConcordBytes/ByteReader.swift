@@ -36,10 +36,10 @@
     /// How many bytes have not been read yet.
     @inlinable package var remaining: Int { end - position }
 
-    @inlinable package mutating func advance(_ count: Int) throws(ByteError) -> Int {
-        guard count >= 0, count <= end - position else { throw .truncated }
+    @inlinable @inline(__always) package mutating func advance(_ count: Int) throws(ByteError) -> Int {
+        guard count >= 0, count <= end &- position else { throw .truncated }
         let start = position
-        position += count
+        position &+= count
         return start
     }
 
@@ -78,13 +78,13 @@
         }
     }
 
-    @inlinable package mutating func readBytes(count: Int) throws(ByteError) -> [UInt8] {
+    package mutating func readBytes(count: Int) throws(ByteError) -> [UInt8] {
         let start = try advance(count)
-        return [UInt8](bytes[start..<start + count])
+        return count == 0 ? [] : [UInt8](atMost: count) { $0.writeRaw(bytes, in: start..<start + count) }
     }
 
     /// Reads up to `limit` bytes with a 32-bit length prefix.
-    @inlinable package mutating func readBytes(limit: Int) throws(ByteError) -> [UInt8] {
+    package mutating func readBytes(limit: Int) throws(ByteError) -> [UInt8] {
         let count = Int(try readUInt32())
         guard count <= limit else { throw .tooLong }
         return try readBytes(count: count)
@@ -92,13 +92,13 @@
 
     /// Like `readBytes(limit:)`, but returns where the bytes are instead of copying them.
     @inlinable package mutating func skipBytes(limit: Int) throws(ByteError) -> Range<Int> {
-        let count = Int(try readUInt32())
+        let count = Int(try readInteger() as UInt32)
         guard count <= limit else { throw .tooLong }
         return try advance(count)..<position
     }
 
     /// Reads a string of up to `limit` bytes with a 32-bit length prefix. Invalid UTF-8 is rejected.
-    @inlinable package mutating func readString(limit: Int) throws(ByteError) -> String {
+    package mutating func readString(limit: Int) throws(ByteError) -> String {
         let bytes = try readBytes(limit: limit)
         guard let string = String(validating: bytes, as: UTF8.self) else { throw .invalid }
         return string
@@ -120,8 +120,13 @@
 
     @inlinable @inline(__always)
     package mutating func readInteger<Value: FixedWidthInteger & BitwiseCopyable>() throws(ByteError) -> Value {
-        let start = try advance(MemoryLayout<Value>.size)
-        precondition(start >= 0 && start <= bytes.count - MemoryLayout<Value>.size, "a reader has left its bytes")
+        integer(at: try advance(MemoryLayout<Value>.size))
+    }
+
+    /// Returns the value at a position that `advance` has passed. A run of fixed fields needs only one such call.
+    @inlinable @inline(__always)
+    package func integer<Value: FixedWidthInteger & BitwiseCopyable>(at start: Int) -> Value {
+        precondition(start >= 0 && start <= bytes.count &- MemoryLayout<Value>.size, "a reader has left its bytes")
         // Safe: the value lies within the buffer, as checked above.
         return unsafe bytes.withUnsafeBytes {
             Value(littleEndian: unsafe $0.loadUnaligned(fromByteOffset: start, as: Value.self))

@@ -33,39 +33,42 @@ package enum SipHash128 {
         compress(word)
     }
 
-    @inlinable package mutating func add(_ word: UInt128) {
+    @inlinable @inline(__always) package mutating func add(_ word: UInt128) {
         add(UInt64(truncatingIfNeeded: word))
         add(UInt64(truncatingIfNeeded: word >> 64))
     }
 
     /// Adds `count` bytes from `start`, prefixed with their length and zero-padded to a whole number of words.
-    @inlinable package mutating func add(_ bytes: [UInt8], from start: Int, count: Int) {
-        precondition(start >= 0 && count >= 0 && start + count <= bytes.count, "a hash reaches beyond its bytes")
-        add(UInt64(count))
+    @_effects(releasenone) package mutating func add(_ bytes: [UInt8], from start: Int, count: Int) {
+        precondition(start >= 0 && count >= 0 && count <= bytes.count &- start, "a hash reaches beyond its bytes")
+        // A local copy stays in registers.
+        var stream = self
+        stream.compress(UInt64(count))
         var position = start
-        let end = start + count
+        let end = start &+ count
         // Safe: the buffer outlives the closure and every load lies within the range checked above.
-        self = unsafe bytes.withUnsafeBytes { [self] buffer in
-            // A local copy stays in registers.
-            var stream = self
-            while position + 8 <= end {
-                let word = unsafe buffer.loadUnaligned(fromByteOffset: position, as: UInt64.self)
-                stream.compress(UInt64(littleEndian: word))
-                position += 8
+        unsafe bytes.withUnsafeBytes { buffer in
+            while position &+ 8 <= end {
+                stream.compress(
+                    UInt64(littleEndian: unsafe buffer.loadUnaligned(fromByteOffset: position, as: UInt64.self)))
+                position &+= 8
             }
-            return stream
         }
-        wordsCount &+= UInt64(count / 8)
-        guard position < end else { return }
-        var last: UInt64 = 0
-        for offset in position..<end {
-            last |= UInt64(bytes[offset]) << UInt64(8 * (offset - position))
-        }
-        add(last)
+        if position < end { stream.compress(ByteOrder.word(bytes, from: position, count: end).byteSwapped) }
+        stream.wordsCount &+= 1 &+ UInt64(count &+ 7) / 8
+        self = stream
     }
 
-    @inlinable package consuming func finish() -> UInt128 {
-        finish(last: (wordsCount &* 8 & 0xFF) << 56)
+    @inlinable @inline(__always) package consuming func finish() -> UInt128 {
+        SipHashStream.finish(v0, v1, v2, v3, last: (wordsCount &* 8 & 0xFF) << 56)
+    }
+
+    /// Takes the state in registers, so that the caller need not store it.
+    @usableFromInline @_effects(readnone)
+    static func finish(_ v0: UInt64, _ v1: UInt64, _ v2: UInt64, _ v3: UInt64, last: UInt64) -> UInt128 {
+        var stream = SipHashStream()
+        (stream.v0, stream.v1, stream.v2, stream.v3) = (v0, v1, v2, v3)
+        return stream.finish(last: last)
     }
 
     /// Compresses the first `count` bytes, a multiple of eight.
@@ -80,7 +83,7 @@ package enum SipHash128 {
         }
     }
 
-    @inlinable consuming func finish(last: UInt64) -> UInt128 {
+    @inline(__always) consuming func finish(last: UInt64) -> UInt128 {
         compress(last)
         v2 ^= 0xee
         for _ in 0..<4 { round() }

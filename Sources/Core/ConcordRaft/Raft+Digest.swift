@@ -25,8 +25,12 @@ extension Raft {
         hash.add(leader?.rawValue ?? 0)
         hash.add(commitIndex.rawValue)
         hash.add(deliveredIndex.rawValue)
-        hash.add(latestClusterClock)
+        hash.add(clusterClock)
         hash.add(contradictionsCount)
+        if acknowledged.term == term {
+            hash.add(acknowledged.index.rawValue)
+            hash.add(acknowledged.round)
+        }
         hash.add(now < timer.leaderActiveUntil ? UInt64(1) : 0)
         log.digest(into: &hash)
         persistence.digest(into: &hash)

@@ -21,28 +21,54 @@ package struct MemberProgress: Equatable, Sendable {
     }
 }
 
+/// What a driver looks at in every turn.
+package struct RaftPosition: Sendable {
+    package var commitIndex = LogIndex.zero
+    package var lastIndex = LogIndex.zero
+    package var configurationIndex = LogIndex.zero
+    package var clusterClock: UInt64 = 0
+    package var nextDeadline = UInt64.max
+    package var hasLaggingPeers = false
+    package var mayHaveLogLoss = false
+    /// Whether `readUndeliveredEntries`, `evictEntries` or `takeLogReads` may have anything to do.
+    package var hasCacheWork = false
+
+    /// The position of a member without a cluster.
+    package static var none: RaftPosition { RaftPosition() }
+}
+
 extension Raft {
+    /// As a mutating method, this reads the value in place, where a getter would have it copied.
+    package mutating func takePosition() -> RaftPosition {
+        var deadline = timerDeadline
+        if role == .leader, deadline > earliestContactEnd { deadline = nextDeadline }
+        return RaftPosition(
+            commitIndex: commitIndex, lastIndex: log.lastIndex, configurationIndex: log.configurationIndex,
+            clusterClock: clusterClock, nextDeadline: hardState.possibleLogLoss == nil ? deadline : nextDeadline,
+            hasLaggingPeers: role == .leader && leaderState.peers.contains(where: \.needsSnapshot),
+            mayHaveLogLoss: hardState.possibleLogLoss != nil,
+            hasCacheWork: deliveredIndex < commitIndex || !pendingReads.isEmpty || log.hasReloadedEntries
+                || log.cachedBytes > settings.cachedLogBytes)
+    }
+
     package var raftStatus: RaftStatus { RaftStatus(role: role, term: term, leader: leader) }
 
     /// The latest time at which `tick` must next be called, in milliseconds.
     package var nextDeadline: UInt64 {
+        let deadline = min(timerDeadline, hasPossibleLogLoss ? logLossInquiry.askAgainAt : .max)
+        return role == .leader ? min(deadline, quorumContactEnd) : deadline
+    }
+
+    @inline(__always) private var timerDeadline: UInt64 {
+        if role == .leader { return min(leaderState.heartbeatDueAt, leaderState.transfer?.deadline ?? .max) }
         let barriers = pendingBarriers.oldestRequestedAt.map { $0 + settings.electionTimeoutMilliseconds }
-        let logLossInquiry = hasPossibleLogLoss ? logLossInquiry.askAgainAt : .max
-        switch role {
-        case .leader:
-            let transfer = leaderState.transfer?.deadline ?? .max
-            return min(leaderState.heartbeatDueAt, quorumContactEnd, transfer, logLossInquiry)
-        case .follower, .preCandidate, .candidate: return min(timer.deadline, barriers ?? .max, logLossInquiry)
-        }
+        return min(timer.deadline, barriers ?? .max)
     }
 
     package var lastIndex: LogIndex { log.lastIndex }
 
     /// The last index that is durable on this member.
     package var durableIndex: LogIndex { persistence.durableIndex }
-
-    /// The highest cluster clock that this member has seen or assigned, in milliseconds.
-    package var clusterClock: UInt64 { latestClusterClock }
 
     /// The latest configuration in the log, committed or not.
     package var configuration: Configuration { log.configuration }

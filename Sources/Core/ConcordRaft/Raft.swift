@@ -16,8 +16,11 @@ package struct Raft: Sendable {
     var persistence: PersistenceTracker
     package internal(set) var commitIndex: LogIndex
     var deliveredIndex: LogIndex
-    var latestClusterClock: UInt64
+    /// The highest cluster clock that this member has seen or assigned, in milliseconds.
+    package internal(set) var clusterClock: UInt64
     var timer: ElectionTimer
+    /// What this follower's latest acknowledgement told its leader.
+    var acknowledged: (term: Term, index: LogIndex, round: UInt64) = (.zero, .zero, 0)
     /// The members that have granted this member's current pre-vote or vote request.
     var votes: [MemberID] = []
     var leaderState = LeaderState()
@@ -48,7 +51,7 @@ package struct Raft: Sendable {
         persistence = PersistenceTracker(durableIndex: log.lastIndex)
         commitIndex = restored.base.position.index
         deliveredIndex = restored.base.position.index
-        latestClusterClock = log.lastClock
+        clusterClock = log.lastClock
         // Mix in the id, so that members with the same seed get different timeouts.
         var ownRandom = SeededRandom(seed: UInt64(truncatingIfNeeded: id.rawValue ^ id.rawValue >> 64))
         let ownSeed = seed ^ ownRandom.next()
@@ -61,6 +64,14 @@ package struct Raft: Sendable {
         }
     }
 
+    /// Calls `allowForStall` and `tick`.
+    /// - Returns: the cluster clock.
+    package mutating func beginTurn(now time: UInt64) -> UInt64 {
+        allowForStall(now: time)
+        tick(now: time)
+        return clusterClock
+    }
+
     /// Advances the clock and fires due timers. Call it first in every turn.
     package mutating func tick(now time: UInt64) {
         now = max(now, time)
@@ -68,8 +79,8 @@ package struct Raft: Sendable {
         requestLastEntries()
         switch role {
         case .leader:
-            latestClusterClock = max(latestClusterClock, leaderState.clusterClock(now: now))
-            if now >= quorumContactEnd { giveUpLeadership() } else { giveUpIfDiskHangs() }
+            clusterClock = max(clusterClock, leaderState.clusterClock(now: now))
+            if now >= earliestContactEnd, now >= quorumContactEnd { giveUpLeadership() } else { giveUpIfDiskHangs() }
             giveUpIfReadHangs()
             giveUpIfQuorumHangs()
         case .follower, .preCandidate, .candidate:
@@ -186,19 +197,31 @@ package struct Raft: Sendable {
 
     /// Ends the turn and returns all output produced since the last call.
     package mutating func takeOutput() -> Output {
+        var taken = Output()
+        _ = takeOutput(replacing: &taken)
+        return taken
+    }
+
+    /// Like `takeOutput()`, but exchanges the output for an empty one, whose storage is then reused.
+    package mutating func takeOutput(replacing taken: inout Output) -> (hasOutput: Bool, position: RaftPosition) {
         if role == .leader { actAsLeader() }
-        output.write = persistence.issue(hardState: hardState, log: log, now: now)
+        if persistence.hasUnwritten(lastIndex: log.lastIndex) {
+            output.write = persistence.issue(hardState: hardState, log: log, now: now)
+        }
         if deliveredIndex < commitIndex {
-            output.committed = Array(log.entries(in: deliveredIndex.next...commitIndex).prefix { !$0.isEvicted })
+            for entry in log.entries(in: deliveredIndex.next...commitIndex) {
+                guard !entry.isEvicted else { break }
+                output.committed.append(entry)
+            }
             deliveredIndex = output.committed.last?.index ?? deliveredIndex
         }
         if raftStatus != reportedStatus {
             output.raftStatus = raftStatus
             reportedStatus = raftStatus
         }
-        var taken = Output()
-        swap(&taken, &output)
-        return taken
+        let hasOutput = !output.isEmpty
+        if hasOutput { swap(&taken, &output) }
+        return (hasOutput, takePosition())
     }
 }
 
@@ -240,7 +263,7 @@ extension Raft {
 
     mutating func appendToLog(_ entry: Entry) {
         log.append(entry)
-        latestClusterClock = max(latestClusterClock, entry.clock)
+        clusterClock = max(clusterClock, entry.clock)
     }
 
     mutating func truncateLog(from index: LogIndex) {
@@ -250,13 +273,12 @@ extension Raft {
     }
 
     /// - Parameter index: the message is held until the log is durable up to this index.
-    mutating func send(_ body: Message.Body, to member: MemberID, durable index: LogIndex = .zero) {
-        let message = Message(from: id, to: member, term: term, body: body)
-        post(message, after: persistence.sequence(covering: index))
+    mutating func send(_ body: consuming Message.Body, to member: MemberID, durable index: LogIndex = .zero) {
+        post(Message(from: id, to: member, term: term, body: body), after: persistence.sequence(covering: index))
     }
 
     /// Queues a message. Messages reveal this member's term, so each is held until the hard state is durable.
-    mutating func post(_ message: Message, after sequence: WriteSequence) {
+    @inline(__always) mutating func post(_ message: consuming Message, after sequence: WriteSequence) {
         output.messages.append(OutboundMessage(message: message, after: max(sequence, persistence.hardStateSequence)))
     }
 }

@@ -70,6 +70,7 @@ package struct WriteSequence: Comparable, Hashable, Sendable {
     package static var zero: WriteSequence { WriteSequence(0) }
 
     package static func < (left: WriteSequence, right: WriteSequence) -> Bool { left.rawValue < right.rawValue }
+    package static func <= (left: WriteSequence, right: WriteSequence) -> Bool { left.rawValue <= right.rawValue }
 }
 
 /// A request to persist the hard state, the base and the entries, in that order.
@@ -156,6 +157,14 @@ package struct Output: Sendable {
     package var raftStatus: RaftStatus?
 
     package init() {}
+
+    @inline(__always) var isEmpty: Bool {
+        guard messages.isEmpty, committed.isEmpty, readyBarriers.isEmpty, lostBarriers.isEmpty, hungFollowers.isEmpty,
+            case .none = write, case .none = abandonedTransfer, case .none = hungWriteMilliseconds,
+            case .none = raftStatus
+        else { return false }
+        return true
+    }
 }
 
 /// The result of a proposal.

@@ -6,7 +6,7 @@ package enum PeerMessage: Equatable, Sendable {
     case raft(Message)
     /// A client write forwarded from a follower to the leader, over at most one hop. The follower learns the outcome
     /// when it applies the entry.
-    case forward(EncodedCommand)
+    indirect case forward(EncodedCommand)
     /// The sender rejected the forwarded write with this boot and sequence without appending it.
     case forwardRefused(boot: UInt64, sequence: UInt64, overloaded: Bool)
     /// Formation: the hash of (names, ids, peer addresses) of the cluster the sender would form.
@@ -15,14 +15,14 @@ package enum PeerMessage: Equatable, Sendable {
     case positionsRequest(id: UInt64)
     case positionsResponse(id: UInt64, [MemberPosition])
     /// Asks the leader to transfer leadership to a member given by id or name, or to any member if `nil`.
-    case transferRequest(id: UInt64, target: String?)
+    indirect case transferRequest(id: UInt64, target: String?)
     /// Sent immediately in response to `transferRequest`, and again if the transfer is later abandoned.
-    case transferResponse(id: UInt64, TransferAnswer)
+    indirect case transferResponse(id: UInt64, TransferAnswer)
     /// Formation: the sender has formed a cluster with this initial configuration.
-    case formed(ClusterID, Configuration)
+    indirect case formed(ClusterID, Configuration)
     /// Part of a snapshot, for a member that cannot catch up from the leader's log.
-    case snapshotChunk(SnapshotChunk)
-    case snapshotStatus(SnapshotStatus)
+    indirect case snapshotChunk(SnapshotChunk)
+    indirect case snapshotStatus(SnapshotStatus)
     /// The receiver was permanently removed at or before this index, which the sender has applied.
     case removed(LogIndex)
     /// Asks whether the sender was removed. A leaderless member sends it to the peers it does not ask for votes.
@@ -32,14 +32,14 @@ package enum PeerMessage: Equatable, Sendable {
     /// The leader rejected the forwarded write without appending it, because no quorum has free disk space.
     case forwardRefusedForSpace(boot: UInt64, sequence: UInt64)
     /// The sender's recent state hashes, or a notice that its state has diverged.
-    case stateReport(StateReport)
+    indirect case stateReport(StateReport)
     /// Asks the leader for a snapshot at this index or later, because the sender's state has diverged.
     case snapshotRequest(from: LogIndex)
     /// A keep-alive forwarded to the leader, which answers after a read barrier. Requires feature level 3.
-    case keepAliveRequest(id: UInt64, KeepAlive)
+    indirect case keepAliveRequest(id: UInt64, KeepAlive)
     case keepAliveResponse(id: UInt64, [LeaseRenewal], Revision, Epoch)
     /// Gives the leader a restarted member's info, which it may not have seen. The leader must support level 3.
-    case memberMet(MemberInfoOperation)
+    indirect case memberMet(MemberInfoOperation)
     /// Asks a voter to repeat probes that got no answer at the leader. Requires feature level 4.
     case probeRequests([ProbeRequest])
     case probeReports([ProbeReport])

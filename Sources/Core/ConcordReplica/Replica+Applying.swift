@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordState
@@ -17,15 +18,16 @@ struct ApplyBacklog: Sendable {
 
     subscript(position: Int) -> Entry? { position < count ? entries[head + position] : nil }
 
-    mutating func append(_ committed: [Entry]) {
-        for entry in committed {
-            entries.append(entry)
+    mutating func append(moving committed: inout [Entry]) {
+        committed.drain { entry in
             bytes += entry.bytes
+            entries.append(entry)
         }
     }
 
     mutating func removeFirst() {
         bytes -= entries[head].bytes
+        if entries.count == 1, entries.capacity <= 1024 { return _ = entries.removeLast() }
         entries[head].evict()
         head += 1
         guard head >= entries.count - head else { return }
@@ -38,23 +40,26 @@ struct ApplyBacklog: Sendable {
 extension Replica {
     mutating func applyBacklog() {
         guard entryJob == nil else { return }
+        defer { noteStateChanged() }
         var commands = 0
         var bytes = 0
         while let entry = backlog.first, commands < start.appliedCommandsPerTurn,
-            bytes < ReplicaLimits.appliedBytesPerTurn, effects.halt == nil, !mustNotifyWatchers
+            bytes < ReplicaLimits.appliedBytesPerTurn, !isHalting, !tracksChanges || !watchersMustRead()
         {
             var estimate = 0
-            let evictedBefore = state.eventsEvicted
+            let evictedBefore = state.eventCounts().evicted
             guard let changes = apply(entry, estimate: &estimate) else { break }
             bytes += entry.payload.count
             // With a full history, each plain write evicts one event.
             if start.jobThreshold != nil {
-                estimate = max(estimate, changes + Int(state.eventsEvicted - evictedBefore))
+                estimate = max(estimate, changes + Int(state.eventCounts().evicted - evictedBefore))
             }
             commands += max(changes, estimate / 2)
             finishFirstEntry(changes: changes)
         }
     }
+
+    @inline(never) private mutating func watchersMustRead() -> Bool { mustNotifyWatchers }
 
     /// - Parameter estimate: set to the entry's estimated work if there are jobs.
     /// - Returns: the entry's cost, which is the largest of its commands' work and its event and revision counts. `nil`
@@ -62,18 +67,14 @@ extension Replica {
     ///   a job applies it.
     private mutating func apply(_ entry: Entry, estimate: inout Int) -> Int? {
         precondition(entry.index == appliedIndex.next, "an entry was applied out of order")
-        var commands: [Command] = []
         if entry.kind == .commands {
-            guard let decoded = decodeCommands(entry) else { return nil }
-            commands = decoded
-            if tracksChanges, state.revision > polls.notifiedRevision, commands.contains(where: \.operation.isBulk) {
-                return nil
-            }
+            guard decodeCommands(entry) else { return nil }
+            if tracksChanges, state.revision > polls.notifiedRevision, decoded.hasBulk { return dropDecoded() }
             if let threshold = start.jobThreshold {
-                estimate = state.estimatedWork(of: commands, limit: threshold)
+                estimate = estimatedWork(of: entry, limit: threshold)
                 guard estimate <= threshold else {
-                    startJob(applying: entry, commands, threshold: threshold)
-                    return nil
+                    startJob(applying: entry, decoded.commands, threshold: threshold)
+                    return dropDecoded()
                 }
             }
         }
@@ -85,11 +86,43 @@ extension Replica {
             applyConfiguration(entry)
             return 1
         case .commands:
-            let (eventsBefore, revisionBefore) = (state.eventsMade, state.revision.rawValue)
-            var work = commands.count
-            for index in commands.indices { work += apply(commands[index]) }
-            return max(work, Int(state.eventsMade - eventsBefore), Int(state.revision.rawValue - revisionBefore))
+            let (eventsBefore, revisionBefore) = (state.eventCounts().made, state.revision.rawValue)
+            var work = decoded.count + decoded.extraWork
+            for position in decoded.puts.indices { apply(decoded.puts[position], in: entry.payload) }
+            decoded.commands.reverseByMoving()
+            while !decoded.commands.isEmpty { work += apply(decoded.commands.removeLast()) }
+            state.endEntry()
+            let events = state.eventCounts().made - eventsBefore
+            return max(work, Int(max(events, state.revision.rawValue - revisionBefore)))
         }
+    }
+
+    /// Leaves the entry's commands in `decoded.commands` if the estimate exceeds the limit.
+    @inline(never) private mutating func estimatedWork(of entry: Entry, limit: Int) -> Int {
+        let count = decoded.count
+        if let bytes = decoded.writtenBytes, let work = state.estimatedWork(ofWrites: count, bytes: bytes, limit: limit)
+        {
+            return work
+        }
+        if !decoded.puts.isEmpty, (try? decoded.decodeCommands(entry.payload)) == nil {
+            preconditionFailure("plain writes cannot be decoded as commands")
+        }
+        return state.estimatedWork(of: decoded.commands, limit: limit)
+    }
+
+    @inline(__always) private mutating func apply(_ put: PlainPut, in payload: [UInt8]) {
+        if put.origin.member == record.id.rawValue, put.origin.boot == record.boot {
+            if let outcome = state.apply(put, in: payload) { return answerWrite(put.origin.sequence, outcome) }
+        } else if state.applyUnanswered(put, in: payload) {
+            return
+        }
+        _ = apply(put.command(in: payload))
+    }
+
+    /// Frees the commands of an entry that is not applied now.
+    private mutating func dropDecoded() -> Int? {
+        decoded.commands = []
+        return nil
     }
 
     mutating func advanceAppliedIndex(to entry: Entry) {
@@ -102,12 +135,12 @@ extension Replica {
     mutating func finishFirstEntry(changes: Int) {
         snapshots.changesCount += UInt64(changes)
         backlog.removeFirst()
-        if effects.halt == nil { rememberHash() }
+        if !isHalting { rememberHash() }
     }
 
-    /// - Returns: the work that the command took beyond that of a plain write.
-    private mutating func apply(_ command: Command) -> Int {
-        var work = command.operation.extraWork
+    /// - Returns: the work of the command's reads.
+    @inline(never) private mutating func apply(_ command: Command) -> Int {
+        var work = 0
         let isOwn = command.isFrom(record.id, boot: record.boot)
         if let outcome = isOwn ? state.apply(command) : state.applyUnanswered(command) {
             if case .transaction = command.operation { work += outcome.readWork }
@@ -125,18 +158,17 @@ extension Replica {
         if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
     }
 
-    /// Decodes an entry's commands. If this build cannot interpret them, halts the member and returns `nil`.
-    private mutating func decodeCommands(_ entry: Entry) -> [Command]? {
-        guard let commands = try? CommandBatch.decode(entry.payload) else {
+    /// Decodes an entry's commands. If this build cannot interpret them, halts the member and returns false.
+    private mutating func decodeCommands(_ entry: Entry) -> Bool {
+        guard (try? decoded.decode(entry.payload)) != nil else {
             effects.halt = .unreadableEntry(entry.index)
-            return nil
+            return false
         }
-        let needed = commands.reduce(0) { max($0, $1.requiredFeatureLevel) }
-        guard needed <= start.featureLevel else {
-            effects.halt = .buildTooOld(featureLevel: needed)
-            return nil
+        guard decoded.requiredFeatureLevel <= start.featureLevel else {
+            effects.halt = .buildTooOld(featureLevel: decoded.requiredFeatureLevel)
+            return false
         }
-        return commands
+        return true
     }
 }
 
@@ -157,8 +189,8 @@ extension Outcome {
             }
         case .applied(let results):
             for result in results {
-                bytes += result.node?.value?.count ?? 0
-                for node in result.nodes ?? [] { bytes += node.value?.count ?? 0 }
+                bytes += result.node?.valueCount ?? 0
+                for node in result.nodes ?? [] { bytes += node.valueCount }
             }
         }
         return bytes * ReplicaLimits.appliedCommandsPerTurn / ReplicaLimits.appliedBytesPerTurn

@@ -15,8 +15,9 @@ extension Replica {
         }
         // Reading is faster than applying, so it waits until the backlog is short.
         if backlog.bytes < RaftLimits.inflightBytesMax, !isStateDiverged { raft?.readUndeliveredEntries() }
-        raft?.evictEntries(except: logBackup?.replay.index.next)
-        effects.logReads = raft?.takeLogReads() ?? []
+        let reader = logBackup?.replay.index.next
+        raft?.evictEntries(except: reader)
+        if let reads = raft?.takeLogReads(), !reads.isEmpty { effects.logReads = reads }
     }
 
     mutating func logRead(from first: LogIndex, _ entries: [Entry]) {

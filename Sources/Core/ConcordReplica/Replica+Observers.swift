@@ -27,11 +27,11 @@ extension Replica {
     package var commitIndex: LogIndex { raft?.commitIndex ?? .zero }
 
     /// The latest cluster clock that this member has heard of.
-    package var heardClusterClock: UInt64 { max(state.clock, raft?.clusterClock ?? 0) }
+    @inline(__always) package var heardClusterClock: UInt64 { max(state.clock, raft?.clusterClock ?? 0) }
 
     package var lastIndex: LogIndex { raft?.lastIndex ?? .zero }
 
-    package var isLeader: Bool { raftStatus.role == .leader }
+    @inline(__always) package var isLeader: Bool { if case .leader = raftStatus.role { true } else { false } }
 
     package var raftTerm: Term { raft?.raftStatus.term ?? raftStatus.term }
 
@@ -40,8 +40,6 @@ extension Replica {
 
     /// The feature level this member advertises to its peers.
     package var advertisedFeatureLevel: UInt16 { start.advertisedFeatureLevel }
-
-    package var isFormed: Bool { raft != nil }
 
     /// Whether a job is applying the next entry.
     package var appliesEntryInJob: Bool { entryJob != nil }
@@ -56,6 +54,7 @@ extension Replica {
     package mutating func damageState(_ body: (inout StateMachine) -> Bool) -> Bool {
         // A running job has an intact copy, which would undo the damage.
         entryJob = nil
+        defer { noteStateChanged() }
         return body(&state)
     }
 }

@@ -1,12 +1,27 @@
+import ConcordBytes
 import ConcordRaft
 
 // Handles the output of the Raft core.
 
 extension Replica {
-    mutating func processRaftOutput() {
-        guard let output = raft?.takeOutput() else { return }
-        if let write = output.write { effects.logWrites.append(write) }
-        for outbound in output.messages {
+    @inline(__always) mutating func processRaftOutput() {
+        if raftMayHaveOutput { takeRaftOutput() }
+    }
+
+    private mutating func takeRaftOutput() {
+        guard let (hasOutput, position) = consensus?.takeOutput(replacing: &raftOutput) else { return }
+        raftMayHaveOutput = false
+        raftPosition = position
+        if hasOutput { handleRaftOutput() }
+        if hadPossibleLogLoss || position.mayHaveLogLoss { reportLogLossChange() }
+    }
+
+    /// Leaves `raftOutput` empty.
+    private mutating func handleRaftOutput() {
+        if let write = raftOutput.write.take() { effects.logWrites.append(write) }
+        raftOutput.messages.reverseByMoving()
+        while !raftOutput.messages.isEmpty {
+            let outbound = raftOutput.messages.removeLast()
             if outbound.after <= durable {
                 send(.raft(outbound.message), to: outbound.message.to)
             } else {
@@ -14,21 +29,25 @@ extension Replica {
             }
         }
         // Entries are not applied to a diverged state, which a snapshot will replace.
-        if !isStateDiverged { backlog.append(output.committed) }
-        for barrier in output.readyBarriers { reads.ready(barrier) }
-        for barrier in output.lostBarriers {
-            reads.lost(barrier)
+        if isStateDiverged { raftOutput.committed = [] } else { backlog.append(moving: &raftOutput.committed) }
+        if !raftOutput.readyBarriers.isEmpty {
+            for barrier in exchange(&raftOutput.readyBarriers, with: []) { reads.ready(barrier) }
+        }
+        if !raftOutput.lostBarriers.isEmpty {
+            for barrier in exchange(&raftOutput.lostBarriers, with: []) { reads.lost(barrier) }
             nextBarrierAt = now + ReplicaLimits.refusedRetryMilliseconds
         }
-        if let raftStatus = output.raftStatus { raftStatusChanged(to: raftStatus) }
-        if let transfer = output.abandonedTransfer { transferAbandoned(transfer) }
-        if let age = output.hungWriteMilliseconds { effects.notices.append(.diskHangs(milliseconds: age)) }
-        if !output.hungFollowers.isEmpty { effects.notices.append(.followerDisksHang(output.hungFollowers)) }
-        reportLogLossChange()
+        if let raftStatus = raftOutput.raftStatus.take() { raftStatusChanged(to: raftStatus) }
+        if let transfer = raftOutput.abandonedTransfer.take() { transferAbandoned(transfer) }
+        if let age = raftOutput.hungWriteMilliseconds.take() { effects.notices.append(.diskHangs(milliseconds: age)) }
+        if !raftOutput.hungFollowers.isEmpty {
+            effects.notices.append(.followerDisksHang(exchange(&raftOutput.hungFollowers, with: [])))
+        }
     }
 
     /// Queues a message until its log write is durable, keeping the queue sorted by write sequence.
     mutating func holdUntilDurable(_ outbound: OutboundMessage) {
+        if messagesAwaitingDisk.isEmpty { return messagesAwaitingDisk.append(outbound) }
         var position = messagesAwaitingDisk.count
         while position > 0, messagesAwaitingDisk[position - 1].after > outbound.after { position -= 1 }
         messagesAwaitingDisk.insert(outbound, at: position)
@@ -36,6 +55,7 @@ extension Replica {
 
     mutating func raftStatusChanged(to raftStatus: RaftStatus) {
         self.raftStatus = raftStatus
+        noteLeaderURL()
         outage.follow(raftStatus, now: now)
         nextBarrierAt = nil
         leaderOperationsMayBeDue = true

@@ -12,9 +12,31 @@ package struct Replica: Sendable {
     package internal(set) var record: MemberRecord
     package internal(set) var state: StateMachine
     package internal(set) var appliedIndex: LogIndex
+    /// What every turn needs to know about `state`. Whatever changes the state calls `noteStateChanged`.
+    var summary: StateSummary
+    /// Counts those calls.
+    var stateVersion: UInt64 = 1
+    /// The version whose lists of changed locks, topics and leases have been taken.
+    var followedStateVersion: UInt64 = 0
 
     /// `nil` until the cluster is formed.
-    var raft: Raft?
+    var raft: Raft? {
+        @inline(__always) get { consensus }
+        @inline(__always) _modify {
+            raftMayHaveOutput = true
+            yield &consensus
+        }
+    }
+    /// Change it only through `raft`, except to take its output.
+    var consensus: Raft?
+    /// Whether `raft` was changed since its output was last taken.
+    var raftMayHaveOutput = true
+    /// Empty between uses. It is kept for its storage.
+    var raftOutput = Output()
+    /// The position of `raft` when its output was last taken. Within a turn, it is current after `processRaftOutput`.
+    var raftPosition = RaftPosition.none
+    /// The same as `raft != nil`, which would copy it.
+    package internal(set) var isFormed = false
     var hadPossibleLogLoss = false
     /// Whether the `logLossUnrecoverable` notice has been emitted.
     var hasReportedLogLoss = false
@@ -31,6 +53,8 @@ package struct Replica: Sendable {
     var raftStatus: RaftStatus
     var outage: Outage
     var peers = PeerDirectory()
+    /// The client URL of `raftStatus.leader`. Whatever changes the leader or a member's info calls `noteLeaderURL`.
+    var leaderClientURL: String?
     var effects = ReplicaEffects()
 
     // Writes.
@@ -68,9 +92,13 @@ package struct Replica: Sendable {
     var probes: ProbeTable
     /// `nil` unless this member leads a cluster that has checks.
     var healthMonitor: HealthMonitor?
+    /// Every turn asks this, and to ask the monitor would copy it.
+    var hasHealthMonitor = false
 
     // Applying.
     var backlog = ApplyBacklog()
+    /// Empty between entries. It is kept for its storage.
+    var decoded = DecodedBatch()
     @Indirect var entryJob: EntryJob?
     var lastJobID: UInt64 = 0
 
@@ -114,7 +142,9 @@ package struct Replica: Sendable {
         record = start.record
         expectedCluster = start.clusterID
         now = start.now
-        state = start.snapshot?.state ?? StateMachine()
+        let state = start.snapshot?.state ?? StateMachine()
+        self.state = state
+        summary = state.summary
         appliedIndex = start.snapshot?.snapshot.identity.index ?? .zero
         snapshots = SnapshotTracker(start.snapshot)
         consistencyCheck = StateConsistencyCheck(stateDivergence: start.stateDivergence, now: start.now)
@@ -139,7 +169,7 @@ package struct Replica: Sendable {
         switch input {
         case .tick(let now, let wallMilliseconds): tick(now: now, wallMilliseconds: wallMilliseconds)
         case .pollCompleted: leaseExpiry.pollCompleted()
-        case .request(let request): receive(request)
+        case .request(let request): submit(request)
         case .abandon(let request): abandon(request)
         case .peerConnected(let peer): connected(peer)
         case .peerMessage(let sender, let message): receive(message, from: sender)
@@ -164,37 +194,24 @@ package struct Replica: Sendable {
 
     /// The time (milliseconds) at which a tick is due; earlier ticks are harmless.
     package var nextDeadline: UInt64 {
+        let deadline = min(raft?.nextDeadline ?? .max, ownDeadline(clock: raft?.clusterClock ?? 0))
+        return checksHealth ? min(deadline, nextHealthDeadline) : deadline
+    }
+
+    /// The deadline without those of Raft and of health checks.
+    @inline(__always) func ownDeadline(clock: UInt64) -> UInt64 {
         if !backlog.isEmpty && entryJob == nil || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
-        var deadline = min(
-            raft?.nextDeadline ?? UInt64.max, writes.nextDeadline, nextBarrierAt ?? UInt64.max)
-        deadline = min(deadline, nextStateCheck, nextExpiryDeadline, nextHealthDeadline)
-        deadline = min(
-            deadline, snapshotTransfers.nextDeadline, transfers.nextAsk(after: now) ?? UInt64.max)
-        deadline = min(deadline, space.nextDeadline, snapshots.nextDeadline(after: now))
-        if waitingCount > 0 || peers.hasNonMembers || logBackup != nil { deadline = min(deadline, nextRequestCheck) }
+        var deadline = writes.nextDeadline
+        deadline = min(deadline, nextBarrierAt ?? .max)
+        deadline = min(deadline, nextStateCheck)
+        deadline = min(deadline, space.nextDeadline)
+        deadline = min(deadline, snapshots.nextDeadline(after: now))
+        if tracksLeases { deadline = min(deadline, nextExpiryDeadline(clock: clock)) }
+        if !snapshotTransfers.isIdle { deadline = min(deadline, snapshotTransfers.nextDeadline) }
+        if transfers.count > 0 { deadline = min(deadline, transfers.nextAsk(after: now) ?? .max) }
+        if waitingCount > 0 || peers.hasNonMembers || logBackup.isSet { deadline = min(deadline, nextRequestCheck) }
         return deadline
     }
-
-    /// This member's current local status.
-    package var status: StatusView {
-        // The server asks in every turn. Passing `clientURL` as a function value would copy the whole replica.
-        let leaderClientURL: String? = if let leader = raftStatus.leader { clientURL(leader) } else { nil }
-        return StatusView(
-            id: record.id, name: record.name, boot: record.boot, clusterID: record.clusterID, raftStatus: raftStatus,
-            leaderClientURL: leaderClientURL, commitIndex: raft?.commitIndex ?? .zero,
-            appliedIndex: appliedIndex, lastIndex: raft?.lastIndex ?? .zero, revision: state.revision,
-            epoch: state.epoch, clusterClock: raft?.clusterClock ?? 0, stateHash: state.stateHash,
-            nodesCount: state.nodesCount, waitingRequests: waitingCount, featureLevel: state.featureLevel,
-            agreement: agreement, comparedIndex: consistencyCheck.comparedIndex, stateBytes: state.stateBytes,
-            stateBytesMax: state.setting(.stateBytesMax), stateNodesMax: state.setting(.stateNodesMax))
-    }
-
-    private var waitingCount: Int {
-        writes.count + reads.count + positionReads.count + transfers.count + keepAlives.count
-            + lockWaits.count + polls.count
-    }
-
-    func clientURL(_ id: MemberID) -> String? { id == record.id ? start.clientURL : info(of: id)?.clientURL }
 
     // MARK: Inputs
 
@@ -203,9 +220,9 @@ package struct Replica: Sendable {
         self.wallMilliseconds = wallMilliseconds
         leaseExpiry.advance(to: self.now)
         probes.advance(to: self.now)
-        raft?.allowForStall(now: self.now)
-        raft?.tick(now: self.now)
-        noteClusterClock()
+        let time = self.now
+        let clock = raft?.beginTurn(now: time) ?? 0
+        noteClusterClock(clock)
         if self.now >= nextRequestCheck {
             nextRequestCheck = self.now + 50
             endOverdueRequests()
@@ -222,11 +239,23 @@ package struct Replica: Sendable {
         }
         writes.tick(now: self.now)
         if let at = nextBarrierAt, at <= self.now { nextBarrierAt = nil }
-        checkState()
+        if self.now >= nextStateCheck { checkState() }
     }
 
-    private mutating func receive(_ request: ReplicaRequest) {
-        guard raft != nil || awaitsFormation(request.body) else { return reply(request.id, .failed(.recovering)) }
+    /// The same as `step(.request(request))`, without wrapping the request.
+    package mutating func submit(_ request: ReplicaRequest) {
+        if !abandoned.isEmpty { dropAbandoned() }
+        guard case .write(.put(let put), .none, let tokens) = request.body, tokens.isEmpty,
+            request.principal.bytes.isEmpty, needsNoAdmission, !isStateDiverged, !consistencyCheck.isReadOnly,
+            waitingCount < ReplicaLimits.waitingRequestsMax,
+            let command = EncodedCommand(
+                plain: put, origin: unsentOrigin, featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds)
+        else { return receive(request) }
+        enqueue(command, request: request.id, deadline: now + request.timeoutMilliseconds)
+    }
+
+    @inline(never) private mutating func receive(_ request: ReplicaRequest) {
+        guard isFormed || awaitsFormation(request.body) else { return reply(request.id, .failed(.recovering)) }
         guard !isStateDiverged else { return reply(request.id, .failed(.diverged)) }
         guard waitingCount < ReplicaLimits.waitingRequestsMax || hasRoom(forRenewal: request.body) else {
             return reply(request.id, .failed(.overloaded))
@@ -288,14 +317,20 @@ package struct Replica: Sendable {
         if raftStatus.leader == peer.id { writes.resendAll() }
     }
 
-    private mutating func receive(_ message: PeerMessage, from sender: MemberID) {
+    /// The same as `step(.peerMessage(from: sender, message))`, without wrapping the message.
+    package mutating func receive(_ message: PeerMessage, from sender: MemberID) {
+        if !abandoned.isEmpty { dropAbandoned() }
         recordContact(from: sender)
-        guard !isInOtherCluster(sender) else { return }
+        guard !peers.isInOtherCluster(sender, than: record.clusterID) else { return }
+        guard case .raft(let message) = message else { return receive(other: message, from: sender) }
+        guard message.from == sender, message.to == record.id else { return }
+        notifyIfRemoved(sender)
+        raft?.receive(message)
+    }
+
+    @inline(never) private mutating func receive(other message: PeerMessage, from sender: MemberID) {
         switch message {
-        case .raft(let message):
-            guard message.from == sender, message.to == record.id else { return }
-            notifyIfRemoved(sender)
-            raft?.receive(message)
+        case .raft: preconditionFailure("a message of Raft was not passed to it")
         case .forward(let command): receive(forwarded: command, from: sender)
         case .forwardRefused(let boot, let sequence, let overloaded):
             guard boot == record.boot else { return }
@@ -329,18 +364,24 @@ package struct Replica: Sendable {
     private mutating func logDurable(_ sequence: WriteSequence) {
         durable = max(durable, sequence)
         raft?.persisted(sequence)
-        let ready = messagesAwaitingDisk.prefix { $0.after <= durable }
-        for outbound in ready { send(.raft(outbound.message), to: outbound.message.to) }
-        messagesAwaitingDisk.removeFirst(ready.count)
+        var ready = 0
+        while ready < messagesAwaitingDisk.count, messagesAwaitingDisk[ready].after <= durable {
+            let message = messagesAwaitingDisk[ready].message
+            send(.raft(message), to: message.to)
+            ready += 1
+        }
+        if ready > 0 { messagesAwaitingDisk.removeFirst(ready) }
     }
 
     // MARK: Effects
 
-    mutating func send(_ message: PeerMessage, to peer: MemberID) {
+    @inline(__always) var isHalting: Bool { effects.halt.isSet }
+
+    mutating func send(_ message: consuming PeerMessage, to peer: MemberID) {
         effects.messages.append((to: peer, message: message))
     }
 
-    mutating func reply(_ request: RequestID, _ result: ReplicaReply.Result) {
+    mutating func reply(_ request: RequestID, _ result: consuming ReplicaReply.Result) {
         // Never expose the revision or epoch of a diverged state.
         let revision = isStateDiverged ? .zero : state.revision
         let epoch = isStateDiverged ? .zero : state.epoch

@@ -24,12 +24,12 @@ package struct ReplicaRequest: Sendable {
     package enum Body: Sendable {
         /// A write, with the fencing tokens it presents.
         case write(Operation, IdempotencyToken, tokens: [LockToken] = [])
-        case keepAlive(KeepAlive)
+        indirect case keepAlive(KeepAlive)
         /// A read that is answered once the state has reached revision `minimum`.
         case read(Query, ReadConsistency, minimum: Revision)
         /// A read that waits up to `waitMilliseconds` for its subject to change after revision `after`. If `after` is
         /// `nil`, it waits for the next change.
-        case poll(Query, WatchSubject, after: Revision?, minimum: Revision, waitMilliseconds: UInt64)
+        indirect case poll(Query, WatchSubject, after: Revision?, minimum: Revision, waitMilliseconds: UInt64)
         /// Starts one or more watches that share a read barrier.
         case watch([WatchRequest])
         /// A linearizable read of the member list and each member's replication progress.
@@ -37,7 +37,7 @@ package struct ReplicaRequest: Sendable {
         /// A copy of the whole state at revision `minimum` or later.
         case backup(ReadConsistency, minimum: Revision)
         /// Transfers leadership to a member given by id (32 hex digits) or name; `nil` lets the leader choose.
-        case transferLeadership(to: String?)
+        indirect case transferLeadership(to: String?)
     }
 
     package var id: RequestID
@@ -87,21 +87,21 @@ package enum RequestFailure: Equatable, Sendable {
     /// The lock was not granted within the requested wait time (409 `lock_timeout`).
     case lockTimeout
     /// The caller may not do this (401 or 403). Only a lock wait can have had an effect: its claim remains.
-    case denied(AccessDenial)
+    indirect case denied(AccessDenial)
 }
 
 package struct ReplicaReply: Sendable {
     package enum Result: Sendable {
         case outcome(Outcome)
         case answer(QueryResult)
-        case cluster(ClusterView)
+        indirect case cluster(ClusterView)
         indirect case backup(BackupSource)
         /// One starting point per watch, in request order.
         case watch([WatchStart])
         /// One result per lease, in request order.
         case leases([LeaseRenewal])
         /// The leader after a requested transfer.
-        case leader(LeaderView)
+        indirect case leader(LeaderView)
         case failed(RequestFailure)
     }
 
@@ -155,12 +155,12 @@ package enum ReplicaInput: Sendable {
     /// All input from the last socket poll has been delivered. Lease expiry waits for this, so that a keep-alive that
     /// arrived before the deadline is always seen first.
     case pollCompleted
-    case request(ReplicaRequest)
+    indirect case request(ReplicaRequest)
     /// The client disconnected and no longer needs a reply. A write may still take effect.
     case abandon(RequestID)
     /// A handshake with a peer succeeded, in either direction.
-    case peerConnected(PeerIdentity)
-    case peerMessage(from: MemberID, PeerMessage)
+    indirect case peerConnected(PeerIdentity)
+    indirect case peerMessage(from: MemberID, PeerMessage)
     /// The peer's inbound connection closed, and a redial was refused or found that the peer had restarted.
     case peerLost(MemberID)
     /// Every log write up to this one is durable.
@@ -174,11 +174,11 @@ package enum ReplicaInput: Sendable {
     /// Restricts this member to joining the given cluster.
     case joins(ClusterID)
     /// The result of a snapshot job.
-    case snapshot(SnapshotResult)
+    indirect case snapshot(SnapshotResult)
     /// The result of one of `ReplicaEffects.jobs`.
-    case jobFinished(ReplicaJobResult)
+    indirect case jobFinished(ReplicaJobResult)
     /// The result of one of `ReplicaEffects.probes`.
-    case probed(ProbeID, ProbeResult)
+    indirect case probed(ProbeID, ProbeResult)
     /// Reports whether the disk is too full for the next log segment.
     case diskSpace(isFull: Bool)
     /// Gives up leadership immediately, without choosing a successor.
@@ -225,7 +225,7 @@ package enum Notice: Equatable, Sendable {
 package enum HaltReason: Equatable, Sendable {
     /// This member's id is not in a formed peer's initial configuration. Either its volume was wiped, or it never
     /// belonged to that cluster.
-    case notAMember(peer: PeerIdentity)
+    indirect case notAMember(peer: PeerIdentity)
     /// The cluster is at a feature level that this build does not support.
     case buildTooOld(featureLevel: UInt16)
     /// A committed entry that this build cannot read.
@@ -245,7 +245,12 @@ package struct ReplicaEffects: Sendable {
     /// The indices from which to read entries back from disk.
     package var logReads: [LogIndex] = []
     /// A record to persist and then acknowledge with `memberRecordDurable`.
-    package var memberRecord: MemberRecord?
+    package var memberRecord: MemberRecord? {
+        get { memberRecords.first }
+        set { memberRecords = newValue.map { [$0] } ?? [] }
+    }
+    /// The record is large and rare, so it is kept out of line.
+    package private(set) var memberRecords: [MemberRecord] = []
     /// Jobs for the snapshot worker to perform in order.
     package var snapshotJobs: [SnapshotJob] = []
     /// Work for other threads, in any order. Each result must come back as `jobFinished`.
@@ -262,8 +267,23 @@ package struct ReplicaEffects: Sendable {
     package var targets: [String]?
     /// This turn's changes; `nil` if there were none or change tracking is off.
     package var changes: ChangedSubjects?
+    /// `Replica.nextDeadline` at the end of the turn.
+    package var nextDeadline = UInt64.max
 
     package init() {}
+
+    /// Keeps the storage of the lists that most turns use, unless a burst has made it large.
+    package mutating func removeAll() {
+        while !logWrites.isEmpty { logWrites.removeLast() }
+        while !messages.isEmpty { messages.removeLast() }
+        let hasMore =
+            !logReads.isEmpty || !memberRecords.isEmpty || !snapshotJobs.isEmpty || !jobs.isEmpty || !probes.isEmpty
+            || releasedLog != nil || !notices.isEmpty || halt.isSet || targets.isSet || changes.isSet
+            || !replies.isEmpty
+        if hasMore || max(messages.capacity, replies.capacity) > ReplicaLimits.keptEffectsMax {
+            self = ReplicaEffects()
+        }
+    }
 }
 
 /// An entry in the startup member list: `--cluster name=HOST:PORT`.
@@ -346,4 +366,9 @@ package struct ReplicaStart: Sendable {
         self.seed = seed
         self.now = now
     }
+}
+
+extension Optional {
+    /// Unlike `!= nil`, this neither copies nor compares the value.
+    @inline(__always) var isSet: Bool { if case .some = self { true } else { false } }
 }

@@ -24,6 +24,8 @@ package enum ReplicaLimits {
     package static let answerStepsPerTurn = 20_000
     /// Copying this many bytes of an answer takes as long as a step.
     static let answerBytesPerStep = 256
+    /// The longest list of effects, commands or reads whose storage is kept for the next turn.
+    static let keptEffectsMax = 4096
     /// The server's `ReplicaStart.jobThreshold`: five times `appliedCommandsPerTurn`.
     package static let jobThreshold = 5000
     /// The maximum number of read jobs in flight. Each keeps a copy of the state, and competes with the loop for a core.

@@ -2,7 +2,7 @@ import ConcordModel
 
 /// The settings that affect `apply`. They are changed through the log.
 struct ReplicatedSettings: Equatable, Sendable {
-    /// All settings by raw value. The state hash visits them in every turn, so they are sorted only once.
+    /// All settings by raw value.
     static let sorted = Setting.allCases.sorted { $0.rawValue < $1.rawValue }
 
     private var values: [UInt64]

@@ -147,3 +147,10 @@ extension StateMachine {
         return locks.changedLocks
     }
 }
+
+extension StateMachine {
+    @inline(__always) var nextDeadline: UInt64? {
+        let next = min(nextWaitDeadline ?? .max, nextMessageDeadline ?? .max, nextNodeDeadline ?? .max)
+        return next == .max ? nil : next
+    }
+}

@@ -5,9 +5,11 @@ import ConcordModel
 
 extension StateMachine {
     /// The bytes counted towards `stateBytesMax`.
-    package var stateBytes: UInt64 { tree.bytes + tree.leases.bytes + locks.bytes + guards.bytes + topics.bytes }
+    @inline(__always) package var stateBytes: UInt64 {
+        tree.bytes + tree.leases.bytes + locks.bytes + guards.bytes + topics.bytes
+    }
 
-    func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
+    @inline(__always) func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
         ChangeContext(
             revision: revision.rawValue + 1, wallMilliseconds: wallMilliseconds, cause: cause,
             stateBytes: stateBytes, clock: clock, featureLevel: featureLevel)

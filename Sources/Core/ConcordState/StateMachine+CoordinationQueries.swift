@@ -126,7 +126,7 @@ extension StateMachine {
     package var locksCount: UInt64 { locks.locks.count }
 
     /// The earliest lock wait deadline on the cluster clock; `nil` if there are no waiters.
-    package var nextWaitDeadline: UInt64? { locks.nextDeadline }
+    @inline(__always) package var nextWaitDeadline: UInt64? { locks.deadlines.count == 0 ? nil : locks.nextDeadline }
 }
 
 package enum LockClaimStatus: Equatable, Sendable {

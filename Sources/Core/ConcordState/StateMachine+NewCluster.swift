@@ -24,7 +24,7 @@ extension StateMachine {
         topics.resetForNewCluster(revision: revision.rawValue)
         tree.dropHistory(floor: revision.rawValue + 1)
         beginEntry(epoch: epoch, clock: clock)
-        idempotency.forgetOrigins()
+        idempotency.origins = OriginTable()
         membership.resetForNewCluster(members)
     }
 }

@@ -17,10 +17,11 @@ package struct StateMachine: Sendable {
     var tree = Tree()
     var locks = LockTable()
     var guards = GuardTable()
-    @Indirect var accessTable = AccessTable()
+    @Indirect var accessTable = AccessTable() { didSet { isAccessEnabled = accessTable.isEnabled } }
+    package private(set) var isAccessEnabled = false
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
-    var membership = Membership()
+    package internal(set) var membership = Membership()
 
     /// Creates an empty state with the default settings.
     package init() {}
@@ -47,16 +48,22 @@ package struct StateMachine: Sendable {
 
     package var access: AccessTable { accessTable }
 
-    package var isAccessEnabled: Bool { accessTable.isEnabled }
-
     /// The number of nodes, excluding the root and the hidden node for its value.
-    package var nodesCount: UInt64 { tree.nodes.count - (tree.uncountedNodes > 0 && tree.rootRecord != nil ? 2 : 1) }
+    @inline(__always) package var nodesCount: UInt64 {
+        tree.nodes.count - (tree.uncountedNodes > 0 && tree.rootRecord != nil ? 2 : 1)
+    }
 
     /// The oldest revision whose events are all retained; `revision + 1` if all events have been evicted.
     package var historyFloor: Revision { Revision(tree.history.floor) }
 
     /// A running count of events, used to measure how much work a command did.
     package var eventsMade: UInt64 { tree.history.next }
+
+    /// The running counts of events that were made and evicted. As a mutating method, this reads the state in place,
+    /// where a getter would have it copied.
+    package mutating func eventCounts() -> (made: UInt64, evicted: UInt64) {
+        (tree.history.next, tree.history.events.first)
+    }
 
     package func setting(_ setting: Setting) -> UInt64 { settings[setting] }
 
@@ -66,6 +73,9 @@ package struct StateMachine: Sendable {
         self.clock = Swift.max(self.clock, clock)
         entryRevision = revision
     }
+
+    /// Stores the digests that an entry's commands have put off. The state and its hash are the same without this call.
+    package mutating func endEntry() { idempotency.origins.seal() }
 
     /// Returns the events after `revision`: as many whole revisions as fit in `limit`, but at least one revision. The
     /// caller must check that `revision + 1 >= historyFloor`.
@@ -106,7 +116,12 @@ extension StateMachine {
     /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.
     private mutating func removeEmptiedContainers(after command: Command) {
         guard tree.deadlines.next == 0, command.operation != .expireNodes else { return }
-        enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: command.wallMilliseconds))
+        removeEmptiedContainers(wallMilliseconds: command.wallMilliseconds)
+    }
+
+    @inline(__always) mutating func removeEmptiedContainers(wallMilliseconds: UInt64) {
+        guard tree.deadlines.next == 0 else { return }
+        enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: wallMilliseconds))
     }
 
     private enum Execution {
@@ -115,7 +130,7 @@ extension StateMachine {
         case nodeWrite(NodeWriteResult)
     }
 
-    private func stored(_ execution: Execution) -> StoredOutcome {
+    @inline(__always) private func stored(_ execution: Execution) -> StoredOutcome {
         switch execution {
         case .outcome(let outcome): StoredOutcome(outcome)
         case .nodeWrite(let done):
@@ -129,17 +144,16 @@ extension StateMachine {
         if let requiredEpoch = command.requiredEpoch, requiredEpoch != epoch {
             return .outcome(outcome(RefusalError(.otherTerm), of: command.operation))
         }
-        var slot: IdempotencyTables.OriginSlot?
         if let origin = command.origin {
-            switch idempotency.lookUp(origin) {
+            switch idempotency.origins.lookUp(origin) {
             case .refused(let refused): return .outcome(outcome(refused, of: command.operation))
             case .known(let stored): return .outcome(replay(stored, of: command.operation))
-            case .fresh(let fresh): slot = fresh
+            case .fresh: break
             }
         }
         let added = tree.history.next
         let execution = applyOnce(command)
-        if let slot { idempotency.store(stored(execution), in: slot, clock: clock) }
+        if let origin = command.origin { idempotency.origins.store(stored(execution), for: origin, clock: clock) }
         enforceRetention(added: tree.history.next - added)
         return execution
     }
@@ -147,17 +161,25 @@ extension StateMachine {
     /// Returns the outcome stored under a command's origin, if any. A member needs this when it installs a snapshot
     /// instead of applying the command's entry.
     package func storedOutcome(_ command: Command) -> Outcome? {
-        guard let origin = command.origin, let stored = idempotency.stored(for: origin) else { return nil }
+        guard let origin = command.origin, let stored = idempotency.origins.stored(for: origin) else { return nil }
         var outcome = replay(stored, of: command.operation)
         outcome.replayed = stored.wasReplay
         return outcome
     }
 
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
-    private mutating func applyOnce(_ command: Command) -> Execution {
+    @inline(__always) private mutating func applyOnce(_ command: Command) -> Execution {
         let operation = command.operation
         // Rights come first, so that a replay is shown only to a caller who may still send the operation.
-        if let refused = accessRefusal(of: command) { return .outcome(outcome(refused, of: operation)) }
+        if mayDeny(operation), let refused = accessRefusal(of: command) {
+            return .outcome(outcome(refused, of: operation))
+        }
+        if case .none = command.retry { return perform(command) }
+        return applyDeduplicated(command)
+    }
+
+    private mutating func applyDeduplicated(_ command: Command) -> Execution {
+        let operation = command.operation
         let lookupResult: IdempotencyTables.LookupResult
         // The capacity check comes before the results are known, so it assumes that every step runs.
         let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
@@ -193,7 +215,7 @@ extension StateMachine {
             guard command.formatFeatureLevel <= featureLevel else {
                 throw RefusalError(.featureLevelTooLow, number: UInt64(featureLevel))
             }
-            try checkTokens(command)
+            if guards.records.count > 0 || !command.tokens.isEmpty { try checkTokens(command) }
             let done: NodeWriteResult
             switch operation {
             case .put(let put): done = try tree.put(put, settings, change)
@@ -250,12 +272,19 @@ extension StateMachine {
     }
 
     /// Trims the history and expires old idempotency records after a command.
-    private mutating func enforceRetention(added: UInt64) {
+    @inline(__always) mutating func enforceRetention(added: UInt64) {
+        let isHistoryFull = tree.history.exceeds(
+            bytes: settings[.historyBytesMax], revisions: settings[.historyRevisionsMax], at: revision)
+        if isHistoryFull || idempotency.keysCount > 0 || idempotency.clients.count > 0 { dropOldest(added: added) }
+    }
+
+    @inline(never) private mutating func dropOldest(added: UInt64) {
         // Keep the current entry's events, because watchers can read only between entries.
         tree.trimHistory(
             to: revision, keepingAfter: featureLevel >= 3 ? entryRevision : Revision(.max),
             bytesMax: settings[.historyBytesMax], revisionsMax: settings[.historyRevisionsMax],
             added: added)
+        guard idempotency.keysCount > 0 || idempotency.clients.count > 0 else { return }
         idempotency.expire(clock: clock, settings, limit: StateLimits.expiriesPerCommandMax)
     }
 
@@ -300,13 +329,19 @@ extension StateMachine {
 
     private func answer(_ query: NodeQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> QueryResult {
         if let refusal = refusal(of: query.at) { return refusal }
-        let bytes = query.key.bytes
+        let (bytes, count) = (query.key.storage, query.key.count)
         let version =
             isCurrent(query.at)
-            ? tree.currentVersion(bytes, bytes.count)
-            : try tree.version(of: bytes, bytes.count, at: (query.at ?? revision).rawValue, &budget)
+            ? tree.currentVersion(bytes, count)
+            : try tree.version(of: bytes, count, at: (query.at ?? revision).rawValue, &budget)
         guard let version else { return .notFound }
         return .node(version.node(key: query.key, withValue: query.withValue))
+    }
+
+    /// Returns a node as it is now, like `answer(.node(NodeQuery(key: key)))`.
+    package func node(_ key: Key) -> Node? {
+        guard let location = tree.nodes.find(key.storage, key.count) else { return nil }
+        return tree.nodes.read(location) { tree.currentVersion($0).node(key: key, withValue: true) }
     }
 
     private func answer(_ query: ListQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> QueryResult {

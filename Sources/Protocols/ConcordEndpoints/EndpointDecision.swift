@@ -1,11 +1,11 @@
 import ConcordAPI
-import ConcordModel
+package import ConcordModel
 package import ConcordReplica
 
 /// How the front end should handle a request.
 package enum HTTPDecision<Pending: Sendable>: Sendable {
     /// Respond immediately with `HTTPRoutes.write(_:localMember:into:)`.
-    case respond(ImmediateReply)
+    indirect case respond(ImmediateReply)
     /// Submit the request to the replica, and write its reply with `HTTPRoutes.write(_:for:localMember:into:)`.
     case submit(ReplicaRequest.Body, timeoutMilliseconds: UInt64, Pending)
 }
@@ -47,10 +47,10 @@ package struct PendingReply: Sendable {
         case changeSettings([SettingValue])
         /// Starts or cancels a membership change.
         case memberChange
-        case coordination(CoordinationReply)
+        indirect case coordination(CoordinationReply)
         case watch([WatchedSubject])
-        case access(AccessReply)
-        case transaction(TransactionShape)
+        indirect case access(AccessReply)
+        indirect case transaction(TransactionShape)
         case nodeImport
         /// A read that `waits` is not refused if the topic does not exist yet.
         case topic(waits: Bool)
@@ -62,7 +62,7 @@ package struct PendingReply: Sendable {
     }
 
     var kind: Kind
-    var key: Key
+    package var key: Key
     /// Whether the request was HEAD, so the body is omitted.
     package private(set) var isHead: Bool
     /// Whether the write is deduplicated, and therefore safe to retry when its outcome is unknown.

@@ -294,6 +294,9 @@ struct Endpoint: Sendable {
         Endpoint(.post, .rotation, .changeAccess, .inState(.auth, .admin), [.timeout]),
     ]
 
+    /// The position of `GET /v1/kv/{path}` in `all`.
+    static var readNodeRoute: Int { 0 }
+
     /// Looks up a route. HEAD is treated as GET without a body (RFC 9110 §9.3.2).
     static func find(_ method: HTTPMethod, _ resource: Resource) -> Endpoint? {
         let wanted = method == .head ? .get : method

@@ -18,20 +18,48 @@ package struct Endpoints: Sendable {
     package func decide(_ request: HTTPRequest, localMember: LocalMember, caller: Caller = .anonymous)
         -> EndpointDecision
     {
+        var scratch = RouteScratch()
+        return decide(request, route: route(of: request), localMember: localMember, caller: caller, scratch: &scratch)
+    }
+
+    package func decide(
+        _ request: HTTPRequest, route: Int, localMember: LocalMember, caller: Caller, scratch: inout RouteScratch
+    ) -> EndpointDecision {
         do throws(Problem) {
-            try hostRules.check(request)
-            guard let resource = Resource(request.path) else {
-                if let reply = console(request) { return .respond(reply) }
-                throw Problem(
-                    .notFound, "there is no such endpoint; the tree is under /v1/kv, the member at /v1/status")
+            try hostRules.check(request, known: &scratch.host)
+            guard route < Endpoint.all.count else { return .respond(try unrouted(request)) }
+            let endpoint = Endpoint.all[route]
+            guard request.hasQuery else {
+                return try decide(endpoint, request, .none, localMember, caller, &scratch.key)
             }
-            guard let endpoint = Endpoint.find(request.method, resource) else {
-                return .respond(notAllowed(request, resource))
-            }
-            return try decide(endpoint, request, localMember: localMember, caller)
+            let parameters = try QueryParameters(request.query, endpoint: endpoint)
+            return try decide(endpoint, request, parameters, localMember, caller, &scratch.key)
         } catch {
             return .respond(ImmediateReply(error, to: request))
         }
+    }
+
+    package func isNodeRead(route: Int) -> Bool { route == Endpoint.readNodeRoute }
+
+    @inline(__always) package func nodeRead(
+        _ request: HTTPRequest, localMember: LocalMember, scratch: inout RouteScratch
+    ) -> NodeRead<PendingReply>? {
+        guard request.body.isEmpty else { return nil }
+        do throws(Problem) {
+            try hostRules.check(request, known: &scratch.host)
+            try checkCluster(request, localMember)
+            guard request.hasQuery else { return try nodeRead(request, .none, localMember, &scratch.key) }
+            let parameters = try QueryParameters(request.query, endpoint: Endpoint.all[Endpoint.readNodeRoute])
+            return try nodeRead(request, parameters, localMember, &scratch.key)
+        } catch {
+            return nil
+        }
+    }
+
+    private func unrouted(_ request: HTTPRequest) throws(Problem) -> ImmediateReply {
+        if let resource = Resource(request.path) { return notAllowed(request, resource) }
+        if let reply = console(request) { return reply }
+        throw Problem(.notFound, "there is no such endpoint; the tree is under /v1/kv, the member at /v1/status")
     }
 
     /// Returns whether the request is for `/livez` or `/readyz`, which are always answered without the replica.
@@ -40,9 +68,9 @@ package struct Endpoints: Sendable {
     }
 
     private func decide(
-        _ endpoint: Endpoint, _ request: HTTPRequest, localMember: LocalMember, _ caller: Caller
+        _ endpoint: Endpoint, _ request: HTTPRequest, _ parameters: QueryParameters, _ localMember: LocalMember,
+        _ caller: Caller, _ scratch: inout [UInt8]
     ) throws(Problem) -> EndpointDecision {
-        let parameters = try QueryParameters(request.query, endpoint: endpoint)
         try checkCluster(request, localMember)
         if let barrier = try admit(request, parameters, to: endpoint.right, caller, localMember) { return barrier }
         guard endpoint.action.takesBody || request.body.isEmpty else {
@@ -53,8 +81,8 @@ package struct Endpoints: Sendable {
         case .readNode:
             if parameters.flags.contains(.history) { return try readHistory(request, parameters) }
             return parameters.flags.contains(.children)
-                ? try list(request, parameters) : try readNode(request, parameters)
-        case .putNode: return try put(request, parameters)
+                ? try list(request, parameters) : try readNode(request, parameters, &scratch)
+        case .putNode: return try put(request, parameters, &scratch)
         case .createSequential: return try createSequential(request, parameters)
         case .increment: return try increment(request, parameters)
         case .deleteNode: return try delete(request, parameters)
@@ -88,7 +116,11 @@ package struct Endpoints: Sendable {
     }
 
     /// Refuses a request that names another cluster. Lease ids, fencing tokens and revisions mean something else there.
-    private func checkCluster(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
+    @inline(__always) private func checkCluster(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
+        if request.headers.mayContain("concord-cluster") { try checkClusterHeader(request, localMember) }
+    }
+
+    private func checkClusterHeader(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
         guard let text = request.headers.first("concord-cluster") else { return }
         guard request.headers.count("concord-cluster") == 1, let named = HexadecimalText.number128(text) else {
             throw Problem(

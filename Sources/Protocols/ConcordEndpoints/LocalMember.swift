@@ -4,7 +4,7 @@ import ConcordGateway
 import ConcordHTTP
 package import ConcordReplica
 
-/// This member's status, for response headers and local endpoints. The front end refreshes it in every turn.
+/// This member's status, for response headers and local endpoints. The front end refreshes it before it uses it.
 package struct LocalMember: Sendable {
     package enum Readiness: Equatable, Sendable {
         case ready
@@ -14,19 +14,42 @@ package struct LocalMember: Sendable {
         init(_ member: MemberView) { self = member.unreadyReason.map(Readiness.notReady) ?? .ready }
     }
 
-    /// Updated by `refresh`.
-    package private(set) var status: StatusView
-    package private(set) var readiness: Readiness
-    /// Whether the limit of concurrent backups has been reached.
-    package var isAtBackupLimit = false
-    package var access = AccessGate()
+    private struct Contents: Sendable {
+        var status: StatusView
+        var readiness: Readiness
+        var isAtBackupLimit = false
+        var access = AccessGate()
+        var headerLines: [UInt8] = []
+        var wallSeconds: UInt64?
+
+        mutating func follow(_ gateway: Gateway) {
+            status = gateway.member.status
+            readiness = gateway.member.isReady ? .ready : Readiness(gateway.member)
+            access = gateway.member.access
+        }
+    }
+
+    /// Every request passes this value along, which then copies one reference.
+    @Indirect private var contents: Contents
+
+    package var status: StatusView { contents.status }
+    package var readiness: Readiness { contents.readiness }
     /// The pre-encoded headers that every response has, and that rarely change.
-    private(set) var headerLines: [UInt8] = []
-    private var wallSeconds: UInt64?
+    var headerLines: [UInt8] { contents.headerLines }
+
+    /// Whether the limit of concurrent backups has been reached.
+    package var isAtBackupLimit: Bool {
+        get { contents.isAtBackupLimit }
+        set { contents.isAtBackupLimit = newValue }
+    }
+
+    package var access: AccessGate {
+        get { contents.access }
+        set { contents.access = newValue }
+    }
 
     package init(status: StatusView, readiness: Readiness) {
-        self.status = status
-        self.readiness = readiness
+        contents = Contents(status: status, readiness: readiness)
         encodeHeaders()
     }
 
@@ -35,27 +58,36 @@ package struct LocalMember: Sendable {
         let isOther =
             status.name != self.status.name || status.leaderClientURL != self.status.leaderClientURL
             || status.clusterNumber != self.status.clusterNumber
-        self.status = status
-        self.readiness = readiness
+        contents.status = status
+        contents.readiness = readiness
+        if isOther { encodeHeaders() }
+    }
+
+    mutating func follow(_ gateway: Gateway) {
+        let isOther =
+            gateway.member.status.leaderClientURL != contents.status.leaderClientURL
+            || gateway.member.status.name != contents.status.name
+            || gateway.member.status.clusterNumber != contents.status.clusterNumber
+        contents.follow(gateway)
         if isOther { encodeHeaders() }
     }
 
     /// Sets the time for the `Date` header, which is encoded at most once a second.
     package mutating func setClock(wallMilliseconds: UInt64) {
-        guard wallMilliseconds / 1000 != wallSeconds else { return }
-        wallSeconds = wallMilliseconds / 1000
+        guard wallMilliseconds / 1000 != contents.wallSeconds else { return }
+        contents.wallSeconds = wallMilliseconds / 1000
         encodeHeaders()
     }
 
     private mutating func encodeHeaders() {
         var writer = ByteWriter()
-        if let wallSeconds { writer.writeDateHeader(secondsSince1970: wallSeconds) }
+        if let seconds = contents.wallSeconds { writer.writeDateHeader(secondsSince1970: seconds) }
         if let cluster = status.clusterNumber {
             writer.writeHeader("Concord-Cluster", [UInt8](HexadecimalText.text(cluster).utf8))
         }
         writer.writeHeader("Concord-Member", [UInt8](status.name.utf8))
         if let leader = status.leaderClientURL { writer.writeHeader("Concord-Leader", [UInt8](leader.utf8)) }
         writer.writeHeader("Cache-Control", "no-store")
-        headerLines = writer.bytes
+        contents.headerLines = writer.bytes
     }
 }

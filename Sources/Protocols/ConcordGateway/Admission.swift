@@ -10,7 +10,7 @@ struct Admission {
     private(set) var isShedding = false
     /// Whether the event loop has not read all its sockets for a while.
     private(set) var isInputLagging = false
-    private var admitted = RequestCost(count: 0, bytes: 0)
+    private(set) var admitted = RequestCost(count: 0, bytes: 0)
     /// The limit of `admitted.count` while it is lowered because of slow turns, and when it last changed.
     private var window: (count: Int, since: UInt64)?
     /// The number of admitted requests that were answered in this turn.

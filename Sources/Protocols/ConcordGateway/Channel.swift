@@ -54,6 +54,8 @@ package final class Channel {
     package var wantsInput = true
     /// Whether further input would have to wait for a request that counts towards admission.
     package var isOccupied = false
+    /// Whether `wake` has only begun a request that will mark the channel dirty, so that `didSend` need not follow.
+    package var isQuiet = false
     /// The memory that the front end holds for this client outside `input` and `output`.
     package var held = BufferedBytes()
     /// Exempts a download with limits of its own from being dropped as a slow reader.
@@ -71,7 +73,7 @@ package final class Channel {
     var unreadSince: UInt64?
     /// A caller that had no rate limit in this version of the tokens.
     var unlimited: (principal: Principal, version: UInt128)?
-    unowned let frontEnd: any FrontEnd
+    let frontEnd: any FrontEnd
     let queues: ChannelQueues
 
     /// The output that follows `output`.

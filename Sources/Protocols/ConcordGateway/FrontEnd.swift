@@ -34,6 +34,9 @@ package protocol FrontEnd: AnyObject {
     func deadline(of channel: Channel) -> UInt64
     /// When the front end needs a turn even without input; 0 if it has work now.
     var nextDeadline: UInt64 { get }
+    /// Whether the front end needs no `prepare`, `observe` or `advance`, has no `nextDeadline` and is not watching,
+    /// until it calls `Gateway.wakeFrontEnds` or `Gateway.requestBarrier`.
+    var isIdle: Bool { get }
     /// Whether a shutdown should wait for a client.
     var isBusy: Bool { get }
     /// Whether the replica must track its changes, so that no event is compacted unread.
@@ -42,6 +45,7 @@ package protocol FrontEnd: AnyObject {
 }
 
 extension FrontEnd {
+    package var isIdle: Bool { false }
     package func timeOut(_ channel: Channel) {}
     package func prepare(_ state: StateMachine) {}
     package func observe(_ changes: ChangedSubjects?) {}
@@ -56,10 +60,4 @@ package enum StopPhase: Sendable {
     case closing
     /// The process exits. What is still in flight can only be recorded.
     case ended
-}
-
-/// Refers to a front end without keeping it alive. A struct must not hold an optional `unowned` protocol value itself:
-/// Swift 6.3 then encodes the struct's own `nil` differently in specialized and in generic code.
-struct FrontEndReference {
-    unowned let frontEnd: any FrontEnd
 }

@@ -35,6 +35,14 @@ extension Gateway {
         channel.queues.dirty.append(channel)
     }
 
+    /// The port calls this after it has passed input to the front end.
+    package func didReceive(on channel: Channel) {
+        guard channel.isQuiet, channel.output.isEmpty, case .open = channel.stage,
+            !channel.hasInputEnded, !channel.isReadPaused
+        else { return markDirty(channel) }
+        account(channel)
+    }
+
     /// Has the port wake the channel in the next turn if it has input, in its buffer or left in the kernel.
     package func markRunnable(_ channel: Channel) {
         guard !channel.isRunnable, channel.stage == .open, !channel.input.isEmpty || channel.isReadPaused else {
@@ -50,7 +58,7 @@ extension Gateway {
         // that does not take one at once is disconnected.
         if isOutOfMemory, channel.unsentBytes > OverloadLimits.smallBytes { return dropSlowReader(channel) }
         channel.unreadSince = channel.output.isEmpty ? nil : channel.unreadSince ?? now
-        channel.refillOutput()
+        if channel.unsentBytes > channel.output.count { channel.refillOutput() }
         channel.frontEnd.didSend(on: channel)
         account(channel)
         guard channelSlots.count > OverloadLimits.cachingConnectionsMax else { return }

@@ -15,6 +15,7 @@ extension Gateway {
     /// Whether the member is overloaded for longer than a burst lasts.
     package var isShedding: Bool { admission.isShedding }
     package var queuedCount: Int { admission.queuedCount }
+    package var admittedCount: Int { admission.admitted.count }
 
     /// The time that a turn may spend on waiting input, and again on new input.
     package var inputNanoseconds: UInt64 {
@@ -26,10 +27,10 @@ extension Gateway {
     /// `refuse`, and never within this call.
     /// - Parameter cost: `nil` if the request goes first, because it keeps a client alive or has a small limit of its own.
     package func submit(
-        _ body: ReplicaRequest.Body, as principal: Principal = .anonymous, timeoutMilliseconds: UInt64,
+        _ body: consuming ReplicaRequest.Body, as principal: Principal = .anonymous, timeoutMilliseconds: UInt64,
         cost: RequestCost?, for frontEnd: any FrontEnd
     ) -> Ticket {
-        let cost = needsAdmission(body) ? cost : nil
+        let cost = cost != nil && needsAdmission(body) ? cost : nil
         let ticket = tickets.issue(to: frontEnd, cost: cost)
         let request = ReplicaRequest(
             id: ticket.id, timeoutMilliseconds: timeoutMilliseconds, body: body, principal: principal)
@@ -65,7 +66,7 @@ extension Gateway {
     package func deliver(_ reply: ReplicaReply) {
         guard let entry = tickets.remove(Ticket(id: reply.id)) else { return }
         if let cost = entry.cost { admission.release(cost) }
-        if let frontEnd = entry.owner?.frontEnd {
+        if let frontEnd = entry.owner {
             frontEnd.deliver(reply, for: entry.ticket, queuedMilliseconds: entry.queuedMilliseconds)
         } else if let number = barriers.inFlight.removeValue(forKey: entry.ticket), case .answer = reply.result {
             barriers.confirmed = max(barriers.confirmed, number)
@@ -97,7 +98,7 @@ extension Gateway {
         for ticket in admission.removeOverdue(of: tickets, now: now) { refuse(ticket) }
     }
 
-    private func refuse(_ ticket: Ticket) { tickets.remove(ticket)?.owner?.frontEnd.refuse(ticket) }
+    private func refuse(_ ticket: Ticket) { tickets.remove(ticket)?.owner?.refuse(ticket) }
 
     // MARK: Read barriers
 
@@ -110,8 +111,19 @@ extension Gateway {
     /// Returns the number that `confirmedBarrier` must reach for a linearizable read. All calls of a turn share it.
     @discardableResult package func requestBarrier() -> UInt64 {
         barriers.isWanted = true
+        wakeFrontEnds()
         return barriers.submitted + 1
     }
+
+    /// Admits a read that its front end answers from the state, if there is capacity at once. It ends with `endRead`.
+    /// - Returns: the barrier to wait for, or `nil` if the read must go through `submit`.
+    package func admitRead(_ cost: RequestCost) -> UInt64? {
+        guard member.isReady, admission.admitsAtOnce(limits) else { return nil }
+        admission.admit(cost)
+        return requestBarrier()
+    }
+
+    package func endRead(_ cost: RequestCost) { admission.release(cost) }
 
     func submitBarrier() {
         guard barriers.isWanted else { return }

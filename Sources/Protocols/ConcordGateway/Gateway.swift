@@ -1,3 +1,4 @@
+import ConcordBytes
 package import ConcordModel
 package import ConcordReplica
 package import ConcordState
@@ -5,7 +6,7 @@ package import ConcordState
 /// The only way from a client to the replica. It owns what all protocols share: admission, read barriers, the memory
 /// budgets, rate limits and the audit log. See docs/decisions/0046.
 ///
-/// Its driver calls `beginTurn`, passes input to the channels, and calls `serveQueue`, `prepare` and `feed`. After the
+/// Its driver calls `beginTurn`, passes input to the channels, and calls `serveQueue` and `feed`. After the
 /// replica's turn it calls `observe`, `deliver` and `advance`, sends the output, and takes `jobs` and `notices`.
 package final class Gateway {
     /// The two facts that cannot be passed in once a turn. A test or a simulation makes them up.
@@ -42,7 +43,9 @@ package final class Gateway {
     var channelSlots = SlotAllocator()
     package internal(set) var buffered = BufferedBytes()
     private var rates = TokenRates()
-    private var registrations: [FrontEndReference] = []
+    private var frontEnds: [any FrontEnd] = []
+    /// Whether every front end `isIdle`, so that a turn need not call them.
+    private(set) var areFrontEndsIdle = false
     private var nextScan: UInt64 = 0
     var nextSlowReaderScan: UInt64 = 0
 
@@ -52,8 +55,22 @@ package final class Gateway {
         self.now = now
     }
 
-    /// Gives a front end its calls in every turn. The caller must keep it alive as long as it uses the gateway.
-    package func add(_ frontEnd: any FrontEnd) { registrations.append(FrontEndReference(frontEnd: frontEnd)) }
+    /// Gives a front end its calls in every turn.
+    package func add(_ frontEnd: any FrontEnd) {
+        frontEnds.append(frontEnd)
+        wakeFrontEnds()
+    }
+
+    /// A front end calls this when it stops being idle.
+    package func wakeFrontEnds() { areFrontEndsIdle = false }
+
+    /// The gateway and its front ends keep each other alive until this call.
+    package func releaseFrontEnds() {
+        for channel in channels.elements { close(channel) }
+        frontEnds = []
+        tickets = TicketTable()
+        jobs = []
+    }
 
     // MARK: A turn
 
@@ -61,12 +78,13 @@ package final class Gateway {
         if !requests.isEmpty || !abandoned.isEmpty || barriers.isWanted { return 0 }
         if admission.queuedCount > 0, admission.hasCapacity(limits) { return 0 }
         var deadline = needsScan ? nextScan : .max
-        for registration in registrations { deadline = min(deadline, registration.frontEnd.nextDeadline) }
+        guard !areFrontEndsIdle else { return deadline }
+        for frontEnd in frontEnds { deadline = min(deadline, frontEnd.nextDeadline) }
         return deadline
     }
 
-    package var isWatching: Bool { registrations.contains { $0.frontEnd.isWatching } }
-    package var isBusy: Bool { registrations.contains { $0.frontEnd.isBusy } }
+    package var isWatching: Bool { !areFrontEndsIdle && frontEnds.contains { $0.isWatching } }
+    package var isBusy: Bool { frontEnds.contains { $0.isBusy } }
     private var needsScan: Bool { admission.queuedCount > 0 || exceedsResponseBytes }
 
     package func beginTurn(now: UInt64, wallMilliseconds: UInt64) {
@@ -79,28 +97,34 @@ package final class Gateway {
     }
 
     package func prepare(_ state: StateMachine) {
-        for registration in registrations { registration.frontEnd.prepare(state) }
+        for frontEnd in frontEnds { frontEnd.prepare(state) }
         submitBarrier()
     }
 
+    /// Calls `prepare`, and gives the replica the requests of this turn.
     package func feed(_ replica: inout Replica) {
-        for request in abandoned { replica.step(.abandon(request)) }
-        abandoned.removeAll(keepingCapacity: true)
-        for request in requests { replica.step(.request(request)) }
-        requests.removeAll(keepingCapacity: true)
+        if !areFrontEndsIdle { prepare(replica.state) }
+        abandoned.drain { replica.step(.abandon($0)) }
+        requests.drain { replica.submit($0) }
     }
 
-    package func observe(_ replica: Replica, _ changes: ChangedSubjects?) {
-        member.refresh(replica, now: now)
-        for registration in registrations { registration.frontEnd.observe(changes) }
+    package func observe(_ replica: inout Replica, _ changes: ChangedSubjects?) {
+        member.refresh(&replica, now: now)
+        guard !areFrontEndsIdle else { return }
+        for frontEnd in frontEnds { frontEnd.observe(changes) }
+    }
+
+    package func advance(_ replica: inout Replica) {
+        if !areFrontEndsIdle { advance(replica.state) }
     }
 
     package func advance(_ state: StateMachine) {
-        for registration in registrations { registration.frontEnd.advance(state) }
+        for frontEnd in frontEnds { frontEnd.advance(state) }
+        areFrontEndsIdle = !barriers.isWanted && frontEnds.allSatisfy(\.isIdle)
     }
 
     package func stop(_ phase: StopPhase) {
-        for registration in registrations { registration.frontEnd.stop(phase) }
+        for frontEnd in frontEnds { frontEnd.stop(phase) }
     }
 
     // MARK: Work for another thread

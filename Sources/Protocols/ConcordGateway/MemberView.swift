@@ -10,17 +10,22 @@ package struct MemberView: Sendable {
     package private(set) var isInOutage = false
     /// When that will be, unless a leader appears; `nil` while there is one.
     package private(set) var outageAt: UInt64?
+    package private(set) var isReady: Bool
+    /// Counts the refreshes.
+    package private(set) var version: UInt64 = 0
     private let requiresTokens: Bool
 
     /// - Parameter requiresTokens: whether the member serves nobody until the cluster has its first token.
     package init(status: StatusView, requiresTokens: Bool = false) {
         self.status = status
         self.requiresTokens = requiresTokens
+        isReady = MemberView.isReady(status)
     }
 
-    package mutating func refresh(_ replica: Replica, now: UInt64) {
-        status = replica.status
-        access = replica.accessGate
+    package mutating func refresh(_ replica: inout Replica, now: UInt64) {
+        replica.refresh(&status, &access)
+        version += 1
+        isReady = MemberView.isReady(status)
         outageAt = hasLeader ? nil : outageAt ?? now + replica.outageMilliseconds
         isInOutage = now >= outageAt ?? .max
     }
@@ -28,19 +33,23 @@ package struct MemberView: Sendable {
     package var id: UInt128 { status.id.rawValue }
     package var hasLeader: Bool { status.raftStatus.leader != nil }
     package var isLeader: Bool { status.raftStatus.role == .leader }
-    package var isDiverged: Bool { status.agreement == .diverged }
+    package var isDiverged: Bool { if case .diverged = status.agreement { true } else { false } }
     package var awaitsFirstToken: Bool { requiresTokens && !access.isEnabled }
-    package var isReady: Bool { unreadyReason == nil }
 
-    /// Why `/readyz` fails. A member is ready if the cluster is formed, its state has not diverged, it knows a leader,
-    /// and it has applied the first entry of that leader's term.
+    /// A member is ready if the cluster is formed, its state has not diverged, it knows a leader, and it has applied the
+    /// first entry of that leader's term.
+    private static func isReady(_ status: StatusView) -> Bool {
+        if case .diverged = status.agreement { return false }
+        return status.clusterNumber != nil && status.raftStatus.leader != nil
+            && status.epoch.rawValue == status.raftStatus.term.rawValue
+    }
+
+    /// Why `/readyz` fails.
     package var unreadyReason: String? {
+        if isReady { return nil }
         if status.clusterID == nil { return "the cluster is not formed yet: some listed members have not been reached" }
         if isDiverged { return "this member's state differs from the others' and is being replaced" }
         if !hasLeader { return "no leader is known" }
-        if status.epoch.rawValue != status.raftStatus.term.rawValue {
-            return "the first entry of the leader's term is not applied here yet"
-        }
-        return nil
+        return "the first entry of the leader's term is not applied here yet"
     }
 }

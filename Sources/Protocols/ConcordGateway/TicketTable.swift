@@ -29,7 +29,7 @@ struct TicketTable {
     struct Entry {
         let ticket: Ticket
         /// `nil` for the gateway's own read barriers.
-        let owner: FrontEndReference?
+        let owner: (any FrontEnd)?
         /// `nil` if the request bypasses admission.
         var cost: RequestCost?
         /// The request while it waits for admission. It is kept here so that a disconnect frees it.
@@ -46,8 +46,7 @@ struct TicketTable {
         precondition(slot < 1 << Ticket.slotBits, "more requests are open than the connection limits allow")
         serial += 1
         let ticket = Ticket(id: RequestID(serial << Ticket.slotBits | UInt64(slot)))
-        entries.insert(
-            Entry(ticket: ticket, owner: frontEnd.map { FrontEndReference(frontEnd: $0) }, cost: cost), at: slot)
+        entries.insert(Entry(ticket: ticket, owner: frontEnd, cost: cost), at: slot)
         return ticket
     }
 

@@ -5,8 +5,17 @@ package import ConcordBytes
 
 /// The position of a `Content-Length` placeholder, which `endBody` fills in.
 package struct HTTPBodyMark: Sendable {
-    let digitsStart: Int
+    package static var placeholderBytes: Int { 23 }
+
     let bodyStart: Int
+    var digitsStart: Int { bodyStart - 7 }
+
+    package init(bodyStart: Int) { self.bodyStart = bodyStart }
+}
+
+extension ReservedBytes {
+    /// Ends a head with a length of three digits. Most bodies need that many, and then nothing must be moved.
+    package mutating func writeLengthPlaceholder() { writeRaw("Content-Length: 000\r\n\r\n") }
 }
 
 extension ByteWriter {
@@ -18,7 +27,7 @@ extension ByteWriter {
     /// Writes the status line, followed by `Connection: close` unless `keepAlive` is set.
     package mutating func writeStatusLine(_ status: Int, keepAlive: Bool) {
         if let line = HTTPStatus.line(status) {
-            writeRaw(line)
+            write(atMost: line.utf8CodeUnitCount) { $0.writeRaw(line) }
         } else {
             writeRaw("HTTP/1.1 ")
             writeDecimal(UInt64(clamping: max(100, min(status, 599))))
@@ -40,10 +49,12 @@ extension ByteWriter {
 
     /// Writes a header with a constant value, which needs no sanitizing.
     package mutating func writeHeader(_ name: StaticString, _ value: StaticString) {
-        writeRaw(name)
-        writeRaw(": ")
-        writeRaw(value)
-        writeRaw("\r\n")
+        write(atMost: name.utf8CodeUnitCount + value.utf8CodeUnitCount + 4) {
+            $0.writeRaw(name)
+            $0.writeRaw(": ")
+            $0.writeRaw(value)
+            $0.writeRaw("\r\n")
+        }
     }
 
     package mutating func writeHeader(_ name: StaticString, _ value: [UInt8]) {
@@ -54,43 +65,18 @@ extension ByteWriter {
     }
 
     package mutating func writeHeader(_ name: StaticString, decimal value: UInt64) {
-        writeRaw(name)
-        writeRaw(": ")
-        writeDecimal(value)
-        writeRaw("\r\n")
+        write(atMost: name.utf8CodeUnitCount + ReservedBytes.digitsMax + 4) {
+            $0.writeRaw(name)
+            $0.writeRaw(": ")
+            $0.writeDecimal(value)
+            $0.writeRaw("\r\n")
+        }
     }
 
     /// Writes text in a start line or header, replacing control characters with `?` to prevent response splitting.
     package mutating func writeHeaderText(_ text: [UInt8]) {
         for byte in text {
             write(byte < 0x20 || byte == 0x7F ? UInt8(ascii: "?") : byte)
-        }
-    }
-
-    package mutating func writeDecimal(_ value: UInt64) {
-        let digits = decimalDigits(value)
-        let start = bytes.count
-        bytes.append(contentsOf: repeatElement(0x30, count: digits))
-        setDecimal(value, digits: digits, at: start)
-    }
-
-    private func decimalDigits(_ value: UInt64) -> Int {
-        var digits = 1
-        var rest = value / 10
-        while rest > 0 {
-            digits += 1
-            rest /= 10
-        }
-        return digits
-    }
-
-    private mutating func setDecimal(_ value: UInt64, digits: Int, at start: Int) {
-        var rest = value
-        var index = start + digits
-        while index > start {
-            index -= 1
-            bytes[index] = UInt8(truncatingIfNeeded: rest % 10) + 0x30
-            rest /= 10
         }
     }
 
@@ -115,10 +101,8 @@ extension ByteWriter {
 
     /// Ends the head with a placeholder length. Everything written until `endBody` is the body.
     package mutating func beginBody() -> HTTPBodyMark {
-        writeRaw("Content-Length: ")
-        let digitsStart = bytes.count
-        writeRaw("0000000\r\n\r\n")
-        return HTTPBodyMark(digitsStart: digitsStart, bodyStart: bytes.count)
+        write(atMost: HTTPBodyMark.placeholderBytes) { $0.writeLengthPlaceholder() }
+        return HTTPBodyMark(bodyStart: count)
     }
 
     /// Fills in the `Content-Length` placeholder.
@@ -127,14 +111,21 @@ extension ByteWriter {
         precondition(mark.bodyStart <= bytes.count, "a body ends before it began")
         let length = bytes.count - mark.bodyStart
         if !keepingBody { bytes.removeLast(length) }
-        let reserved = mark.bodyStart - 4 - mark.digitsStart
-        let digits = decimalDigits(UInt64(length))
-        if digits <= reserved {
+        guard !(100...999).contains(length) else {
+            return bytes.overwrite(at: mark.digitsStart) {
+                $0.write(UInt8(truncatingIfNeeded: length / 100) | 0x30)
+                $0.write(UInt8(truncatingIfNeeded: length / 10 % 10) | 0x30)
+                $0.write(UInt8(truncatingIfNeeded: length % 10) | 0x30)
+            }
+        }
+        let reserved = 3
+        let digits = ReservedBytes.digitsCount(of: UInt64(length))
+        if digits < reserved {
             bytes.removeSubrange(mark.digitsStart + digits..<mark.digitsStart + reserved)
         } else {
             bytes.insert(contentsOf: repeatElement(0x30, count: digits - reserved), at: mark.digitsStart)
         }
-        setDecimal(UInt64(length), digits: digits, at: mark.digitsStart)
+        bytes.overwrite(at: mark.digitsStart) { $0.writeDecimal(UInt64(length)) }
     }
 
     /// Ends the head of a chunked message (RFC 9112 §7.1). Continue with `writeChunk` and `endChunkedBody`.

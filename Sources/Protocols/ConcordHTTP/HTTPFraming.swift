@@ -12,20 +12,20 @@ struct HTTPFraming: Sendable {
     var keepAlive: Bool
     var expectsContinue: Bool
 
-    init(request headers: HTTPHeaders, line: HTTPRequestLine, limits: HTTPLimits) throws(HTTPParseFailure) {
+    @inline(__always) init(request headers: HTTPHeaders, line: HTTPRequestLine, limits: HTTPLimits)
+        throws(HTTPParseFailure)
+    {
         let lines = HTTPFramingHeaders(headers)
         try lines.checkHost(headers, line: line)
         body = try lines.body(headers, isHTTP10: line.isHTTP10)
         keepAlive = !line.isHTTP10 && !lines.hasConnectionClose
-        expectsContinue = false
-        for index in lines.expectations {
-            guard !line.isHTTP10 else { continue }
-            guard headers.head.matchesIgnoringCase("100-continue", in: headers.fields[index].value) else {
-                throw .expectation
-            }
-            expectsContinue = true
-        }
+        expectsContinue = lines.hasExpectation && !line.isHTTP10
+        if expectsContinue, !HTTPFraming.expectsOnlyContinue(headers) { throw .expectation }
         if case .sized(let count) = body, count > limits.bodyBytesMax { throw .bodyTooLarge }
+    }
+
+    @inline(never) private static func expectsOnlyContinue(_ headers: HTTPHeaders) -> Bool {
+        headers.all("expect").allSatisfy { headers.head.matchesIgnoringCase("100-continue", in: $0.indices) }
     }
 }
 
@@ -39,20 +39,20 @@ struct HTTPFramingHeaders {
     private var transferEncodings = 0
     /// Whether a `Connection` header includes `close`.
     private(set) var hasConnectionClose = false
-    private(set) var expectations: [Int] = []
+    private(set) var hasExpectation = false
 
-    init(_ headers: HTTPHeaders) {
+    init(_ headers: __shared HTTPHeaders) {
         let head = headers.head
         for (index, field) in headers.fields.enumerated() {
             switch field.name.count {
-            case 4 where head.matches("host", in: field.name):
+            case 4 where head.hasInlined("host", at: field.name.lowerBound):
                 host = index
                 hosts += 1
             case 6 where head.matches("expect", in: field.name):
-                expectations.append(index)
+                hasExpectation = true
             case 10 where head.matches("connection", in: field.name):
                 hasConnectionClose = hasConnectionClose || HTTPFramingHeaders.hasClose(head, in: field.value)
-            case 14 where head.matches("content-length", in: field.name):
+            case 14 where head.hasInlined("content-length", at: field.name.lowerBound):
                 contentLength = index
                 contentLengths += 1
             case 17 where head.matches("transfer-encoding", in: field.name):
@@ -65,7 +65,7 @@ struct HTTPFramingHeaders {
     }
 
     /// Determines the body length (RFC 9112 §6.3). Wherever the RFC permits rejecting a message, it is rejected.
-    func body(_ headers: HTTPHeaders, isHTTP10: Bool) throws(HTTPParseFailure) -> HTTPFraming.Body {
+    @inline(__always) func body(_ headers: HTTPHeaders, isHTTP10: Bool) throws(HTTPParseFailure) -> HTTPFraming.Body {
         if let transferEncoding {
             guard !isHTTP10 else { throw .transferEncodingInOldVersion }
             guard contentLengths == 0 else { throw .contentLengthWithTransferEncoding }
@@ -90,15 +90,25 @@ struct HTTPFramingHeaders {
     }
 
     /// Requires exactly one valid `Host`, which must match the authority of an absolute-form target (RFC 9112 §3.2).
-    func checkHost(_ headers: HTTPHeaders, line: HTTPRequestLine) throws(HTTPParseFailure) {
+    @inline(__always) func checkHost(_ headers: HTTPHeaders, line: HTTPRequestLine) throws(HTTPParseFailure) {
         guard let host else {
             guard line.isHTTP10, line.authority == nil else { throw .hostMissing }
             return
         }
         guard hosts == 1 else { throw .hostRepeated }
         let value = headers.fields[host].value
-        guard !value.isEmpty, value.allSatisfy({ headers.head[$0].isAuthorityByte }) else { throw .hostMalformed }
-        guard let authority = line.authority else { return }
+        guard !value.isEmpty,
+            headers.head.skip(headers.head.firstUnusualOrSlash(in: value)..<value.upperBound, while: \.isAuthorityByte)
+                == value.upperBound
+        else {
+            throw .hostMalformed
+        }
+        if let authority = line.authority { try checkAuthority(authority, equals: value, in: headers) }
+    }
+
+    @inline(never) private func checkAuthority(
+        _ authority: Range<Int>, equals value: Range<Int>, in headers: HTTPHeaders
+    ) throws(HTTPParseFailure) {
         let sent = headers.head[authority].lazy.map(\.asciiLowercased)
         guard sent.elementsEqual(headers.head[value].lazy.map(\.asciiLowercased)) else {
             throw .authorityDiffersFromHost

@@ -15,7 +15,9 @@ struct HTTPHeadReader: Sendable {
     private var lineStart = 0
     private var scanned = 0
     private var fieldsStart: Int?
-    private(set) var fields: [HTTPField] = []
+    /// These two belong to the previous head until the next one begins. Their storage is reused if nobody else holds it.
+    private var fields: [HTTPField] = []
+    private var bytes: [UInt8] = []
 
     /// Whether no byte of the head has been scanned yet.
     var isUntouched: Bool { lineStart == 0 && scanned == 0 }
@@ -30,11 +32,12 @@ struct HTTPHeadReader: Sendable {
             scanned = lineStart
             if fieldsStart == nil {
                 fieldsStart = lineStart
-                fields.reserveCapacity(12)
+                while !fields.isEmpty { fields.removeLast() }
                 return .startLine(line)
             }
             if line.isEmpty { return .complete(byteCount: lineStart) }
             guard fields.count < limits.headersMax else { throw .tooManyHeaders }
+            if fields.capacity == 0 { fields.reserveCapacity(8) }
             fields.append(try HTTPHeadReader.field(input.storage, front: input.head, line: line))
         }
     }
@@ -48,16 +51,20 @@ struct HTTPHeadReader: Sendable {
 
     /// Validates the current line and returns the offset of its CRLF, or `nil` if the line is incomplete. A bare LF is
     /// rejected: RFC 9112 §2.2 makes accepting it optional, so parsers disagree about it.
-    private mutating func findLineEnd(
+    @inline(__always) private mutating func findLineEnd(
         _ storage: [UInt8], front: Int, limits: HTTPLimits
     ) throws(HTTPParseFailure) -> Int? {
         let available = storage.count - front
         let limit = fieldsStart.map { $0 + limits.headerBytesMax } ?? limits.targetBytesMax + startLineOverhead
         let tooLong: HTTPParseFailure = fieldsStart == nil ? .targetTooLong : .headersTooLarge
-        let bytes = storage.span
+        let scanEnd = front + min(available, limit + 1)
         var offset = scanned
         while offset < available {
-            let byte = bytes[front + offset]
+            let start = offset
+            offset = storage.firstControl(in: front + offset..<max(scanEnd, front + offset)) - front
+            guard offset == start || offset + 2 <= limit else { throw tooLong }
+            guard offset < available else { break }
+            let byte = storage[front + offset]
             if byte >= 0x20 && byte != 0x7F || byte == 0x09 {
                 guard offset + 3 <= limit else { throw tooLong }
                 offset += 1
@@ -65,7 +72,7 @@ struct HTTPHeadReader: Sendable {
             }
             guard byte == 0x0D else { throw byte == 0x0A ? .bareLineFeed : .controlByte }
             guard offset + 1 < available else { break }
-            guard bytes[front + offset + 1] == 0x0A else { throw .bareCarriageReturn }
+            guard storage[front + offset + 1] == 0x0A else { throw .bareCarriageReturn }
             guard offset + 2 <= limit else { throw tooLong }
             return offset
         }
@@ -78,8 +85,8 @@ struct HTTPHeadReader: Sendable {
         _ storage: [UInt8], front: Int, line: Range<Int>
     ) throws(HTTPParseFailure) -> HTTPField {
         let bytes = storage.span
-        var nameEnd = line.lowerBound
-        while nameEnd < line.upperBound && bytes[front + nameEnd].isTokenByte { nameEnd += 1 }
+        let nameEnd =
+            storage.skip(front + line.lowerBound..<front + line.upperBound) { $0.isLetter || $0.isTokenByte } - front
         guard nameEnd < line.upperBound, bytes[front + nameEnd] == UInt8(ascii: ":"), nameEnd > line.lowerBound else {
             let byte = nameEnd < line.upperBound ? bytes[front + nameEnd] : 0
             guard byte == 0x20 || byte == 0x09 else { throw .headerName }
@@ -92,15 +99,15 @@ struct HTTPHeadReader: Sendable {
         return HTTPField(nameStart: line.lowerBound, nameEnd: nameEnd, valueStart: start, valueEnd: end)
     }
 
-    /// Removes the complete head from the queue and lowercases its header names.
-    consuming func takeHead(_ input: inout ByteQueue, byteCount: Int) -> HTTPHeaders {
-        var head = input.take(byteCount)
-        for field in fields {
-            for index in field.name {
-                head[index] = head[index].asciiLowercased
-            }
-        }
-        return HTTPHeaders(head: head, fields: fields)
+    /// Removes the complete head from the queue, lowercases its header names, and gets ready for the next one.
+    mutating func takeHead(_ input: inout ByteQueue, byteCount: Int) -> HTTPHeaders {
+        bytes.refill(from: input.storage, in: input.head..<input.head + byteCount)
+        input.consume(byteCount)
+        for index in fields.indices { bytes.lowercase(fields[index].name) }
+        let headers = HTTPHeaders(head: bytes, fields: fields)
+        if byteCount > HTTPLimits.keptBytesMax { (bytes, fields) = ([], []) }
+        restart()
+        return headers
     }
 
     /// The bytes allowed in a start line in addition to the target, for the method, spaces and version.
@@ -120,6 +127,12 @@ extension UInt8 {
         isOneOf(low: 0xAFFF_FFF2_0000_0000, high: 0x47FF_FFFE_87FF_FFFF)
     }
 
+    /// Like `isTargetByte`, without the question mark.
+    @inline(__always)
+    var isPathByte: Bool {
+        isOneOf(low: 0x2FFF_FFF2_0000_0000, high: 0x47FF_FFFE_87FF_FFFF)
+    }
+
     /// Whether the byte is valid in a host or port (RFC 3986 §3.2.2).
     @inline(__always)
     var isAuthorityByte: Bool {
@@ -128,9 +141,11 @@ extension UInt8 {
 
     @inline(__always)
     private func isOneOf(low: UInt64, high: UInt64) -> Bool {
-        if self < 64 { return low >> UInt64(self) & 1 == 1 }
-        return self < 128 && high >> UInt64(self & 63) & 1 == 1
+        self < 128 && (self < 64 ? low : high) &>> UInt64(self) & 1 == 1
     }
+
+    @inline(__always)
+    var isLetter: Bool { (self | 0x20) &- UInt8(ascii: "a") < 26 }
 
     @inline(__always)
     var isSpaceOrTab: Bool { self == 0x20 || self == 0x09 }

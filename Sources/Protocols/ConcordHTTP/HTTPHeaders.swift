@@ -23,20 +23,34 @@ import ConcordBytes
     /// The whole head, including the start line.
     @usableFromInline package let head: [UInt8]
     @usableFromInline package let fields: [HTTPField]
+    /// Has a bit for the length of each name, modulo 64. This answers most lookups of absent headers.
+    @usableFromInline var nameLengths: UInt64 = 0
 
     @inlinable package init(head: [UInt8], fields: [HTTPField]) {
         self.head = head
         self.fields = fields
+        for field in fields { nameLengths |= 1 &<< UInt64(field.nameEnd &- field.nameStart) }
     }
 
     @inlinable package var count: Int { fields.count }
 
+    /// Returns false if there is certainly no header with this name.
+    @inlinable package func mayContain(_ name: StaticString) -> Bool {
+        nameLengths &>> UInt64(truncatingIfNeeded: name.utf8CodeUnitCount) & 1 == 1
+    }
+
     /// Returns the value of the first header with this lowercase name.
-    package func first(_ name: StaticString) -> ArraySlice<UInt8>? {
-        for field in fields where head.matches(name, in: field.name) {
-            return head[field.value]
-        }
-        return nil
+    @inlinable package func first(_ name: StaticString) -> ArraySlice<UInt8>? {
+        mayContain(name) ? slice(ofFirst: name) : nil
+    }
+
+    @usableFromInline func slice(ofFirst name: StaticString) -> ArraySlice<UInt8>? {
+        range(ofFirst: name).map { head[$0] }
+    }
+
+    /// Returns where in `head` the value of the first header with this lowercase name is.
+    @_effects(releasenone) package func range(ofFirst name: StaticString) -> Range<Int>? {
+        fields.first { head.matches(name, in: $0.name) }?.value
     }
 
     /// Returns the number of headers with this lowercase name.

@@ -16,6 +16,9 @@ package struct HTTPLimits: Equatable, Sendable {
     /// The largest value (1 MiB), plus space for the surrounding JSON.
     package static let bodyBytesDefault = (1 << 20) + (64 << 10)
 
+    /// A connection keeps the storage of a head or a body up to this size for its next request.
+    package static var keptBytesMax: Int { 512 }
+
     package init(
         targetBytesMax: Int = 16 << 10, headerBytesMax: Int = 16 << 10, headersMax: Int = 100,
         bodyBytesMax: Int = HTTPLimits.bodyBytesDefault

@@ -26,11 +26,17 @@ import ConcordBytes
     }
 
     init(_ head: [UInt8], in range: Range<Int>) {
-        for method in HTTPMethod.allCases where method != .other && head.matches(method.name, in: range) {
-            self = method
-            return
-        }
-        self = .other
+        let candidate: HTTPMethod =
+            switch (head[range.lowerBound], range.count) {
+            case (UInt8(ascii: "G"), _): .get
+            case (UInt8(ascii: "H"), _): .head
+            case (UInt8(ascii: "P"), 3): .put
+            case (UInt8(ascii: "P"), 4): .post
+            case (UInt8(ascii: "P"), _): .patch
+            case (UInt8(ascii: "D"), _): .delete
+            default: .options
+            }
+        self = head.matches(candidate.name, in: range) ? candidate : .other
     }
 }
 
@@ -39,23 +45,11 @@ import ConcordBytes
     @usableFromInline package let method: HTTPMethod
     @usableFromInline package let headers: HTTPHeaders
     /// The range of the path in the head. It is empty for an absolute-form target without a path.
-    @usableFromInline let pathRange: Range<Int>
+    @usableFromInline package let pathRange: Range<Int>
     @usableFromInline let queryRange: Range<Int>?
     @usableFromInline package var body: [UInt8]
     /// Whether another request may follow on this connection.
     @usableFromInline package var keepAlive: Bool
-
-    init(
-        method: HTTPMethod, headers: HTTPHeaders, pathRange: Range<Int>, queryRange: Range<Int>?, body: [UInt8],
-        keepAlive: Bool
-    ) {
-        self.method = method
-        self.headers = headers
-        self.pathRange = pathRange
-        self.queryRange = queryRange
-        self.body = body
-        self.keepAlive = keepAlive
-    }
 
     /// The raw, undecoded path. It is `*` for `OPTIONS *`, and empty for an absolute-form target without a path.
     @inlinable package var path: ArraySlice<UInt8> { headers.head[pathRange] }

@@ -24,14 +24,16 @@ struct HTTPRequestLine: Sendable {
         _ storage: [UInt8], front: Int, line: Range<Int>, limits: HTTPLimits
     ) throws(HTTPParseFailure) {
         let bytes = storage.span
-        var methodEnd = line.lowerBound
-        while methodEnd < line.upperBound && bytes[front + methodEnd].isTokenByte { methodEnd += 1 }
+        let end = front + line.upperBound
+        let methodEnd = storage.skip(front + line.lowerBound..<end) { $0.isLetter || $0.isTokenByte } - front
         guard methodEnd > line.lowerBound, methodEnd < line.upperBound, bytes[front + methodEnd] == 0x20 else {
             throw .requestLine
         }
         let targetStart = methodEnd + 1
-        var targetEnd = targetStart
-        while targetEnd < line.upperBound && bytes[front + targetEnd] > 0x20 { targetEnd += 1 }
+        // Most targets are a path alone, which this scan has then checked.
+        let pathEnd =
+            storage.skip(storage.firstUnusual(in: front + targetStart..<end)..<end, while: \.isPathByte) - front
+        let targetEnd = storage.skip(front + pathEnd..<end) { $0 > 0x20 } - front
         guard targetEnd > targetStart, targetEnd < line.upperBound, bytes[front + targetEnd] == 0x20 else {
             throw .requestLine
         }
@@ -41,12 +43,17 @@ struct HTTPRequestLine: Sendable {
             method: HTTPMethod(storage, in: front + line.lowerBound..<front + methodEnd),
             isHTTP10: try HTTPRequestLine.isHTTP10(storage, in: version), authority: nil, path: 0..<0,
             query: nil)
-        try readTarget(storage, front: front, target: targetStart..<targetEnd)
+        path = targetStart..<targetEnd
+        if pathEnd < targetEnd || bytes[front + targetStart] != UInt8(ascii: "/") {
+            try readTarget(storage, front: front, target: path)
+        }
     }
 
     /// Validates the version. Any 1.x version after 1.1 is treated as 1.1 (RFC 9110 §2.5).
-    private static func isHTTP10(_ bytes: [UInt8], in range: Range<Int>) throws(HTTPParseFailure) -> Bool {
-        guard range.count == 8, bytes.matches("HTTP/1.", in: range.lowerBound..<range.lowerBound + 7) else {
+    @inline(__always) private static func isHTTP10(_ bytes: [UInt8], in range: Range<Int>) throws(HTTPParseFailure)
+        -> Bool
+    {
+        guard range.count == 8, bytes.hasInlined("HTTP/1.", at: range.lowerBound) else {
             throw .version
         }
         let minor = bytes[range.lowerBound + 7]
@@ -54,7 +61,7 @@ struct HTTPRequestLine: Sendable {
         return minor == UInt8(ascii: "0")
     }
 
-    private mutating func readTarget(
+    @inline(never) private mutating func readTarget(
         _ storage: [UInt8], front: Int, target: Range<Int>
     ) throws(HTTPParseFailure) {
         var start = target.lowerBound

@@ -22,7 +22,7 @@ package enum HTTPRequestProgress: Sendable {
 /// A strict parser for the requests of one connection (RFC 9112). To prevent request smuggling (§11.2), it rejects any
 /// input that two parsers could interpret differently.
 ///
-/// Input is parsed in place, with three allocations per request: the head, the header list and the body. The result
+/// Input is parsed in place. A small request allocates nothing if the caller has let go of the previous one. The result
 /// does not depend on how the input is split across reads.
 ///
 /// HTTP/1.0 is limited to one request per connection, because its keep-alive is poorly specified (§C.2.2).
@@ -35,6 +35,8 @@ package struct HTTPRequestParser: Sendable {
     private var line = HTTPRequestLine.none
     private var request: HTTPRequest?
     private var body: [UInt8] = []
+    /// The previous small body, whose storage is reused.
+    private var lastBody: [UInt8] = []
     private var chunks = HTTPChunkReader()
     private var sawEmptyLine = false
 
@@ -82,8 +84,8 @@ package struct HTTPRequestParser: Sendable {
         do throws(HTTPParseFailure) {
             switch stage {
             case .head:
-                guard let framing = try readHead(&input) else { return .needMore }
-                return try readBody(&input, framing)
+                guard let headers = try readHead(&input) else { return .needMore }
+                return try readBody(&input, headers)
             case .sized, .chunked:
                 return try continueBody(&input)
             case .finished:
@@ -96,7 +98,8 @@ package struct HTTPRequestParser: Sendable {
     }
 
     /// Parses the head, or returns `nil` if it is incomplete.
-    private mutating func readHead(_ input: inout ByteQueue) throws(HTTPParseFailure) -> HTTPFraming? {
+    @inline(__always) private mutating func readHead(_ input: inout ByteQueue) throws(HTTPParseFailure) -> HTTPHeaders?
+    {
         while true {
             switch try head.advance(input, limits: limits) {
             case .needMore:
@@ -111,19 +114,13 @@ package struct HTTPRequestParser: Sendable {
                     line = try HTTPRequestLine(input.storage, front: input.head, line: range, limits: limits)
                 }
             case .complete(let byteCount):
-                let headers = head.takeHead(&input, byteCount: byteCount)
-                head = HTTPHeadReader()
                 sawEmptyLine = false
-                let framing = try HTTPFraming(request: headers, line: line, limits: bodyLimits(headers))
-                request = HTTPRequest(
-                    method: line.method, headers: headers, pathRange: line.path, queryRange: line.query, body: [],
-                    keepAlive: framing.keepAlive)
-                return framing
+                return head.takeHead(&input, byteCount: byteCount)
             }
         }
     }
 
-    private func bodyLimits(_ headers: HTTPHeaders) -> HTTPLimits {
+    @inline(__always) private func bodyLimits(_ headers: HTTPHeaders) -> HTTPLimits {
         guard line.method == .post, let largeBody,
             largeBody.paths.contains(where: { headers.head.matches($0, in: line.path) })
         else { return limits }
@@ -132,22 +129,28 @@ package struct HTTPRequestParser: Sendable {
         return limits
     }
 
-    private mutating func readBody(
-        _ input: inout ByteQueue, _ framing: HTTPFraming
+    @inline(__always) private mutating func readBody(
+        _ input: inout ByteQueue, _ headers: HTTPHeaders
     ) throws(HTTPParseFailure) -> HTTPRequestProgress {
+        let framing = try HTTPFraming(request: headers, line: line, limits: bodyLimits(headers))
+        let (line, keepAlive) = (line, framing.keepAlive)
+        func request(body: [UInt8]) -> HTTPRequest {
+            HTTPRequest(
+                method: line.method, headers: headers, pathRange: line.path, queryRange: line.query, body: body,
+                keepAlive: keepAlive)
+        }
         switch framing.body {
         case .none:
-            return finishRequest()
+            return finish(request(body: []))
+        case .sized(let count) where input.count >= count:
+            return finish(request(body: takeBody(&input, count: count)))
         case .sized(let count):
-            if input.count >= count {
-                body = input.take(count)
-                return finishRequest()
-            }
             stage = .sized(remaining: count)
         case .chunked:
             chunks = HTTPChunkReader()
             stage = .chunked
         }
+        self.request = request(body: [])
         if framing.expectsContinue && input.isEmpty { return .sendContinue }
         return try continueBody(&input)
     }
@@ -171,6 +174,17 @@ package struct HTTPRequestParser: Sendable {
     private mutating func finishRequest() -> HTTPRequestProgress {
         guard var request = request.take() else { return .needMore }
         swap(&request.body, &body)
+        return finish(request)
+    }
+
+    private mutating func takeBody(_ input: inout ByteQueue, count: Int) -> [UInt8] {
+        guard count <= HTTPLimits.keptBytesMax else { return input.take(count) }
+        lastBody.refill(from: input.storage, in: input.head..<input.head + count)
+        input.consume(count)
+        return lastBody
+    }
+
+    @inline(__always) private mutating func finish(_ request: HTTPRequest) -> HTTPRequestProgress {
         stage = request.keepAlive ? .head : .finished
         return .request(request)
     }

@@ -99,7 +99,6 @@ package struct HTTPResponseParser: Sendable {
                 try readStatusLine(input.storage, front: input.head, line: range)
             case .complete(let byteCount):
                 let headers = head.takeHead(&input, byteCount: byteCount)
-                head = HTTPHeadReader()
                 return headers
             }
         }

@@ -146,7 +146,13 @@ int concord_thread_detach(uint64_t thread) { return -pthread_detach((pthread_t)t
 // On Linux, the nice value belongs to the thread. A failure only leaves it as it was.
 void concord_lower_thread_priority(void) { setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + 5); }
 
-void concord_release_free_memory(void) { malloc_trim(0); }
+// Null in a program that does not link mimalloc.
+extern void mi_collect(_Bool force) __attribute__((weak));
+
+void concord_release_free_memory(void) {
+    if (mi_collect) mi_collect(1);
+    else malloc_trim(0);
+}
 
 int concord_hmac_sha256(const uint8_t *key, size_t key_count, const uint8_t *bytes, size_t count, uint8_t *result) {
     unsigned int length = 0;

@@ -36,7 +36,7 @@ enum WorkFlags {
         "concord-work",
         summary: "Does a fixed amount of a member's work on one thread, for counting instructions and for profiling.",
         discussion: """
-            Requests pass through the production HTTP parser, endpoints and three replicas, without clocks, sockets \
+            Requests pass through the production front end, gateway and three replicas, without clocks, sockets \
             or disks. An operation is one request or, for an image, one node with its history. The setup does not \
             depend on the count, so the difference between two runs is the cost of the additional operations.
             """,

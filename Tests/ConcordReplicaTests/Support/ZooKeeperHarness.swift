@@ -46,7 +46,7 @@ final class ZooKeeperHarness {
         for _ in 0..<milliseconds {
             for member in gateways.indices { beginTurn(of: member) }
             cluster.turn()
-            for (member, gateway) in gateways.enumerated() { gateway.observe(cluster.members.replicas[member], nil) }
+            for (member, gateway) in gateways.enumerated() { gateway.observe(&cluster.members.replicas[member], nil) }
             // The top byte of an id names the member.
             for var reply in cluster.members.replies where reply.id.rawValue >> 56 > 0 {
                 let member = Int(reply.id.rawValue >> 56) - 1

@@ -80,7 +80,11 @@ final class SecuredCluster {
         var text = "\(words[0]) \(words[1]) HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(words[2].utf8.count)\r\n"
         if let token { text += "Authorization: Bearer \(token)\r\n" }
         try exchange.client.stream.sendAll(Array("\(text)\r\n\(words[2])".utf8), deadline: .max)
-        try driver.run { !driver.gateway.requests.isEmpty || receive(exchange, milliseconds: 0) }
+        let admitted = driver.gateway.admittedCount
+        try driver.run {
+            !driver.gateway.requests.isEmpty || driver.gateway.admittedCount > admitted
+                || receive(exchange, milliseconds: 0)
+        }
         settle()
         return exchange
     }
@@ -165,7 +169,7 @@ final class SecuredCluster {
         let effects = replicas[member].takeEffects()
         if let write = effects.logWrites.last { replicas[member].step(.logDurable(write.sequence)) }
         messages += effects.messages.map { (member, Int($0.to.rawValue) - 1, $0.message) }
-        gateway.observe(replicas[member], effects.changes)
+        gateway.observe(&replicas[member], effects.changes)
         effects.replies.forEach(gateway.deliver)
         gateway.advance(replicas[member].state)
         drivers[member].flush()

@@ -57,9 +57,9 @@ final class WatchDriver {
 
     /// Sends a request that goes to the replica on a new connection.
     func send(_ request: String) throws -> ConnectionDriver.Client {
-        let client = try driver.connect()
+        let (client, admitted) = (try driver.connect(), gateway.admittedCount)
         try client.stream.sendAll(Array(request.utf8), deadline: .max)
-        try driver.run { !gateway.requests.isEmpty }
+        try driver.run { !gateway.requests.isEmpty || gateway.admittedCount > admitted }
         settle()
         return client
     }
@@ -88,7 +88,7 @@ final class WatchDriver {
             gateway.feed(&replica)
             let effects = replica.takeEffects()
             if let write = effects.logWrites.last { replica.step(.logDurable(write.sequence)) }
-            gateway.observe(replica, effects.changes)
+            gateway.observe(&replica, effects.changes)
             effects.replies.forEach(gateway.deliver)
             gateway.advance(replica.state)
         }

@@ -50,6 +50,8 @@ final class MemberServer {
         gateway.add(frontEnd)
     }
 
+    deinit { gateway.releaseFrontEnds() }
+
     var timeline: Timeline { member.timeline }
     private var isRunning: Bool { member.server === self }
 
@@ -72,7 +74,6 @@ final class MemberServer {
         gateway.beginTurn(now: now, wallMilliseconds: wallMilliseconds)
         receive()
         gateway.serveQueue()
-        gateway.prepare(replica.state)
         gateway.feed(&replica)
         replica.step(input)
         replica.step(.pollCompleted)
@@ -84,7 +85,7 @@ final class MemberServer {
             }
         }
         for (id, probe) in effects.probes { answer(id, probe) }
-        gateway.observe(replica, effects.changes)
+        gateway.observe(&replica, effects.changes)
         for reply in effects.replies { gateway.deliver(reply) }
         serveClients()
         for case .raftStatus(let status) in effects.notices where status.role == .leader {

@@ -3,7 +3,7 @@ package import ConcordBytes
 // The envelope of a command in a log entry; see docs/formats.md for the byte layout. The encoding is canonical.
 
 extension Command {
-    private enum Field {
+    enum Field {
         static let requiredEpoch: UInt16 = 1
         static let principal: UInt16 = 2
         static let origin: UInt16 = 4
@@ -16,17 +16,17 @@ extension Command {
     package func encode(into writer: inout ByteWriter) {
         precondition(
             principal.count <= ModelLimits.principalBytesMax, "the principal is too long to encode")
-        writer.write(ModelLimits.envelopeVersion)
-        writer.write(featureLevel)
-        writer.write(fields)
-        writer.write(wallMilliseconds)
-        if let requiredEpoch { writer.write(requiredEpoch.rawValue) }
-        if !principal.isEmpty { writer.writeBytes(principal) }
-        if let origin {
-            writer.write(origin.member)
-            writer.write(origin.boot)
-            writer.write(origin.sequence)
-            writer.write(origin.done)
+        writer.write(atMost: 65 + principal.count) {
+            $0.write(ModelLimits.envelopeVersion)
+            $0.write(featureLevel)
+            $0.write(fields)
+            $0.write(wallMilliseconds)
+            if let requiredEpoch { $0.write(requiredEpoch.rawValue) }
+            if !principal.isEmpty {
+                $0.write(UInt32(principal.count))
+                $0.writeRaw(principal)
+            }
+            origin?.encode(into: &$0)
         }
         switch retry {
         case .none: break
@@ -45,12 +45,12 @@ extension Command {
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         guard try reader.readUInt8() == ModelLimits.envelopeVersion else { throw .invalid }
-        let featureLevel = try reader.readUInt16()
-        let fields = try reader.readUInt16()
+        let featureLevel: UInt16 = try reader.readInteger()
+        let fields: UInt16 = try reader.readInteger()
         guard fields & ~Field.known == 0, fields & (Field.client | Field.key) != Field.client | Field.key else {
             throw .invalid
         }
-        let wallMilliseconds = try reader.readUInt64()
+        let wallMilliseconds: UInt64 = try reader.readInteger()
         let requiredEpoch = fields & Field.requiredEpoch == 0 ? nil : Epoch(try reader.readUInt64())
         let principal = fields & Field.principal == 0 ? [] : try reader.readBytes(limit: ModelLimits.principalBytesMax)
         guard !principal.isEmpty || fields & Field.principal == 0 else { throw .invalid }
@@ -123,10 +123,22 @@ extension LockToken {
 }
 
 extension Origin {
+    @inline(__always) func encode(into bytes: inout ReservedBytes) {
+        bytes.write(member)
+        bytes.write(boot)
+        bytes.write(sequence)
+        bytes.write(done)
+    }
+
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+        let start = try reader.advance(40)
+        self.init(reader, at: start)
+    }
+
+    @inline(__always) init(_ reader: ByteReader, at start: Int) {
         self.init(
-            member: try reader.readUInt128(), boot: try reader.readUInt64(), sequence: try reader.readUInt64(),
-            done: try reader.readUInt64())
+            member: reader.integer(at: start), boot: reader.integer(at: start + 16),
+            sequence: reader.integer(at: start + 24), done: reader.integer(at: start + 32))
     }
 }
 
@@ -142,11 +154,15 @@ package struct CommandBatch: Sendable {
     package private(set) var count: UInt32 = 0
     /// The sum of `Operation.extraWork` and `Operation.readReserve` over the client commands.
     package private(set) var extraWork = 0
-    private var writer = ByteWriter()
+    private var writer: ByteWriter
 
-    package init() {
-        writer.write(CommandBatch.version)
-        writer.write(UInt32(0))
+    /// - Parameter bytes: the expected size of the commands.
+    package init(expecting bytes: Int = 0) {
+        writer = ByteWriter(capacity: 5 + bytes)
+        writer.write(atMost: 5) {
+            $0.write(CommandBatch.version)
+            $0.write(UInt32(0))
+        }
     }
 
     /// The current size of the payload.
@@ -170,28 +186,18 @@ package struct CommandBatch: Sendable {
 
     /// The finished payload.
     package consuming func payload() -> [UInt8] {
-        writer.patch(count, at: 1)
-        return writer.bytes
+        var bytes = exchange(&writer.bytes, with: [])
+        let count = count
+        bytes.overwrite(at: 1) { $0.write(count) }
+        return bytes
     }
 
     /// Decodes all commands in a payload, or throws. It never returns a partial batch.
     package static func decode(_ payload: [UInt8]) throws(ByteError) -> [Command] {
-        var reader = ByteReader(payload)
-        guard try reader.readUInt8() == version else { throw .invalid }
-        let count = try reader.readCount(limit: ModelLimits.commandsPerEntryMax, bytesEach: 4)
-        var commands: [Command] = []
-        commands.reserveCapacity(count)
-        for _ in 0..<count {
-            let length = Int(try reader.readUInt32())
-            guard length <= ModelLimits.commandBytesMax else { throw .tooLong }
-            guard length <= reader.remaining else { throw .truncated }
-            let end = reader.position + length
-            commands.append(try Command(decoding: &reader))
-            guard reader.position == end else { throw .invalid }
-        }
-        try reader.finish()
-        return commands
+        var decoded = DecodedBatch()
+        try decoded.decodeCommands(payload)
+        return decoded.commands
     }
 
-    private static let version: UInt8 = 1
+    static let version: UInt8 = 1
 }

@@ -55,19 +55,17 @@ package struct Command: Equatable, Sendable {
     /// The write's fencing tokens. All are checked, even those that no guard requires.
     package var tokens: [LockToken]
     package var operation: Operation
+}
 
+extension Command {
     package init(
         operation: Operation, origin: Origin? = nil, retry: IdempotencyToken = .none, principal: [UInt8] = [],
         requiredEpoch: Epoch? = nil, featureLevel: UInt16 = ModelLimits.initialFeatureLevel,
         wallMilliseconds: UInt64 = 0, tokens: [LockToken] = []
     ) {
-        self.operation = operation
-        self.origin = origin
-        self.retry = retry
-        self.principal = principal
-        self.requiredEpoch = requiredEpoch
-        self.featureLevel = featureLevel
-        self.wallMilliseconds = wallMilliseconds
-        self.tokens = tokens
+        self.init(
+            origin: origin, retry: retry, principal: principal, requiredEpoch: requiredEpoch,
+            featureLevel: featureLevel,
+            wallMilliseconds: wallMilliseconds, tokens: tokens, operation: operation)
     }
 }

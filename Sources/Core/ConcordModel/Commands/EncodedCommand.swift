@@ -22,6 +22,16 @@ package struct EncodedCommand: Equatable, Sendable {
         self.init(command, writer.bytes)
     }
 
+    /// Like `init(_:)` for a command that has nothing but these, or `nil` unless that is a `PlainPut`.
+    package init?(plain put: PutOperation, origin: Origin, featureLevel: UInt16, wallMilliseconds: UInt64) {
+        guard let bytes = PlainPut.encode(put, origin, featureLevel: featureLevel, wallMilliseconds: wallMilliseconds)
+        else { return nil }
+        self.bytes = bytes
+        self.origin = origin
+        (isLeaderOnly, isAboutMembers, needsDiskSpace, extraWork) = (false, false, true, 0)
+        (formatFeatureLevel, requiredFeatureLevel) = (max(featureLevel, 1), max(featureLevel, 1))
+    }
+
     /// Reads a command forwarded by another member, validating it so that undecodable bytes never enter the log.
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         let start = reader.position
@@ -45,18 +55,8 @@ package struct EncodedCommand: Equatable, Sendable {
     /// Overwrites the fixed-size origin in place. The command must already have an origin.
     package mutating func setOrigin(_ origin: Origin) {
         precondition(self.origin != nil, "a command without an origin was sent by a member")
-        var offset = Command.originOffset(in: bytes)
-        store(UInt64(truncatingIfNeeded: origin.member), at: &offset)
-        store(UInt64(truncatingIfNeeded: origin.member >> 64), at: &offset)
-        store(origin.boot, at: &offset)
-        store(origin.sequence, at: &offset)
-        store(origin.done, at: &offset)
+        bytes.overwrite(at: Command.originOffset(in: bytes)) { origin.encode(into: &$0) }
         self.origin = origin
-    }
-
-    private mutating func store(_ value: UInt64, at offset: inout Int) {
-        for shift in 0..<8 { bytes[offset + shift] = UInt8(truncatingIfNeeded: value >> UInt64(8 * shift)) }
-        offset += 8
     }
 
     package var decoded: Command {

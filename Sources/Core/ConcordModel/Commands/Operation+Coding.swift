@@ -10,20 +10,26 @@ package import ConcordBytes
 
 extension Operation {
     package func encode(into writer: inout ByteWriter) {
-        writer.write(kindByte)
-        let lengthAt = writer.count
-        writer.write(UInt32(0))
+        let lengthAt = writer.count + 1
+        writer.write(atMost: 5) {
+            $0.write(kindByte)
+            $0.write(UInt32(0))
+        }
         encodeBody(into: &writer)
         writer.patch(UInt32(writer.count - lengthAt - 4), at: lengthAt)
     }
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         let kind = try reader.readUInt8()
-        let length = Int(try reader.readUInt32())
+        let length = Int(try reader.readInteger() as UInt32)
         guard length <= reader.remaining else { throw .truncated }
         let bodyEnd = reader.position + length
+        self = kind == 1 ? .put(try PutOperation(decoding: &reader)) : try Operation(kind: kind, decoding: &reader)
+        guard reader.position == bodyEnd else { throw .invalid }
+    }
+
+    private init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
         switch kind {
-        case 1: self = .put(try PutOperation(decoding: &reader))
         case 2: self = .createSequential(try CreateSequentialOperation(decoding: &reader))
         case 3: self = .increment(try IncrementOperation(decoding: &reader))
         case 4: self = .delete(try DeleteOperation(decoding: &reader))
@@ -53,7 +59,6 @@ extension Operation {
         case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
-        guard reader.position == bodyEnd else { throw .invalid }
     }
 
     private var kindByte: UInt8 {
@@ -136,26 +141,37 @@ extension Operation {
 extension PutOperation {
     fileprivate func encode(into writer: inout ByteWriter) {
         var flags: UInt16 = 0
-        if value != nil { flags |= 1 }
+        if hasValue { flags |= 1 }
         if createsParents { flags |= 2 }
         if !needsParent { flags |= 4 }
-        if condition != .none { flags |= 8 }
-        writer.write(flags | owner.flags << 4)
-        writer.write(key: key)
-        if let value { writer.write(value: value) }
-        if condition != .none { condition.encode(into: &writer) }
+        if !condition.isNone { flags |= 8 }
+        precondition(joined.count <= ModelLimits.keyBytesMax, "the key is too long to encode")
+        precondition(valueCount <= ModelLimits.valueBytesMax, "the value is too long to encode")
+        writer.write(atMost: 10 + joined.storage.count) {
+            $0.write(flags | owner.flags << 4)
+            $0.write(UInt32(joined.count))
+            $0.writeRaw(joined.storage, in: 0..<joined.count)
+            guard hasValue else { return }
+            $0.write(UInt32(valueCount))
+            $0.writeRaw(joined.storage, in: joined.count..<joined.storage.count)
+        }
+        if !condition.isNone { condition.encode(into: &writer) }
         owner.encode(into: &writer)
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    @inline(__always) fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
         let flags = try Operation.readFlags(&reader, known: 63)
-        let key = try reader.readKey()
-        let value = flags & 1 == 0 ? nil : try reader.readBytes(limit: ModelLimits.valueBytesMax)
+        let key = try reader.skipBytes(limit: ModelLimits.keyBytesMax)
+        let value = flags & 1 == 0 ? 0..<0 : try reader.skipBytes(limit: ModelLimits.valueBytesMax)
         let condition = flags & 8 == 0 ? Condition.none : try Condition(decoding: &reader)
         let owner = try NodeOwner(flags: flags >> 4, decoding: &reader)
+        let storage = [UInt8](atMost: key.count + value.count) {
+            $0.writeRaw(reader.bytes, in: key)
+            $0.writeRaw(reader.bytes, in: value)
+        }
         self.init(
-            key: key, value: value, condition: condition, createsParents: flags & 2 != 0, needsParent: flags & 4 == 0,
-            owner: owner)
+            joined: Key(storage, count: key.count), hasValue: flags & 1 != 0, condition: condition,
+            createsParents: flags & 2 != 0, needsParent: flags & 4 == 0, owner: owner)
     }
 }
 
@@ -224,6 +240,8 @@ extension DeleteOperation {
 }
 
 extension Condition {
+    fileprivate var isNone: Bool { if case .none = self { true } else { false } }
+
     fileprivate func encode(into writer: inout ByteWriter) {
         switch self {
         case .none: writer.write(UInt8(0))

@@ -80,7 +80,7 @@ extension Operation {
 extension Command {
     /// The feature level that must be active at this command's log position. Older builds cannot decode the command.
     package var formatFeatureLevel: UInt16 {
-        max(featureLevel, operation.featureLevel, tokens.isEmpty ? 1 : 3)
+        max(max(featureLevel, tokens.isEmpty ? 1 : 3), operation.featureLevel)
     }
 
     /// The feature level that a build must support to apply this command and the entries after it.

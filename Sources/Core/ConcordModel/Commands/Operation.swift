@@ -1,3 +1,5 @@
+import ConcordBytes
+
 /// A write's precondition, evaluated in `apply`.
 package enum Condition: Equatable, Sendable {
     case none
@@ -11,8 +13,10 @@ package enum Condition: Equatable, Sendable {
 
 /// Creates a node or replaces its value.
 package struct PutOperation: Equatable, Sendable {
-    package var key: Key
-    package var value: [UInt8]?
+    /// The storage of the key ends with the value. The state keeps that buffer, so a write is copied once on its way
+    /// from the log into the tree.
+    package private(set) var joined: Key
+    package private(set) var hasValue: Bool
     package var condition: Condition
     /// Creates missing parents as nodes without a value.
     package var createsParents: Bool
@@ -24,12 +28,47 @@ package struct PutOperation: Equatable, Sendable {
         key: Key, value: [UInt8]?, condition: Condition = .none, createsParents: Bool = false, needsParent: Bool = true,
         owner: NodeOwner = .unspecified
     ) {
-        self.key = key
-        self.value = value
+        self.init(
+            joined: PutOperation.join(key, value), hasValue: value != nil, condition: condition,
+            createsParents: createsParents, needsParent: needsParent, owner: owner)
+    }
+
+    /// - Parameter joined: a key whose storage ends with the value.
+    package init(
+        joined: Key, hasValue: Bool, condition: Condition, createsParents: Bool, needsParent: Bool, owner: NodeOwner
+    ) {
+        precondition(
+            hasValue || joined.count == joined.storage.count, "bytes follow the key of a write without a value")
+        self.joined = joined
+        self.hasValue = hasValue
         self.condition = condition
         self.createsParents = createsParents
         self.needsParent = needsParent
         self.owner = owner
+    }
+
+    package var key: Key {
+        get { joined }
+        set { joined = PutOperation.join(newValue, value) }
+    }
+
+    /// A copy of the value.
+    package var value: [UInt8]? { hasValue ? Array(joined.storage[joined.count...]) : nil }
+
+    package var valueCount: Int { joined.storage.count - joined.count }
+
+    private static func join(_ key: Key, _ value: [UInt8]?) -> Key {
+        let storage = [UInt8](atMost: key.count + (value?.count ?? 0)) {
+            $0.writeRaw(key.storage, in: 0..<key.count)
+            if let value { $0.writeRaw(value) }
+        }
+        return Key(storage, count: key.count)
+    }
+
+    package static func == (left: PutOperation, right: PutOperation) -> Bool {
+        left.joined.count == right.joined.count && left.joined.storage == right.joined.storage
+            && left.hasValue == right.hasValue && left.condition == right.condition && left.owner == right.owner
+            && left.createsParents == right.createsParents && left.needsParent == right.needsParent
     }
 }
 
@@ -85,28 +124,28 @@ package struct DeleteOperation: Equatable, Sendable {
     }
 }
 
-/// A change to the replicated state.
+/// A change to the replicated state. The larger cases are boxed, so that the common ones are cheap to move.
 package enum Operation: Equatable, Sendable {
     case put(PutOperation)
-    case createSequential(CreateSequentialOperation)
-    case increment(IncrementOperation)
+    indirect case createSequential(CreateSequentialOperation)
+    indirect case increment(IncrementOperation)
     case delete(DeleteOperation)
     /// Replaces the given settings atomically.
     case changeSettings([SettingValue])
     /// Raises the feature level to one that every member supports. Never proposed by a client.
     case raiseFeatureLevel(UInt16)
     /// Starts a membership change, unless one is already in progress.
-    case changeMembers(ChangeMembersOperation)
+    indirect case changeMembers(ChangeMembersOperation)
     /// Cancels the membership change, unless its joint configuration is already in the log.
     case cancelMemberChange
     /// Records the information that a member reported about itself. Never proposed by a client.
-    case memberInfo(MemberInfoOperation)
-    case lease(LeaseOperation)
-    case lock(LockOperation)
-    case pathGuard(GuardOperation)
-    case service(ServiceOperation)
-    case transaction(Transaction)
-    case topic(TopicOperation)
+    indirect case memberInfo(MemberInfoOperation)
+    indirect case lease(LeaseOperation)
+    indirect case lock(LockOperation)
+    indirect case pathGuard(GuardOperation)
+    indirect case service(ServiceOperation)
+    indirect case transaction(Transaction)
+    indirect case topic(TopicOperation)
     indirect case access(AccessOperation)
     /// Removes containers and TTL nodes whose time is up. Never proposed by a client.
     case expireNodes

@@ -65,12 +65,11 @@ package struct OperationResult: Equatable, Sendable {
     package var number: Int64?
     /// The nodes that a step of a transaction listed.
     package var nodes: [Node]?
+}
 
+extension OperationResult {
     package init(status: Status, key: Key, node: Node?, number: Int64? = nil) {
-        self.status = status
-        self.key = key
-        self.node = node
-        self.number = number
+        self.init(status: status, step: nil, key: key, node: node, number: number, nodes: nil)
     }
 }
 

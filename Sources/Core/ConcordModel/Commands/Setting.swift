@@ -1,6 +1,6 @@
 /// A limit or rule used by `apply`. Settings are replicated through the log, so all members have the same values at the
 /// same index. Raw values are stored on disk and must never be reused.
-package enum Setting: UInt16, CaseIterable, Sendable {
+@usableFromInline package enum Setting: UInt16, CaseIterable, Sendable {
     case valueBytesMax = 1
     case keyBytesMax = 2
     case keyLevelsMax = 3

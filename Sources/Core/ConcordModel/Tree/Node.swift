@@ -1,3 +1,5 @@
+package import ConcordBytes
+
 package enum NodeKind: UInt8, Sendable, CaseIterable {
     case persistent = 1
     case ephemeral = 2
@@ -20,7 +22,7 @@ package enum NodeKind: UInt8, Sendable, CaseIterable {
 package struct Node: Equatable, Sendable {
     package var key: Key
     /// `nil` if the node has no value (a directory) or the reader did not request values.
-    package var value: [UInt8]?
+    package var sharedValue: SharedBytes?
     package var kind: NodeKind
     package var createRevision: Revision
     package var modifyRevision: Revision
@@ -35,19 +37,35 @@ package struct Node: Equatable, Sendable {
     /// For a container or a TTL node, the time of its `NodeLifetime`; otherwise 0.
     package var ttlMilliseconds: UInt64 = 0
 
+    /// A copy of the value.
+    package var value: [UInt8]? {
+        get { sharedValue?.bytes }
+        set { sharedValue = newValue.map { SharedBytes($0) } }
+    }
+
+    package var valueCount: Int { sharedValue?.range.count ?? 0 }
+}
+
+// These delegate to the memberwise initializer, which builds the node in place. Assigning each field would copy it.
+extension Node {
     package init(
         key: Key, value: [UInt8]?, kind: NodeKind, createRevision: Revision, modifyRevision: Revision,
         version: UInt64, lease: LeaseID?, childRevision: Revision, childVersion: UInt64, childrenCount: UInt64
     ) {
-        self.key = key
-        self.value = value
-        self.kind = kind
-        self.createRevision = createRevision
-        self.modifyRevision = modifyRevision
-        self.version = version
-        self.lease = lease
-        self.childRevision = childRevision
-        self.childVersion = childVersion
-        self.childrenCount = childrenCount
+        self.init(
+            key: key, sharedValue: value.map { SharedBytes($0) }, kind: kind, createRevision: createRevision,
+            modifyRevision: modifyRevision, version: version, lease: lease, childRevision: childRevision,
+            childVersion: childVersion, childrenCount: childrenCount)
+    }
+
+    package init(
+        _ key: Key, _ value: SharedBytes?, kind: NodeKind, ttlMilliseconds: UInt64, createRevision: Revision,
+        modifyRevision: Revision, version: UInt64, lease: LeaseID?, childRevision: Revision, childVersion: UInt64,
+        childrenCount: UInt64
+    ) {
+        self.init(
+            key: key, sharedValue: value, kind: kind, createRevision: createRevision, modifyRevision: modifyRevision,
+            version: version, lease: lease, childRevision: childRevision, childVersion: childVersion,
+            childrenCount: childrenCount, ttlMilliseconds: ttlMilliseconds)
     }
 }

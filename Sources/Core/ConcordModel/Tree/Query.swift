@@ -1,12 +1,12 @@
 /// A read-only request to the state machine.
 package enum Query: Equatable, Sendable {
     case node(NodeQuery)
-    case list(ListQuery)
+    indirect case list(ListQuery)
     case settings
-    case coordination(CoordinationQuery)
-    case history(HistoryQuery)
-    case topic(TopicQuery)
-    case access(AccessQuery)
+    indirect case coordination(CoordinationQuery)
+    indirect case history(HistoryQuery)
+    indirect case topic(TopicQuery)
+    indirect case access(AccessQuery)
 }
 
 package struct NodeQuery: Equatable, Sendable {
@@ -81,12 +81,12 @@ package struct ListPage: Equatable, Sendable {
 
 package enum QueryResult: Equatable, Sendable {
     case node(Node)
-    case page(ListPage)
-    case settings([SettingValue], featureLevel: UInt16)
-    case coordination(CoordinationAnswer)
+    indirect case page(ListPage)
+    indirect case settings([SettingValue], featureLevel: UInt16)
+    indirect case coordination(CoordinationAnswer)
     indirect case access(AccessAnswer)
-    case history(HistoryPage)
-    case topic(TopicAnswer)
+    indirect case history(HistoryPage)
+    indirect case topic(TopicAnswer)
     case notFound
     /// The requested revision has been compacted.
     case compacted(firstAvailable: Revision)

@@ -17,7 +17,7 @@ extension Raft {
     /// One other voter is enough, because a quorum may never get ahead. A leader that reaches only one of its two
     /// followers keeps that follower from voting for the other, yet cannot commit without its own disk
     /// (docs/decisions/0021).
-    private var isHeldUpByItsDisk: Bool {
+    @inline(__always) private var isHeldUpByItsDisk: Bool {
         guard let oldest = persistence.pending.first, now >= oldest.issuedAt + settings.diskHangTimeoutMilliseconds
         else {
             return false
@@ -64,7 +64,7 @@ extension Raft {
     mutating func reportCampaign(of candidate: MemberID) {
         guard role == .follower, hasActiveLeader, let leader, leader != candidate, commitIndex < durableIndex,
             log.configuration.isVoter(candidate), let oldest = log.position(at: commitIndex.next),
-            latestClusterClock >= oldest.clock + settings.electionTimeoutMilliseconds
+            clusterClock >= oldest.clock + settings.electionTimeoutMilliseconds
         else { return }
         let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
         post(Message(from: id, to: leader, term: term.next, body: .preVoteRequest(request)), after: .zero)

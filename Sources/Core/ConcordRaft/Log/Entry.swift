@@ -45,11 +45,14 @@ package struct Entry: Equatable, Sendable {
 
     package func encode(into writer: inout ByteWriter) {
         precondition(!isEvicted, "an entry would be sent or stored without its payload")
-        writer.write(index.rawValue)
-        writer.write(term.rawValue)
-        writer.write(clock)
-        writer.write(kind.rawValue)
-        writer.writeBytes(payload)
+        writer.write(atMost: bytes) {
+            $0.write(index.rawValue)
+            $0.write(term.rawValue)
+            $0.write(clock)
+            $0.write(kind.rawValue)
+            $0.write(UInt32(payload.count))
+            $0.writeRaw(payload)
+        }
     }
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {

@@ -58,10 +58,13 @@ struct PersistenceTracker: Sendable {
         return pending.first { $0.reach >= index }?.sequence ?? upcoming
     }
 
+    func hasUnwritten(lastIndex: LogIndex) -> Bool {
+        hardStateIsUnwritten || firstUnwritten <= lastIndex || unwrittenBase != nil
+    }
+
     /// Returns all changes since the last call as a single write.
-    mutating func issue(hardState: HardState, log: RaftLog, now: UInt64) -> LogWrite? {
+    mutating func issue(hardState: HardState, log: RaftLog, now: UInt64) -> LogWrite {
         let hasEntries = firstUnwritten <= log.lastIndex
-        guard hardStateIsUnwritten || hasEntries || unwrittenBase != nil else { return nil }
         lastIssued = upcoming
         let write = LogWrite(
             sequence: lastIssued, hardState: hardStateIsUnwritten ? hardState : nil, base: unwrittenBase,

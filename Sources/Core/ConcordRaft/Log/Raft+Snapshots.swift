@@ -33,7 +33,7 @@ extension Raft {
         }
         commitIndex = position.index
         deliveredIndex = position.index
-        latestClusterClock = max(latestClusterClock, position.clock)
+        clusterClock = max(clusterClock, position.clock)
         if let leader {
             send(
                 .appendResponse(.init(result: .matched(position.index), round: 0)), to: leader, durable: position.index)

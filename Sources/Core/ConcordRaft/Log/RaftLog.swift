@@ -52,6 +52,8 @@ package struct RaftLog: Sendable {
     /// (dissertation §4.1).
     package var configuration: Configuration { configurationHistory[configurationHistory.count - 1].configuration }
 
+    package var configurationIndex: LogIndex { configurationHistory[configurationHistory.count - 1].index }
+
     /// Returns the term at `index` (0 at index 0), or `nil` if the index is before `released` or after `lastIndex`.
     package func term(at index: LogIndex) -> Term? {
         if index == released.index { return released.term }

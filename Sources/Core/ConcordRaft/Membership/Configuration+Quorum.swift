@@ -5,7 +5,7 @@ extension Configuration {
     /// - Parameter value: returns a member's value, or `nil` if it is unknown.
     func quorumValue<Value: Comparable>(_ value: (MemberID) -> Value?) -> Value? {
         var best: Value?
-        for member in members {
+        for member in seats {
             guard let candidate = value(member.id) else { continue }
             if let found = best, candidate <= found { continue }
             let isReached = hasQuorum { other in

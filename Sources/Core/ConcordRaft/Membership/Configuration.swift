@@ -28,10 +28,18 @@ package struct Configuration: Equatable, Sendable {
         }
     }
 
+    struct Seat: Equatable, Sendable {
+        let id: MemberID
+        let role: Role
+    }
+
     /// The members, sorted by id, without duplicates.
     package let members: [Member]
     /// The number of the membership change that produced this configuration, or 0 for the initial one.
     package let changeNumber: UInt64
+    package let isJoint: Bool
+    /// The ids and roles of `members`, for counting quorums without touching their names.
+    let seats: [Seat]
 
     package init(members: [Member], changeNumber: UInt64 = 0) {
         let sorted = members.sorted { $0.id < $1.id }
@@ -39,6 +47,8 @@ package struct Configuration: Equatable, Sendable {
             precondition(sorted[index - 1].id != sorted[index].id, "a configuration names a member twice")
         }
         self.members = sorted
+        seats = sorted.map { Seat(id: $0.id, role: $0.role) }
+        isJoint = sorted.contains { $0.role == .incoming || $0.role == .outgoing }
         self.changeNumber = changeNumber
     }
 
@@ -48,19 +58,14 @@ package struct Configuration: Equatable, Sendable {
 
     /// Whether `id` is a voter. In a joint configuration, either half counts.
     package func isVoter(_ id: MemberID) -> Bool {
-        guard let member = member(id) else { return false }
-        return member.role != .learner
-    }
-
-    package var isJoint: Bool {
-        members.contains { $0.role == .incoming || $0.role == .outgoing }
+        seats.contains { $0.id == id && $0.role != .learner }
     }
 
     /// Whether the members that satisfy `agrees` are a majority of both the old and the new voters (dissertation §4.3).
     /// An empty voter set has no majority.
     package func hasQuorum(where agrees: (MemberID) -> Bool) -> Bool {
         var (old, oldAgreeing, new, newAgreeing) = (0, 0, 0, 0)
-        for member in members {
+        for member in seats {
             let agreed = member.role != .learner && agrees(member.id) ? 1 : 0
             switch member.role {
             case .voter:

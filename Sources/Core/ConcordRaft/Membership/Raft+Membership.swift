@@ -124,13 +124,13 @@ extension Raft {
 
     /// Whether this leader's own removal from the voters is committed. It has led the change without counting itself
     /// and must now step down (dissertation §4.2.2).
-    var leadsAsNonVoter: Bool {
+    @inline(__always) var leadsAsNonVoter: Bool {
         guard role == .leader, configurationIndex <= commitIndex else { return false }
         return !log.configuration.isJoint && !log.configuration.isVoter(id)
     }
 
     /// The index of the latest configuration in the log, committed or not.
-    package var configurationIndex: LogIndex { log.configurationHistory[log.configurationHistory.count - 1].index }
+    package var configurationIndex: LogIndex { log.configurationIndex }
 
     /// The index of this leader's first entry, which must commit before any membership change. Otherwise two leaders
     /// could commit configurations with disjoint quorums (D. Ongaro, raft-dev, July 2015).

@@ -44,11 +44,13 @@ extension Message {
     }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.write(Message.version)
-        writer.write(kind.rawValue)
-        writer.write(from.rawValue)
-        writer.write(to.rawValue)
-        writer.write(term.rawValue)
+        writer.write(atMost: 42) {
+            $0.write(Message.version)
+            $0.write(kind.rawValue)
+            $0.write(from.rawValue)
+            $0.write(to.rawValue)
+            $0.write(term.rawValue)
+        }
         switch body {
         case .preVoteRequest(let request):
             request.encode(into: &writer)
@@ -87,9 +89,9 @@ extension Message {
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         guard try reader.readUInt8() == Message.version else { throw .invalid }
         guard let kind = Kind(rawValue: try reader.readUInt8()) else { throw .invalid }
-        let from = MemberID(try reader.readUInt128())
-        let to = MemberID(try reader.readUInt128())
-        let term = Term(try reader.readUInt64())
+        let from = MemberID(try reader.readInteger())
+        let to = MemberID(try reader.readInteger())
+        let term = Term(try reader.readInteger())
         let body = try Message.body(of: kind, decoding: &reader)
         self.init(from: from, to: to, term: term, body: body)
         guard isWellFormed else { throw .invalid }
@@ -160,22 +162,24 @@ extension Message.VoteResponse {
 
 extension Message.AppendRequest {
     fileprivate func encode(into writer: inout ByteWriter) {
-        writer.write(previousIndex.rawValue)
-        writer.write(previousTerm.rawValue)
-        writer.write(commit.rawValue)
-        writer.write(round)
-        writer.write(clusterClock)
-        writer.write(UInt32(entries.count))
+        writer.write(atMost: 44) {
+            $0.write(previousIndex.rawValue)
+            $0.write(previousTerm.rawValue)
+            $0.write(commit.rawValue)
+            $0.write(round)
+            $0.write(clusterClock)
+            $0.write(UInt32(entries.count))
+        }
         for entry in entries { entry.encode(into: &writer) }
     }
 
     fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init(
-            previousIndex: LogIndex(try reader.readUInt64()), previousTerm: Term(try reader.readUInt64()),
-            commit: LogIndex(try reader.readUInt64()), round: try reader.readUInt64(),
-            clusterClock: try reader.readUInt64(), entries: [])
+            previousIndex: LogIndex(try reader.readInteger()), previousTerm: Term(try reader.readInteger()),
+            commit: LogIndex(try reader.readInteger()), round: try reader.readInteger(),
+            clusterClock: try reader.readInteger(), entries: [])
         let count = try reader.readCount(limit: RaftLimits.appendEntriesMax, bytesEach: Entry.overheadBytes)
-        entries.reserveCapacity(count)
+        if count > 0 { entries.reserveCapacity(count) }
         var payloadBytes = 0
         for _ in 0..<count {
             let entry = try Entry(decoding: &reader)

@@ -10,7 +10,7 @@ extension Raft {
         }
         becomeFollower(of: member)
         timer.heardLeader(now: now)
-        latestClusterClock = max(latestClusterClock, clusterClock)
+        self.clusterClock = max(self.clusterClock, clusterClock)
         return true
     }
 
@@ -33,7 +33,11 @@ extension Raft {
         // The log is known to match only up to here. Later entries may come from an older leader.
         let proven = LogIndex(request.previousIndex.rawValue + UInt64(request.entries.count))
         commitIndex = max(commitIndex, min(request.commit, proven))
-        acknowledge(max(proven, commitIndex), round: request.round, to: member)
+        let news = (term: term, index: max(proven, commitIndex), round: request.round)
+        // An append that only announces a commit needs no second answer. If the first is lost, the next round asks again.
+        if request.entries.isEmpty, news == acknowledged { return }
+        acknowledged = news
+        acknowledge(news.index, round: news.round, to: member)
     }
 
     private mutating func refuseAppend(from member: MemberID, _ request: Message.AppendRequest) {
@@ -49,6 +53,7 @@ extension Raft {
     /// - Returns: false, with nothing changed, when the entries contradict the committed ones.
     private mutating func appendMissingEntries(of request: Message.AppendRequest) -> Bool {
         if let held = log.term(at: request.previousIndex), held != request.previousTerm { return false }
+        guard !request.entries.isEmpty else { return true }
         var missing = request.entries[...]
         while let entry = missing.first, entry.index <= log.lastIndex {
             if let held = log.term(at: entry.index), held != entry.term {

@@ -7,7 +7,7 @@ extension Raft {
         setLeader(id)
         votes = []
         leaderState = LeaderState(
-            firstIndex: log.lastIndex.next, clusterClock: latestClusterClock, uncommittedBytes: uncommittedBytes,
+            firstIndex: log.lastIndex.next, clusterClock: clusterClock, uncommittedBytes: uncommittedBytes,
             now: now)
         trackUncommittedConfigurations()
         _ = appendAsLeader([], kind: .noop)
@@ -54,6 +54,15 @@ extension Raft {
         return (contact ?? 0) + settings.electionTimeoutMilliseconds
     }
 
+    /// A bound that `quorumContactEnd` is not below, and that is quick to compute: the same for all peers, not a quorum.
+    @inline(__always) var earliestContactEnd: UInt64 {
+        var contact = now
+        for position in leaderState.peers.indices {
+            contact = min(contact, leaderState.peers[position].confirmedRoundBeganAt)
+        }
+        return contact + settings.electionTimeoutMilliseconds
+    }
+
     /// The start of the latest round that a quorum answered.
     var quorumContact: UInt64? {
         log.configuration.quorumValue { member in
@@ -85,6 +94,7 @@ extension Raft {
     /// from an earlier term never commits by counting replicas, because it could still be overwritten (dissertation
     /// §3.6.2, figure 3.7).
     mutating func advanceCommitAsLeader() {
+        guard commitIndex < log.lastIndex else { return }
         let reached = log.configuration.quorumValue { member in
             if member == id { return persistence.durableIndex }
             return leaderState.position(of: member).map { leaderState.peers[$0].match }

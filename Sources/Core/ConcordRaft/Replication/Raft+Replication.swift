@@ -103,7 +103,7 @@ extension Raft {
     }
 
     /// Whether the follower needs a new commit index, or has stalled and must be checked for lost appends.
-    private func needsEmptyAppend(to peer: Progress, roundBegan: Bool) -> Bool {
+    @inline(__always) private func needsEmptyAppend(to peer: Progress, roundBegan: Bool) -> Bool {
         if peer.sentCommit < min(commitIndex, peer.next.previous) { return true }
         return roundBegan && peer.isStalled(now: now, patience: settings.heartbeatMilliseconds)
     }
@@ -119,7 +119,7 @@ extension Raft {
         leaderState.peers[position].recordSentCommit(min(commitIndex, proven))
         let request = Message.AppendRequest(
             previousIndex: previous, previousTerm: previousTerm, commit: commitIndex, round: leaderState.round,
-            clusterClock: leaderState.clusterClock(now: now), entries: Array(entries))
+            clusterClock: leaderState.clusterClock(now: now), entries: entries.isEmpty ? [] : Array(entries))
         send(.append(request), to: id)
     }
 

@@ -55,13 +55,12 @@ extension Replica {
     // MARK: The leader
 
     /// Whether this member is the leader and has started tracking lease deadlines in this term.
-    var tracksLeases: Bool { raftStatus.role == .leader && leaseExpiry.isTracking(in: raftStatus.term) }
+    @inline(__always) var tracksLeases: Bool { isLeader && leaseExpiry.isTracking(in: raftStatus.term) }
 
     /// Starts tracking deadlines once the first entry of the term is applied, giving every lease its full TTL. With
     /// jobs, that is spread over several turns. A lease cannot expire before its turn has come.
     mutating func startTrackingLeases() {
-        followHiddenLeases()
-        guard raftStatus.role == .leader else { return leaseExpiry.end() }
+        guard isLeader else { return leaseExpiry.end() }
         if !tracksLeases, let start = raft?.leadershipStart, appliedIndex >= start {
             leaseExpiry.begin(raftStatus.term, stepMax: leaseStepMax, now: now)
         }
@@ -134,6 +133,10 @@ extension Replica {
 
     // MARK: Expiry
 
+    @inline(__always) var mayHaveExpiries: Bool {
+        leaseExpiry.untilNext == 0 || summary.nextDeadline ?? .max <= raftPosition.clusterClock || state.isAccessEnabled
+    }
+
     /// Proposes the expiry of overdue leases, lock waits, messages and nodes, with at most one such entry in flight.
     /// This runs before client writes are proposed, so that heavy load cannot starve expiry.
     mutating func proposeExpiries() {
@@ -185,17 +188,10 @@ extension Replica {
     }
 
     /// The earliest time at which a lease, a lock wait, a message or a node may expire.
-    var nextExpiryDeadline: UInt64 {
-        guard tracksLeases else { return .max }
+    @inline(__always) func nextExpiryDeadline(clock: UInt64) -> UInt64 {
         guard leaseExpiry.firstUntracked == nil else { return now }
         var deadline = leaseExpiry.untilNext.map { now + max($0, 1) } ?? .max
-        if let wait = state.nextWaitDeadline, let clock = raft?.clusterClock {
-            deadline = min(deadline, now + max(wait - min(wait, clock), 1))
-        }
-        if let due = state.nextMessageDeadline, let clock = raft?.clusterClock {
-            deadline = min(deadline, now + max(due - min(due, clock), 1))
-        }
-        if let due = state.nextNodeDeadline, let clock = raft?.clusterClock {
+        if let due = summary.nextDeadline {
             deadline = min(deadline, now + max(due - min(due, clock), 1))
         }
         return deadline

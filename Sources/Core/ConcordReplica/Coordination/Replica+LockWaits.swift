@@ -8,7 +8,7 @@ extension Replica {
     /// Parks the request if its applied command queued a lock claim.
     /// - Returns: false if the command queued no claim.
     mutating func waitForLock(_ write: PendingWrite, _ outcome: Outcome) -> Bool {
-        guard case .applied(let results) = outcome.verdict, results.first?.status == .lockQueued,
+        guard case .applied(let results) = outcome.verdict, case .lockQueued = results[0].status,
             case .lock(.acquire(let request)) = write.command.decoded.operation
         else { return false }
         let claim = LockClaim(lock: request.lock, lease: request.lease)
@@ -23,7 +23,7 @@ extension Replica {
     }
 
     /// Answers the waiters whose claims were granted or removed by the commands just applied.
-    mutating func settleClaims() {
+    @inline(__always) mutating func settleClaims() {
         for claim in state.takeSettledClaims() { settle(claim) }
     }
 

@@ -107,7 +107,7 @@ extension Replica {
     ///
     /// An entry's events are only guaranteed to stay in the history until the next entry begins. A turn therefore ends
     /// after an entry that fills the history, and before one that might.
-    var mustNotifyWatchers: Bool {
+    @inline(__always) var mustNotifyWatchers: Bool {
         tracksChanges && state.revision > polls.notifiedRevision && state.fillsHistory(since: polls.historyMark)
     }
 

@@ -9,6 +9,8 @@ import ConcordStorage
 extension Replica {
     private var instancesPerTurn: Int { min(start.appliedCommandsPerTurn, ReplicaLimits.checkedInstancesPerTurn) }
 
+    @inline(__always) var checksHealth: Bool { hasHealthMonitor || !probes.isIdle }
+
     // MARK: Inputs
 
     mutating func probed(_ id: ProbeID, _ result: ProbeResult) {
@@ -44,11 +46,12 @@ extension Replica {
 
     /// Follows the state just applied, and moves all rounds on.
     mutating func checkHealth() {
-        let monitors = state.checksCount > 0 && tracksLeases && !isStateDiverged
-        guard monitors || healthMonitor != nil || !probes.isIdle else { return }
+        let monitors = tracksLeases && summary.checksCount > 0 && !isStateDiverged
+        guard monitors || hasHealthMonitor || !probes.isIdle else { return }
         if healthMonitor != nil, !monitors || healthMonitor?.term != raftStatus.term {
             probes.abandonRounds()
             release(healthMonitor.take())
+            hasHealthMonitor = false
         }
         if let overdue = probes.sweep() {
             for id in overdue { probed(id, .void) }
@@ -56,7 +59,8 @@ extension Replica {
         }
         sendReports()
         guard monitors else { return }
-        if healthMonitor == nil { healthMonitor = HealthMonitor(term: raftStatus.term, revision: state.revision) }
+        if !hasHealthMonitor { healthMonitor = HealthMonitor(term: raftStatus.term, revision: state.revision) }
+        hasHealthMonitor = true
         let limit = instancesPerTurn
         healthMonitor?.follow(state, limit: limit, now: now)
         if healthMonitor?.rounds.needsVoters == true { askVoters() }
@@ -64,7 +68,7 @@ extension Replica {
         for (check, probe) in healthMonitor?.startRounds(state, limit: room, now: now) ?? [] {
             begin(probe, for: .round(check: check))
         }
-        healthMonitor?.collect(clock: raft?.clusterClock ?? 0, limit: limit)
+        healthMonitor?.collect(clock: raftPosition.clusterClock, limit: limit)
     }
 
     private mutating func sendReports() {

@@ -40,6 +40,8 @@ extension Replica {
         entryJob = nil
         release(state)
         state = newState
+        noteStateChanged()
+        noteLeaderURL()
     }
 
     private mutating func nextJobID() -> UInt64 {
@@ -122,11 +124,11 @@ extension Replica {
 }
 
 extension QueryResult {
-    /// The bytes that were copied for this answer, which the steps of a query do not reflect.
+    /// The bytes that the reply to this answer will copy, which the steps of a query do not reflect.
     fileprivate var valueBytes: Int {
         switch self {
-        case .node(let node): node.value?.count ?? 0
-        case .page(let page): page.nodes.reduce(0) { $0 + ($1.value?.count ?? 0) }
+        case .node(let node): node.valueCount
+        case .page(let page): page.nodes.reduce(0) { $0 + $1.valueCount }
         case .history(let page): page.events.reduce(0) { $0 + ($1.value?.count ?? 0) }
         case .coordination(.instances(let instances)): instances.reduce(0) { $0 + $1.bytesCount }
         case .coordination(.registry(let registry)): registry.reduce(0) { $0 + $1.instance.bytesCount }

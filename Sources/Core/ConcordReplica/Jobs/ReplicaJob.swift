@@ -73,6 +73,7 @@ struct EntryWork: Sendable {
             }
             applied.outcomes.append((command, outcome))
         }
+        applied.state.endEntry()
         applied.changesCount = max(commands.count, Int(applied.state.eventsMade - state.eventsMade))
         applied.listsChanges = applied.state.unreportedChangesCount <= listedChangesMax
         if !applied.listsChanges { applied.state.dropUnreportedChanges() }

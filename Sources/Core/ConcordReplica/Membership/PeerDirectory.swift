@@ -16,7 +16,9 @@ struct PeerDirectory: Sendable {
     private var identities: [MemberID: PeerIdentity] = [:]
     private var configurationIndex: LogIndex?
     private(set) var members: [Configuration.Member] = []
-    private var memberIDs: Set<MemberID> = []
+    private var memberIDs: [MemberID] = []
+    /// The clusters that the peers in `identities` declare, without duplicates.
+    private var clusters: [ClusterID] = []
     private var nonMembers: [MemberID: NonMember] = [:]
     private var nextMembershipRequest: UInt64 = 0
 
@@ -32,7 +34,16 @@ struct PeerDirectory: Sendable {
     mutating func record(_ peer: PeerIdentity) -> Bool {
         if let known = identities[peer.id], known.boot > peer.boot { return false }
         identities[peer.id] = peer
+        clusters = Array(Set(identities.values.compactMap(\.clusterID)))
         return true
+    }
+
+    /// Whether the peer declared another cluster. The handshake admits such a peer until this member's own cluster id is
+    /// durable, and the connection stays open. This member dials it back, and that handshake reports both ids.
+    @inline(__always) func isInOtherCluster(_ peer: MemberID, than own: ClusterID?) -> Bool {
+        // Every message asks, and nearly always all peers are in the same cluster.
+        guard clusters.contains(where: { $0 != own }) else { return false }
+        return ClusterBinding(own: own, expected: nil).mismatch(with: identities[peer]?.clusterID) != nil
     }
 
     // MARK: Members
@@ -48,7 +59,7 @@ struct PeerDirectory: Sendable {
     ) {
         configurationIndex = index
         members = configuration.members
-        memberIDs = Set(members.map(\.id))
+        memberIDs = members.map(\.id)
         for (id, address) in leaving {
             nonMembers[id] = NonMember(peerAddress: address, until: now + ReplicaLimits.nonMemberPeerMilliseconds)
         }

@@ -10,9 +10,11 @@ extension Replica {
         let base =
             start.snapshot?.snapshot.header.base ?? SnapshotMetadata(position: .start, configuration: configuration)
         if start.snapshot == nil { state.configure(configuration.members.map(\.applied)) }
+        noteStateChanged()
         let restored = RestoredLog(
             hardState: start.hardState, base: base, released: start.released, entries: start.entries)
         raft = Raft(id: record.id, settings: start.raft, restored: restored, seed: start.seed, now: now)
+        isFormed = true
         start.snapshot = nil
         start.entries = []
         if state.members.wasMember(record.id.rawValue) { handleRemoval(at: appliedIndex) }
@@ -70,12 +72,6 @@ extension Replica {
         for member in met.union(configuration.members.map(\.id)).sorted() where member != record.id {
             send(.formed(cluster, configuration), to: member)
         }
-    }
-
-    /// Whether the peer declared another cluster. The handshake admits such a peer until this member's own cluster id is
-    /// durable, and the connection stays open. This member dials it back, and that handshake reports both ids.
-    func isInOtherCluster(_ peer: MemberID) -> Bool {
-        ClusterBinding(own: record.clusterID, expected: nil).mismatch(with: peers[peer]?.clusterID) != nil
     }
 
     /// Handles the initial configuration sent by a peer that has already formed.

@@ -42,6 +42,7 @@ extension Replica {
     mutating func recordContact(of peer: PeerIdentity) {
         let before = targets
         guard peers.record(peer) else { return }
+        noteLeaderURL()
         leaderOperationsMayBeDue = true
         if peers.isMember(peer.id), targets != before { effects.targets = targets }
     }
@@ -50,6 +51,7 @@ extension Replica {
     mutating func leaderOperationApplied() {
         leaderOperationsMayBeDue = true
         effects.targets = targets
+        noteLeaderURL()
     }
 
     // MARK: Proposing

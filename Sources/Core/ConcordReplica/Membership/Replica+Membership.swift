@@ -102,6 +102,7 @@ extension Replica {
             return
         }
         state.configure(configuration.members.map(\.applied))
+        noteLeaderURL()
         leaderOperationsMayBeDue = true
         if state.members.wasMember(record.id.rawValue) { handleRemoval(at: entry.index) }
     }
@@ -130,7 +131,7 @@ extension Replica {
 
     /// Notifies a former member that is still sending messages that it has been removed.
     mutating func notifyIfRemoved(_ sender: MemberID) {
-        guard !isStateDiverged, state.members.wasMember(sender.rawValue) else { return }
+        guard !isStateDiverged, state.membership.wasMember(sender.rawValue) else { return }
         send(.removed(appliedIndex), to: sender)
     }
 

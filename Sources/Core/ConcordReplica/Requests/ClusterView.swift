@@ -1,5 +1,6 @@
 package import ConcordModel
 package import ConcordRaft
+import ConcordState
 
 /// The cluster as its leader sees it: `GET /v1/cluster`.
 package struct ClusterView: Equatable, Sendable {
@@ -79,9 +80,12 @@ package struct StatusView: Equatable, Sendable {
     package var id: MemberID
     package var name: String
     package var boot: UInt64
-    package var clusterID: ClusterID?
-    /// The same, for modules that do not import Raft's types.
-    package var clusterNumber: UInt128? { clusterID?.rawValue }
+    /// The cluster's id, in a form for modules that do not import Raft's types.
+    package private(set) var clusterNumber: UInt128?
+    package var clusterID: ClusterID? {
+        get { clusterNumber.map { ClusterID($0) } }
+        set { clusterNumber = newValue?.rawValue }
+    }
     package var raftStatus: RaftStatus
     package var leaderClientURL: String?
     package var commitIndex: LogIndex
@@ -90,7 +94,9 @@ package struct StatusView: Equatable, Sendable {
     package var revision: Revision
     package var epoch: Epoch
     package var clusterClock: UInt64
-    package var stateHash: UInt128
+    private var hash: Hash
+    /// The `Replica.stateVersion` that the fields about the state show.
+    private(set) var stateVersion: UInt64 = 0
     package var nodesCount: UInt64
     package var waitingRequests: Int
     /// The cluster's feature level as of `appliedIndex`.
@@ -102,6 +108,40 @@ package struct StatusView: Equatable, Sendable {
     package var stateBytes: UInt64
     package var stateBytesMax: UInt64
     package var stateNodesMax: UInt64
+
+    /// Few readers of a status need the hash, which takes longer than all other fields together.
+    private enum Hash: Equatable, Sendable {
+        case known(UInt128)
+        case of(StateSummary)
+    }
+
+    package var stateHash: UInt128 {
+        switch hash {
+        case .known(let hash): hash
+        case .of(let summary): summary.hash
+        }
+    }
+
+    /// The status of a member that knows nothing yet.
+    init(id: MemberID, name: String, boot: UInt64) {
+        self.init(
+            id: id, name: name, boot: boot, clusterID: nil,
+            raftStatus: RaftStatus(role: .follower, term: .zero, leader: nil), leaderClientURL: nil, commitIndex: .zero,
+            appliedIndex: .zero, lastIndex: .zero, revision: .zero, epoch: .zero, clusterClock: 0, stateHash: 0,
+            nodesCount: 0, waitingRequests: 0)
+    }
+
+    mutating func show(_ state: StateSummary, version: UInt64) {
+        stateVersion = version
+        revision = state.revision
+        epoch = state.epoch
+        featureLevel = state.featureLevel
+        nodesCount = state.nodesCount
+        stateBytes = state.bytes
+        stateBytesMax = state.bytesMax
+        stateNodesMax = state.nodesMax
+        hash = .of(state)
+    }
 
     /// The result of comparing this member's state with the other members'.
     package enum Agreement: String, Equatable, Sendable {
@@ -127,7 +167,7 @@ package struct StatusView: Equatable, Sendable {
         self.id = id
         self.name = name
         self.boot = boot
-        self.clusterID = clusterID
+        clusterNumber = clusterID?.rawValue
         self.raftStatus = raftStatus
         self.leaderClientURL = leaderClientURL
         self.commitIndex = commitIndex
@@ -136,7 +176,7 @@ package struct StatusView: Equatable, Sendable {
         self.revision = revision
         self.epoch = epoch
         self.clusterClock = clusterClock
-        self.stateHash = stateHash
+        hash = .known(stateHash)
         self.nodesCount = nodesCount
         self.waitingRequests = waitingRequests
         self.featureLevel = featureLevel

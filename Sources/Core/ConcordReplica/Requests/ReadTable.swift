@@ -9,12 +9,12 @@ struct PendingRead {
         case cluster
         /// A backup. If there is no leader, a local backup also includes the unapplied log entries.
         case backup(isLocal: Bool)
-        case poll(Poll)
+        indirect case poll(Poll)
         case watch([WatchRequest])
         /// A lease lookup, with the remaining time reported by the leader.
         case lease(LeaseID, remainingMilliseconds: UInt64)
         /// A keep-alive forwarded by member `from`, or received from a local client if `from` is `nil`.
-        case keepAlive(id: UInt64, KeepAlive, from: MemberID?)
+        indirect case keepAlive(id: UInt64, KeepAlive, from: MemberID?)
         /// A write or leadership transfer whose caller's rights must be checked on an up-to-date state.
         indirect case admission(ReplicaRequest)
     }
@@ -78,9 +78,14 @@ struct ReadTable {
     /// Whether some reads are ready but were deferred to the next turn.
     var hasAnswerable: Bool { hasDeferred || mayStartAwaitedJob }
 
+    var needsBarrier: Bool { !newReads.isEmpty || firstConfirmed == nil && awaitingBarrier.isEmpty }
+
+    /// Whether `takeAnswerable` has anything to look at.
+    var hasConfirmed: Bool { !awaitingApply.isEmpty || hasAnswerable }
+
     private var mayStartAwaitedJob: Bool { !awaitingJob.isEmpty && jobs.count < ReplicaLimits.readJobsMax }
 
-    mutating func append(_ read: PendingRead) {
+    mutating func append(_ read: consuming PendingRead) {
         newReads.append(read)
         count += 1
     }
@@ -95,10 +100,7 @@ struct ReadTable {
     /// this member must apply before it serves local reads.
     /// - Returns: a unique barrier id, or `nil` if no reads are waiting or too many barriers are in flight.
     mutating func beginBarrier(now: UInt64) -> UInt64? {
-        let isFirst = firstConfirmed == nil && awaitingBarrier.isEmpty
-        guard isFirst || !newReads.isEmpty, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else {
-            return nil
-        }
+        guard needsBarrier, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else { return nil }
         lastBarrier += 1
         awaitingBarrier.append(Group(barrier: lastBarrier, begunAt: now, reads: newReads))
         newReads = []
@@ -126,6 +128,12 @@ struct ReadTable {
     mutating func takeAnswerable(applied: LogIndex, revision: Revision) -> [PendingRead] {
         hasDeferred = false
         guard !awaitingApply.isEmpty || mayStartAwaitedJob else { return [] }
+        if awaitingApply.count == 1, awaitingApply[0].index <= applied, !mayStartAwaitedJob,
+            awaitingApply[0].reads.indices.allSatisfy({ awaitingApply[0].reads[$0].minimum <= revision })
+        {
+            count -= awaitingApply[0].reads.count
+            return awaitingApply.removeLast().reads
+        }
         var answerable = takeNextAwaitingJob()
         var waiting: [(index: LogIndex, reads: [PendingRead])] = []
         for (index, reads) in awaitingApply {

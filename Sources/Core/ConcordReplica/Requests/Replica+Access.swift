@@ -1,3 +1,4 @@
+import ConcordBytes
 package import ConcordModel
 import ConcordRaft
 import ConcordState
@@ -8,15 +9,15 @@ import ConcordState
 /// A member's copy of the tokens and roles, for decisions made outside the replica.
 package struct AccessGate: Sendable {
     /// `nil` while access control is off.
-    fileprivate var table: AccessTable?
+    @Indirect fileprivate var table: AccessTable?
     /// The member's estimate of the cluster clock.
     package fileprivate(set) var clock: UInt64 = 0
     /// Whether the member has restarted and may not know yet that access control is on.
-    package fileprivate(set) var isCatchingUp = false
+    package internal(set) var isCatchingUp = false
 
     package init() {}
 
-    package var isEnabled: Bool { table != nil }
+    package fileprivate(set) var isEnabled = false
 
     /// Changes whenever a token or role does.
     package fileprivate(set) var version: UInt128 = 0
@@ -35,6 +36,7 @@ extension Replica {
         gate.isCatchingUp = !hasCaughtUp
         if state.isAccessEnabled {
             (gate.table, gate.version, gate.clock) = (state.access, state.access.digest, accessClock)
+            gate.isEnabled = true
         }
         return gate
     }
@@ -54,8 +56,8 @@ extension Replica {
     }
 
     /// Also runs at the end of a turn, so that a pause before the next one counts.
-    mutating func noteClusterClock() {
-        let clock = heardClusterClock
+    @inline(__always) mutating func noteClusterClock(_ raftClock: UInt64) {
+        let clock = max(state.clock, raftClock)
         if clock != lastClusterClock.value { lastClusterClock = (clock, now) }
     }
 
@@ -66,6 +68,11 @@ extension Replica {
     }
 
     // MARK: Writes, keep-alives and leadership transfers
+
+    /// Whether `admit` would only pass a plain write on.
+    @inline(__always) var needsNoAdmission: Bool {
+        isFormed && state.featureLevel == ModelLimits.featureLevel && !state.isAccessEnabled
+    }
 
     /// Starts a write, a keep-alive or a leadership transfer if its caller may make it. A refused one never reaches the log.
     /// - Parameter isCurrent: whether the request has been through a read barrier.

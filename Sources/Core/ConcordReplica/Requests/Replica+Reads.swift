@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordState
@@ -13,15 +14,18 @@ extension Replica {
 
     mutating func answerReads() {
         guard !isStateDiverged else { return }
-        var answerable = reads.takeAnswerable(applied: appliedIndex, revision: state.revision)[...]
+        var answerable = reads.takeAnswerable(applied: appliedIndex, revision: state.revision)
         if entryJob != nil { answerable.insert(contentsOf: takeUnaffectedRenewals(), at: 0) }
         // Without jobs, nothing bounds a turn, and only the steps that queries report are counted.
         let stepsPerLookup = start.jobThreshold == nil ? 0 : StateLimits.stepsPerNode
         var stepsTaken = 0
         var undecided: [PendingRead] = []
-        while stepsTaken < ReplicaLimits.answerStepsPerTurn, let read = answerable.popFirst() {
+        let isAccessEnabled = state.isAccessEnabled
+        answerable.reverseByMoving()
+        while stepsTaken < ReplicaLimits.answerStepsPerTurn, !answerable.isEmpty {
+            let read = answerable.removeLast()
             stepsTaken += stepsPerLookup
-            if state.isAccessEnabled, !authorize(read) { continue }
+            if isAccessEnabled, !authorize(read) { continue }
             switch read.question {
             case .admission(let request) where awaitsFeatureLevel(request.body, deadline: read.deadline):
                 undecided.append(read)
@@ -49,7 +53,8 @@ extension Replica {
         }
         // These requests wait for an entry to be applied, so they must not trigger an immediate next turn.
         reads.returnUndecided(undecided)
-        reads.putBack(Array(answerable))
+        answerable.reverseByMoving()
+        reads.putBack(answerable)
     }
 
     // MARK: Replication progress, fetched from the leader

@@ -11,22 +11,31 @@ import ConcordStorage
 
 extension Replica {
     mutating func enqueue(
-        _ operation: Operation, retry: IdempotencyToken, tokens: [LockToken], principal: Principal, request: RequestID,
+        _ operation: consuming Operation, retry: IdempotencyToken, tokens: [LockToken], principal: Principal,
+        request: RequestID,
         deadline: UInt64
     ) {
         // The origin is a placeholder that is filled in on each send.
         let command = EncodedCommand(
             Command(
-                operation: operation,
-                origin: Origin(member: record.id.rawValue, boot: record.boot, sequence: 0, done: 0),
+                operation: operation, origin: unsentOrigin,
                 retry: retry, principal: principal.bytes, featureLevel: state.featureLevel,
                 wallMilliseconds: wallMilliseconds, tokens: tokens))
         // Once in the log, a command in a newer format would halt every member running an older build.
         guard command.formatFeatureLevel <= state.featureLevel else {
             return reply(request, .outcome(unsupportedOutcome))
         }
+        enqueue(command, request: request, deadline: deadline)
+    }
+
+    @inline(__always) mutating func enqueue(_ command: consuming EncodedCommand, request: RequestID, deadline: UInt64) {
         let write = PendingWrite(request: request, deadline: deadline, command: command)
         if !writes.append(write, bytesMax: pendingWriteBytesMax) { reply(request, .failed(.overloaded)) }
+    }
+
+    /// A write gets its sequence number when it is queued.
+    @inline(__always) var unsentOrigin: Origin {
+        Origin(member: record.id.rawValue, boot: record.boot, sequence: 0, done: 0)
     }
 
     /// The refusal for a request that needs a higher feature level than the cluster's.
@@ -37,7 +46,6 @@ extension Replica {
 
     /// Proposes the unsent writes if this member is the leader, and forwards them otherwise.
     mutating func dispatchWrites() {
-        writes.follow(raftStatus.term)
         guard let leader = raftStatus.leader, !consistencyCheck.isReadOnly else { return refuseForwarded() }
         if leader == record.id {
             // Hold writes during a transfer. They go to the new leader, or are proposed here if it fails.
@@ -57,18 +65,20 @@ extension Replica {
     }
 
     private mutating func propose() {
-        var batch = CommandBatch()
+        var batch = CommandBatch(expecting: min(writes.unsentBytes, ReplicaLimits.batchBytes))
         var origins: [Origin] = []
-        let isFull = lacksDiskSpaceQuorum
-        for command in writes.takeForwarded() { add(command, to: &batch, &origins, isDiskFull: isFull) }
-        for sequence in takeSequencesToSend() {
-            if let command = writes[sequence]?.command { add(command, to: &batch, &origins, isDiskFull: isFull) }
+        let isFull = space.mayHaveFullDisk && lacksDiskSpaceQuorum
+        let (forwarded, own) = (writes.takeForwarded(), takeSequencesToSend())
+        origins.reserveCapacity(forwarded.count + own.count)
+        for command in forwarded { add(command, to: &batch, &origins, isDiskFull: isFull) }
+        for sequence in own {
+            if let write = writes[sequence] { add(write.command, to: &batch, &origins, isDiskFull: isFull) }
         }
-        flush(&batch, &origins, always: true)
+        if !origins.isEmpty { propose(batch, of: origins) }
     }
 
     /// - Parameter isDiskFull: whether to reject commands that need disk space.
-    private mutating func add(
+    @inline(__always) private mutating func add(
         _ command: EncodedCommand, to batch: inout CommandBatch, _ origins: inout [Origin], isDiskFull: Bool
     ) {
         guard let origin = command.origin else { return }
@@ -76,21 +86,18 @@ extension Replica {
         batch.append(command)
         origins.append(origin)
         if command.isAboutMembers { batchHasMembershipCommand = true }
-        flush(&batch, &origins, always: false)
+        guard batch.isFull else { return }
+        propose(exchange(&batch, with: CommandBatch()), of: origins)
+        origins = []
     }
 
-    /// Proposes a non-empty batch if it is full or `always` is set.
-    private mutating func flush(_ batch: inout CommandBatch, _ origins: inout [Origin], always: Bool) {
-        guard !origins.isEmpty, always || batch.isFull else { return }
+    private mutating func propose(_ batch: consuming CommandBatch, of origins: [Origin]) {
         let result = raft?.propose(batch.payload()) ?? .notLeader
-        batch = CommandBatch()
-        let proposed = origins
-        origins = []
         recordMembershipCommand(result)
         switch result {
         case .accepted: break
         case .notLeader, .transferring, .overloaded:
-            for origin in proposed { refuse(origin, result == .overloaded ? .overloaded : .notAppended) }
+            for origin in origins { refuse(origin, result == .overloaded ? .overloaded : .notAppended) }
         }
     }
 
@@ -126,7 +133,7 @@ extension Replica {
         if let (request, failure) = writes.refused(sequence, reason, now: now) { reply(request, .failed(failure)) }
     }
 
-    mutating func answerWrite(_ sequence: UInt64, _ outcome: Outcome) {
+    mutating func answerWrite(_ sequence: UInt64, _ outcome: consuming Outcome) {
         guard let write = writes.remove(sequence), !waitForLock(write, outcome) else { return }
         reply(write.request, .outcome(outcome))
     }
@@ -198,4 +205,5 @@ extension CommandBatch {
 extension EncodedCommand {
     /// The approximate memory the command uses while queued.
     var waitingBytes: Int { bytes.count + 64 }
+    var batchedBytes: Int { bytes.count + 4 }
 }

@@ -15,6 +15,8 @@ struct WriteDispatcher: Sendable {
     private var retryAt: UInt64?
     private var forwarded: [EncodedCommand] = []
     private var forwardedBytes = 0
+    /// The size in a batch of the writes that were appended since writes were last sent.
+    private var newBytes = 0
 
     // MARK: This member's writes
 
@@ -25,13 +27,19 @@ struct WriteDispatcher: Sendable {
     /// When a turn is due to send writes again.
     var nextDeadline: UInt64 { retryAt ?? .max }
 
+    /// Whether a write of this member may be due to be sent, or a follower's waits.
+    var hasUnsent: Bool { nextToSend < table.end || !forwarded.isEmpty }
+    /// The size of the new and the forwarded writes, which the next proposal will probably have.
+    var unsentBytes: Int { forwarded.reduce(newBytes) { $0 + $1.batchedBytes } }
+
     subscript(sequence: UInt64) -> PendingWrite? { table[sequence] }
 
     /// - Returns: false if there is no room for the write.
-    mutating func append(_ write: PendingWrite, bytesMax: Int) -> Bool {
+    mutating func append(_ write: consuming PendingWrite, bytesMax: Int) -> Bool {
         guard table.bytes + write.command.waitingBytes <= bytesMax, table.span < ReplicaLimits.writesSpanMax else {
             return false
         }
+        newBytes += write.command.batchedBytes
         _ = table.append(write)
         return true
     }
@@ -51,15 +59,19 @@ struct WriteDispatcher: Sendable {
     /// Returns the sequences of the writes due to be sent, marking each as sent and updating its origin.
     mutating func takeSequencesToSend(member: MemberID, boot: UInt64, now: UInt64) -> [UInt64] {
         var taken: [UInt64] = []
-        let done = table.done
-        for sequence in max(nextToSend, table.first)..<table.end {
-            guard let write = table[sequence], write.sentAt == nil else { continue }
-            if write.notBefore <= now { taken.append(sequence) } else { retry(at: write.notBefore) }
-        }
-        for sequence in taken {
+        let (done, candidates) = (table.done, max(nextToSend, table.first)..<table.end)
+        taken.reserveCapacity(candidates.count)
+        for sequence in candidates {
+            guard let notBefore = table.notBefore(ofUnsent: sequence) else { continue }
+            guard notBefore <= now else {
+                retry(at: notBefore)
+                continue
+            }
             let origin = Origin(member: member.rawValue, boot: boot, sequence: sequence, done: done)
             table.markSent(sequence, origin, now: now)
+            taken.append(sequence)
         }
+        newBytes = 0
         nextToSend = table.end
         return taken
     }

@@ -12,6 +12,12 @@ struct PendingWrite {
     var sentAt: UInt64?
     /// The earliest time to resend the write.
     var notBefore: UInt64 = 0
+
+    fileprivate mutating func markSent(_ origin: Origin, now: UInt64) {
+        command.setOrigin(origin)
+        sentAt = now
+        unsettledSends += 1
+    }
 }
 
 /// Pending writes by sequence number, starting at 1 on each boot. An answered write leaves a hole until all earlier
@@ -32,11 +38,11 @@ struct WriteTable {
     var done: UInt64 { first - 1 }
 
     /// Adds a write and returns its sequence.
-    mutating func append(_ write: PendingWrite) -> UInt64 {
+    mutating func append(_ write: consuming PendingWrite) -> UInt64 {
         let sequence = end
-        slots.append(write)
         count += 1
         bytes += write.command.waitingBytes
+        slots.append(consume write)
         return sequence
     }
 
@@ -51,22 +57,27 @@ struct WriteTable {
         }
     }
 
+    /// Returns the earliest time to send a write, or `nil` if it is answered or sent.
+    func notBefore(ofUnsent sequence: UInt64) -> UInt64? {
+        let slot = head + Int(sequence - first)
+        return slots[slot]?.sentAt == nil ? slots[slot]?.notBefore : nil
+    }
+
     /// Marks a write as sent, updating its command's origin in place to avoid a copy.
     mutating func markSent(_ sequence: UInt64, _ origin: Origin, now: UInt64) {
         guard sequence >= first, sequence < end else { return }
         let slot = head + Int(sequence - first)
-        slots[slot]?.command.setOrigin(origin)
-        slots[slot]?.sentAt = now
-        slots[slot]?.unsettledSends += 1
+        slots[slot]?.markSent(origin, now: now)
     }
 
     /// Removes a write that is about to be answered.
     mutating func remove(_ sequence: UInt64) -> PendingWrite? {
-        guard let write = self[sequence] else { return nil }
-        self[sequence] = nil
+        guard sequence >= first, sequence < end, let write = slots[head + Int(sequence - first)].take() else {
+            return nil
+        }
         count -= 1
         bytes -= write.command.waitingBytes
-        while head < slots.count, slots[head] == nil {
+        while head < slots.count, case .none = slots[head] {
             head += 1
             first += 1
         }

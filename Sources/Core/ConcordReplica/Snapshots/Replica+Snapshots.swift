@@ -112,6 +112,11 @@ struct IncomingSnapshot: Sendable {
 extension Replica {
     // MARK: Taking snapshots
 
+    @inline(__always) var mayNeedSnapshot: Bool {
+        snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsReplacement || unreadableThrough != nil
+            || !consistencyCheck.requestedSnapshots.isEmpty
+    }
+
     mutating func makeSnapshotIfDue() {
         let mayBegin = !snapshots.isCreating && !snapshots.isPostponed(now: now)
         let isWanted = isSnapshotWanted || snapshots.needsReplacement || unreadableThrough != nil

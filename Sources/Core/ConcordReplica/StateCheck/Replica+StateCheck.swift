@@ -92,13 +92,13 @@ struct StateConsistencyCheck: Sendable {
 
 extension Replica {
     /// Whether this member's state is known to have diverged.
-    package var isStateDiverged: Bool { consistencyCheck.divergedUpTo != nil }
+    @inline(__always) package var isStateDiverged: Bool { consistencyCheck.divergedUpTo != nil }
 
     /// The number of clean memory scrub passes since this member started.
     package var soundPassesCount: UInt64 { consistencyCheck.passesCount }
 
     /// The comparison result shown by `GET /v1/status`.
-    var agreement: StatusView.Agreement {
+    @inline(__always) var agreement: StatusView.Agreement {
         if isStateDiverged { return .diverged }
         if consistencyCheck.isReadOnly { return .divided }
         if consistencyCheck.disagreement != nil { return .undecided }
@@ -106,11 +106,11 @@ extension Replica {
     }
 
     /// Whether the state is trusted enough to base snapshots and leader decisions on.
-    var mayShareState: Bool { !isStateDiverged && consistencyCheck.disagreement == nil }
+    @inline(__always) var mayShareState: Bool { !isStateDiverged && consistencyCheck.disagreement == nil }
 
     /// When `checkState` is next due.
-    var nextStateCheck: UInt64 {
-        guard raft != nil else { return .max }
+    @inline(__always) var nextStateCheck: UInt64 {
+        guard isFormed else { return .max }
         return min(consistencyCheck.reportDueAt, isStateDiverged ? .max : consistencyCheck.scrubDueAt)
     }
 
@@ -127,9 +127,10 @@ extension Replica {
     // MARK: Comparing
 
     /// Records the state hash if the entry just applied falls on the hash stride.
-    mutating func rememberHash() {
+    @inline(never) mutating func rememberHash() {
         guard StateHashHistory.remembers(appliedIndex) else { return }
-        consistencyCheck.hashHistory.applied(appliedIndex, hash: state.stateHash)
+        let hash = state.summarize().hash
+        consistencyCheck.hashHistory.applied(appliedIndex, hash: hash)
     }
 
     private mutating func reportState() {

@@ -38,6 +38,11 @@ extension StateMachine {
         return accessTable.denial(to: principal, clock: clock) { missing(toUse: lease, $0) }
     }
 
+    /// A quick test that spares most commands of a cluster without tokens the call of `accessRefusal`.
+    @inline(__always) func mayDeny(_ operation: Operation) -> Bool {
+        if case .access = operation { true } else { isAccessEnabled }
+    }
+
     /// Checks a command at its position in the log. The leader's own commands have no caller.
     func accessRefusal(of command: Command) -> RefusalError? {
         let principal = Principal(bytes: command.principal)

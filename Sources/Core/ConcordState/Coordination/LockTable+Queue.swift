@@ -82,7 +82,7 @@ extension LockTable {
     }
 
     /// The earliest wait deadline on the cluster clock; `nil` if there are no waiters.
-    var nextDeadline: UInt64? { deadlines.record(at: deadlines.start)?.clock }
+    var nextDeadline: UInt64? { deadlines.count == 0 ? nil : deadlines.record(at: deadlines.start)?.clock }
 
     mutating func update(_ location: OrderedIndex<LockRecord>.Location, _ change: (inout LockRecord) -> Void) {
         changedLocks.append(Key(locks[location].key))

@@ -32,7 +32,7 @@ extension Operation {
     func forEachTarget(_ visit: (OperationTarget) -> Void) {
         switch self {
         case .put(let put):
-            visit(.node(put.key, valueBytes: put.value?.count ?? 0))
+            visit(.node(put.key, valueBytes: put.valueCount))
             if put.createsParents { visit(.ancestors(put.key)) }
             if case .lease(let lease) = put.owner { visit(.lease(lease)) }
         case .createSequential(let create):

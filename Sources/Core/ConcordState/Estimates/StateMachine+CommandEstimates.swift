@@ -14,10 +14,24 @@ extension StateMachine {
         return exact.changes + evictedEvents(exact)
     }
 
-    private func estimate(_ commands: [Command], limit: Int, bodyBytes: Int?) -> EntryEstimate {
-        var estimate = EntryEstimate(
+    /// Returns the estimate for commands that each write one node, or `nil` if it needs a look at them.
+    /// - Parameter bytes: the size of their keys and values.
+    package mutating func estimatedWork(ofWrites count: Int, bytes: Int, limit: Int) -> Int? {
+        guard count <= limit, tree.deadlines.next != 0 else { return nil }
+        guard tree.history.events.count > limit - count else { return count }
+        var bound = emptyEstimate(limit: limit, bodyBytes: nil)
+        bound.addEvents(count, bytes: bytes + count * tree.bodyBytesMax)
+        return evictionsSurelyFit(bound) ? count : nil
+    }
+
+    private func emptyEstimate(limit: Int, bodyBytes: Int?) -> EntryEstimate {
+        EntryEstimate(
             limit: limit, bodyBytes: bodyBytes, historyBytesMax: settings[.historyBytesMax],
             historyRevisionsMax: settings[.historyRevisionsMax])
+    }
+
+    private func estimate(_ commands: [Command], limit: Int, bodyBytes: Int?) -> EntryEstimate {
+        var estimate = emptyEstimate(limit: limit, bodyBytes: bodyBytes)
         // Any command removes the containers that an earlier one had to leave.
         if tree.deadlines.next == 0 { add(.dueNodes, to: &estimate) }
         var targets: [OperationTarget] = []
@@ -35,12 +49,12 @@ extension StateMachine {
     private func add(_ target: OperationTarget, to estimate: inout EntryEstimate) {
         switch target {
         case .node(let key, let valueBytes):
-            let bodyBytes = estimate.bodyBytes ?? tree.nodes.record(key.bytes)?.body.bytes.count ?? 0
+            let bodyBytes = estimate.bodyBytes ?? tree.nodes.record(key.storage, key.count)?.body.bytes.count ?? 0
             // The new value counts too, because a later command of the entry may replace it.
-            estimate.addEvents(1, bytes: valueBytes + Swift.max(bodyBytes, key.bytes.count))
+            estimate.addEvents(1, bytes: valueBytes + Swift.max(bodyBytes, key.count))
         case .sequentialNode(let valueBytes): estimate.addEvents(1, bytes: valueBytes)
         case .ancestors(let key):
-            guard let count = Tree.parentCount(of: key.bytes, key.bytes.count), !tree.exists(key.bytes, count) else {
+            guard let count = Tree.parentCount(of: key.storage, key.count), !tree.exists(key.storage, count) else {
                 return
             }
             let levels = key.bytes.count { $0 == Key.separator }

@@ -61,15 +61,16 @@ extension IdempotencyTables {
     }
 
     mutating func forget(_ client: ClientRecord) {
-        let forgotten = forget(KeyPrefix.client, client.key, through: UInt64.max)
+        let forgotten = forgetOutcomes(of: client.key, through: UInt64.max)
         bytes -= (forgotten + 1) * StateLimits.idempotencyRecordBytes
         digest &-= client.digest
         clientExpiries.remove(IdempotencyTables.expiryKey(client.queuedAt, client.key))
         clients.remove(client.key)
     }
 
-    /// Removes an origin's or client's outcomes up to sequence `through` and returns how many were removed.
-    mutating func forget(_ kind: UInt8, _ id: [UInt8], through: UInt64) -> UInt64 {
+    /// Removes a client's outcomes up to sequence `through` and returns how many were removed.
+    mutating func forgetOutcomes(of id: [UInt8], through: UInt64) -> UInt64 {
+        let kind = KeyPrefix.client
         var (forgotten, digests, resultBytes): (UInt64, UInt128, UInt64) = (0, 0, 0)
         outcomes.remove(from: IdempotencyTables.name(kind, id, 0), through: IdempotencyTables.name(kind, id, through)) {
             forgotten += 1
@@ -77,24 +78,15 @@ extension IdempotencyTables {
             resultBytes += $0.outcome.stepResultsBytes
         }
         digest &-= digests
-        if kind != KeyPrefix.origin { bytes -= resultBytes }
+        bytes -= resultBytes
         return forgotten
-    }
-
-    /// Removes all origins and their outcomes. A restored cluster never reuses the old member ids.
-    mutating func forgetOrigins() {
-        while origins.count > 0, let origin = origins.record(at: origins.start) {
-            _ = forget(KeyPrefix.origin, origin.key, through: UInt64.max)
-            digest &-= origin.digest
-            origins.remove(origin.key)
-        }
     }
 
     mutating func insert(_ name: [UInt8], _ outcome: StoredOutcome, hash: UInt128, clock: UInt64) {
         var record = OutcomeRecord(key: name, outcome: outcome, operationHash: hash, storedAt: clock)
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
-        if name.first != KeyPrefix.origin { bytes += outcome.stepResultsBytes }
+        bytes += outcome.stepResultsBytes
         outcomes.insert(record)
     }
 
@@ -103,7 +95,7 @@ extension IdempotencyTables {
             preconditionFailure("removed an outcome that was not stored")
         }
         digest &-= record.digest
-        if name.first != KeyPrefix.origin { bytes -= record.outcome.stepResultsBytes }
+        bytes -= record.outcome.stepResultsBytes
     }
 }
 

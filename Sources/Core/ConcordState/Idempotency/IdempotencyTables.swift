@@ -30,17 +30,6 @@ struct ClientRecord: IndexedRecord {
     var keyCount: Int { key.count }
 }
 
-struct OriginRecord: IndexedRecord {
-    let key: [UInt8]
-    var boot: UInt64
-    var done: UInt64
-    var openCount: UInt64
-    var digest: UInt128 = 0
-
-    var keyBytes: [UInt8] { key }
-    var keyCount: Int { key.count }
-}
-
 /// An entry in an expiry queue, ordered by cluster clock and then by name.
 struct ExpiryRecord: IndexedRecord {
     let key: [UInt8]
@@ -63,81 +52,18 @@ struct IdempotencyTables: Sendable {
         case refused(RefusalError)
     }
 
+    var origins = OriginTable()
+    /// The outcomes of clients and idempotency keys.
     var outcomes = OrderedIndex<OutcomeRecord>()
-    var origins = OrderedIndex<OriginRecord>()
     var clients = OrderedIndex<ClientRecord>()
     var clientExpiries = OrderedIndex<ExpiryRecord>()
     var keyExpiries = OrderedIndex<ExpiryRecord>()
     /// The bytes counted towards `idempotencyBytesMax`: clients, their outcomes, and idempotency keys.
     var bytes: UInt64 = 0
+    /// The sum of all digests outside `origins`.
     var digest: UInt128 = 0
-    /// The key of the last origin. Most commands in a row have the same one.
-    private var lastMember = (id: UInt128(0), key: IdempotencyTables.bytes(0))
 
     var keysCount: UInt64 { keyExpiries.count }
-
-    // MARK: Origins
-
-    /// Where the outcome of a new command will be stored. Valid until the next lookup of an origin.
-    struct OriginSlot {
-        let location: OrderedIndex<OriginRecord>.Location
-        let name: [UInt8]
-    }
-
-    enum OriginLookupResult {
-        case fresh(OriginSlot)
-        case known(StoredOutcome)
-        case refused(RefusalError)
-    }
-
-    /// Looks up a command by its origin. Unless the command is superseded, this also updates the member's record and
-    /// discards its outcomes up to `origin.done`.
-    mutating func lookUp(_ origin: Origin) -> OriginLookupResult {
-        if lastMember.id != origin.member { lastMember = (origin.member, IdempotencyTables.bytes(origin.member)) }
-        let member = lastMember.key
-        var location = origins.find(member)
-        let known = location.map { origins[$0] }
-        if let known, origin.boot < known.boot { return .refused(RefusalError(.superseded)) }
-        let isSameBoot = known?.boot == origin.boot
-        let done = Swift.max(origin.done, isSameBoot ? known?.done ?? 0 : 0)
-        if origin.sequence <= done { return .refused(RefusalError(.superseded)) }
-
-        var new = OriginRecord(key: member, boot: origin.boot, done: done, openCount: known?.openCount ?? 0)
-        if !isSameBoot || done != known?.done {
-            if new.openCount > 0 {
-                new.openCount -= forget(KeyPrefix.origin, member, through: isSameBoot ? done : UInt64.max)
-            }
-            new.digest = StateHash.digest(of: new)
-            digest = digest &- (known?.digest ?? 0) &+ new.digest
-            if let location { origins.update(location) { $0 = new } } else { origins.insert(new) }
-            location = location ?? origins.find(member)
-        }
-        let name = IdempotencyTables.name(KeyPrefix.origin, member, origin.sequence)
-        if let record = outcomes.record(name) { return .known(record.outcome) }
-        // A correct member never gets this far. Further commands are dropped, because their outcomes cannot be stored.
-        guard new.openCount < StateLimits.originOpenMax, let location else {
-            return .refused(RefusalError(.superseded, number: StateLimits.originOpenMax))
-        }
-        return .fresh(OriginSlot(location: location, name: name))
-    }
-
-    /// Returns the outcome stored for this origin without modifying the tables.
-    func stored(for origin: Origin) -> StoredOutcome? {
-        let member = IdempotencyTables.bytes(origin.member)
-        guard origins.record(member)?.boot == origin.boot else { return nil }
-        return outcomes.record(IdempotencyTables.name(KeyPrefix.origin, member, origin.sequence))?.outcome
-    }
-
-    mutating func store(_ outcome: StoredOutcome, in slot: OriginSlot, clock: UInt64) {
-        insert(slot.name, outcome, hash: 0, clock: clock)
-        let (old, new) = origins.update(slot.location) { record in
-            let old = record.digest
-            record.openCount += 1
-            record.digest = StateHash.digest(of: record)
-            return (old, record.digest)
-        }
-        digest = digest &- old &+ new
-    }
 
     // MARK: Clients
 
@@ -159,7 +85,7 @@ struct IdempotencyTables: Sendable {
         let done = Swift.max(client.done, call.done)
         if call.sequence <= done { return .refused(RefusalError(.conflict, number: done)) }
 
-        let forgotten = done > client.done ? forget(KeyPrefix.client, id, through: done) : 0
+        let forgotten = done > client.done ? forgetOutcomes(of: id, through: done) : 0
         client.openCount -= forgotten
         bytes -= forgotten * StateLimits.idempotencyRecordBytes
         client.done = done

@@ -5,13 +5,6 @@ import ConcordModel
 extension IdempotencyTables {
     static let idBytes = 16
 
-    mutating func restore(_ origin: OriginRecord) {
-        var origin = origin
-        origin.digest = StateHash.digest(of: origin)
-        digest &+= origin.digest
-        origins.insert(origin)
-    }
-
     mutating func restore(_ client: ClientRecord, clock: UInt64) throws(StateImageError) {
         guard client.queuedAt <= client.lastSeen, client.lastSeen <= clock else {
             throw .inconsistent("a client with a future timestamp")
@@ -30,7 +23,7 @@ extension IdempotencyTables {
         let isOfSequence = name.count == 1 + IdempotencyTables.idBytes + 8
         let id = Array(name.dropFirst().prefix(IdempotencyTables.idBytes))
         switch name.first {
-        case KeyPrefix.origin where isOfSequence && origins.find(id) != nil: break
+        case KeyPrefix.origin where origins.restore(outcome): return
         case KeyPrefix.client where isOfSequence && clients.find(id) != nil: bytes += StateLimits.idempotencyRecordBytes
         case KeyPrefix.key where name.count > 1:
             bytes += StateLimits.idempotencyRecordBytes + UInt64(name.count - 1)
@@ -43,12 +36,12 @@ extension IdempotencyTables {
 
     /// Checks that each origin's and client's `openCount` matches its stored outcomes.
     func checkRestored() throws(StateImageError) {
-        var origin = origins.start
-        while let record = origins.record(at: origin) {
-            guard record.openCount == count(KeyPrefix.origin, record.key) else {
+        var origin = origins.records.start
+        while let record = origins.records.record(at: origin) {
+            guard record.openCount == record.outcomes.count else {
                 throw .inconsistent("an origin with a wrong outcome count")
             }
-            origins.advance(&origin)
+            origins.records.advance(&origin)
         }
         var client = clients.start
         while let record = clients.record(at: client) {

@@ -47,7 +47,7 @@ package struct StateImageReader: Sendable {
             case .origin(let origin):
                 try enter(.origin)
                 try checkAscending(to: origin.key)
-                state.idempotency.restore(origin)
+                state.idempotency.origins.restore(origin)
             case .client(let client):
                 try enter(.client)
                 try checkAscending(to: client.key)

@@ -32,7 +32,8 @@ extension StateMachine {
         let version = StateImage.version(at: featureLevel)
         let counts = [
             tree.nodes.count - 1, tree.directories.count - tree.orphanedDirectories, tree.history.events.count,
-            idempotency.origins.count, idempotency.clients.count, idempotency.outcomes.count,
+            idempotency.origins.records.count, idempotency.clients.count,
+            idempotency.outcomes.count + idempotency.origins.outcomesCount,
             tree.leases.records.count, locks.locks.count, locks.waiters.count, guards.records.count,
         ]
         return StateImageRecord.Globals(

@@ -20,9 +20,10 @@ struct StateRecordCursor: Sendable {
             IndexWalk(state.tree.nodes),
             IndexWalk(state.tree.directories),
             HistoryWalk(events: state.tree.history.events),
-            IndexWalk(state.idempotency.origins),
+            IndexWalk(state.idempotency.origins.records),
             IndexWalk(state.idempotency.clients),
             IndexWalk(state.idempotency.outcomes),
+            OriginOutcomeWalk(state.idempotency.origins),
             IndexWalk(state.tree.leases.records),
             IndexWalk(state.locks.locks),
             IndexWalk(state.locks.waiters),
@@ -132,6 +133,42 @@ private struct HistoryWalk: TableWalk {
             guard !events.isEmpty else { return true }
             step.visit(events[events.first])
             events.skipFirst()
+        }
+        return false
+    }
+}
+
+/// The keys of these outcomes sort after those of clients and idempotency keys.
+private struct OriginOutcomeWalk: TableWalk {
+    let count: UInt64
+    private let records: OrderedIndex<OriginRecord>
+    private var cursor: OrderedIndex<OriginRecord>.Cursor
+    private var place = (block: 0, outcome: 0)
+    /// This bound ends the walk even if corrupt branches lead in a circle.
+    private var recordsLeft: UInt64
+
+    init(_ table: OriginTable) {
+        count = table.outcomesCount
+        records = table.records
+        cursor = records.start
+        recordsLeft = records.count
+    }
+
+    mutating func advance(_ step: inout StateRecordCursor.Step) -> Bool {
+        while step.hasRoom {
+            guard recordsLeft > 0, let origin = records.record(at: cursor) else { return true }
+            if place.block == origin.outcomes.blocks.count {
+                records.advance(&cursor)
+                recordsLeft -= 1
+                place = (0, 0)
+            } else if let stored = origin.outcomes.blocks[place.block].outcomes.dropFirst(place.outcome).first {
+                let key = IdempotencyTables.name(IdempotencyTables.KeyPrefix.origin, origin.key, stored.sequence)
+                step.visit(
+                    OutcomeRecord(key: key, outcome: stored.outcome, operationHash: 0, storedAt: stored.storedAt))
+                place.outcome += 1
+            } else {
+                place = (place.block + 1, 0)
+            }
         }
         return false
     }

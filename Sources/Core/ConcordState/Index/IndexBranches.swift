@@ -27,7 +27,7 @@ struct IndexBranches: Sendable {
 
     // MARK: Lookup
 
-    @inline(never)
+    @inline(never) @_effects(releasenone)
     borrowing func leaf(of bytes: [UInt8], _ count: Int) -> UInt32 {
         var slot = root
         for _ in 0..<height {

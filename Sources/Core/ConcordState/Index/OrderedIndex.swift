@@ -6,13 +6,13 @@ import ConcordBytes
 /// Splits and merges are local, so insertion and removal take O(log n) time in the worst case.
 package struct OrderedIndex<Record: IndexedRecord>: Sendable {
     /// The location of a record, valid until the next insertion or removal.
-    package struct Location: Hashable {
+    package struct Location: Hashable, Sendable {
         var leaf: UInt32
         var position: Int
     }
 
     /// An iteration position, valid until the next insertion or removal.
-    package struct Cursor {
+    package struct Cursor: Sendable {
         var leaf: UInt32
         var position: Int
         /// The lower bound of the next leaf; `nil` in the last leaf.
@@ -34,7 +34,7 @@ package struct OrderedIndex<Record: IndexedRecord>: Sendable {
 // MARK: - Lookup
 
 extension OrderedIndex {
-    package borrowing func find(_ bytes: [UInt8], _ count: Int) -> Location? {
+    @_effects(releasenone) package borrowing func find(_ bytes: [UInt8], _ count: Int) -> Location? {
         let leaf = branches.leaf(of: bytes, count)
         let (position, found) = leaves.read(leaf) { $0.search(bytes, count) }
         return found ? Location(leaf: leaf, position: position) : nil
@@ -44,6 +44,12 @@ extension OrderedIndex {
 
     package subscript(location: Location) -> Record {
         leaves.read(location.leaf) { $0[location.position] }
+    }
+
+    /// Reads a part of a record without copying the whole.
+    @inline(__always)
+    package borrowing func read<Result>(_ location: Location, _ body: (borrowing Record) -> Result) -> Result {
+        leaves.read(location.leaf) { body($0.records[location.position]) }
     }
 
     package borrowing func record(_ bytes: [UInt8], _ count: Int) -> Record? {

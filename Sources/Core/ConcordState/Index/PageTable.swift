@@ -26,16 +26,19 @@ package struct PageTable<Element: Sendable>: Sendable {
     }
 
     /// Fills `slot`, which must be the next free slot in its page.
-    package mutating func append(_ element: Element, at slot: UInt32) {
+    @inline(__always) package mutating func append(_ element: consuming Element, at slot: UInt32) {
+        if slot & 63 == 0 { addPage(at: slot) }
+        let count = root[Int(slot >> 22)][Int(slot >> 14 & 255)][Int(slot >> 6 & 255)].appendCounting(element)
+        precondition(count == Int(slot & 63), "a page must be filled in slot order")
+    }
+
+    @inline(never) private mutating func addPage(at slot: UInt32) {
         precondition(slot < Self.capacity, "page table overflow: the caller did not enforce its limit")
         let (first, second, third) = (Int(slot >> 22), Int(slot >> 14 & 255), Int(slot >> 6 & 255))
         if first == root.count { root.append([]) }
         if second == root[first].count { root[first].append([]) }
         if third == root[first][second].count { root[first][second].append([]) }
-        precondition(
-            root[first][second][third].count == Int(slot & 63), "a page must be filled in slot order")
-        if slot & 63 == 0 { root[first][second][third].reserveCapacity(64) }
-        root[first][second][third].append(element)
+        root[first][second][third].reserveCapacity(64)
     }
 
     /// Frees the page that ends at `slot`, along with any parent tables that end there too.
@@ -47,6 +50,14 @@ package struct PageTable<Element: Sendable>: Sendable {
         root[first][second] = []
         guard second == 255 else { return }
         root[first] = []
+    }
+}
+
+extension Array {
+    /// - Returns: the position of the element.
+    @inline(__always) fileprivate mutating func appendCounting(_ element: consuming Element) -> Int {
+        append(element)
+        return count - 1
     }
 }
 
@@ -162,7 +173,7 @@ package struct PagedQueue<Element: Blankable>: Sendable {
         return table.update(PagedQueue.slot(number), body)
     }
 
-    package mutating func append(_ element: Element) {
+    @inline(__always) package mutating func append(_ element: consuming Element) {
         precondition(count < PagedQueue.countMax, "queue overflow: the caller did not enforce its limit")
         table.append(element, at: PagedQueue.slot(next))
         next += 1

@@ -42,14 +42,16 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
         let hint = ByteOrder.word(bytes, from: prefix.count, count: count)
         var (low, high) = (0, hints.count)
         while low < high {
-            let middle = (low + high) / 2
+            let middle = Int(UInt(bitPattern: low &+ high) / 2)
             let other = hints[middle]
             if other == hint {
+                // Short keys of one length are equal if their hints are.
+                if count &- prefix.count <= 8, records[middle].keyCount == count { return (middle, true) }
                 let order = ByteOrder.compare(records[middle].keyBytes, records[middle].keyCount, bytes, count)
                 if order == 0 { return (middle, true) }
-                if order < 0 { low = middle + 1 } else { high = middle }
+                if order < 0 { low = middle &+ 1 } else { high = middle }
             } else if other < hint {
-                low = middle + 1
+                low = middle &+ 1
             } else {
                 high = middle
             }

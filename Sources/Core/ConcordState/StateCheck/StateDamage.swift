@@ -35,16 +35,7 @@ extension StateMachine {
         return true
     }
 
-    /// Flips a bit in the operation hash of the first outcome stored for an origin. Origins do not use that field, so
-    /// deduplication is unaffected.
+    /// Flips a bit in the first outcome stored for an origin, without an effect on deduplication.
     /// - Returns: false if there is no such outcome.
-    package mutating func damageFirstOutcome() -> Bool {
-        let cursor = idempotency.outcomes.seek([IdempotencyTables.KeyPrefix.origin])
-        guard let record = idempotency.outcomes.record(at: cursor),
-            record.key.first == IdempotencyTables.KeyPrefix.origin,
-            let location = idempotency.outcomes.find(record.key)
-        else { return false }
-        idempotency.outcomes.update(location) { $0.operationHash ^= 1 << 77 }
-        return true
-    }
+    package mutating func damageFirstOutcome() -> Bool { idempotency.origins.damageFirstOutcome() }
 }

@@ -32,7 +32,7 @@ enum StateHash {
             modifyRevision: node.modifyRevision, version: node.version)
     }
 
-    private static func digest(
+    @_effects(releasenone) static func digest(
         of body: Body, isCounted: Bool, createRevision: UInt64, modifyRevision: UInt64, version: UInt64
     ) -> UInt128 {
         var stream = SipHashStream()
@@ -64,7 +64,7 @@ enum StateHash {
 
     /// - Parameter after: the digest of the node version the event wrote; 0 for a deletion.
     /// - Parameter before: the digest of the node version it replaced; 0 for a creation.
-    static func digest(of event: HistoryEvent, after: UInt128, before: UInt128) -> UInt128 {
+    @_effects(releasenone) static func digest(of event: HistoryEvent, after: UInt128, before: UInt128) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.event | UInt64(event.cause.rawValue) << 8 | (event.isCounted ? 1 << 16 : 0))
         stream.add(event.revision)
@@ -98,17 +98,40 @@ enum StateHash {
     }
 
     static func digest(of record: OutcomeRecord) -> UInt128 {
+        digest(of: record.outcome, operationHash: record.operationHash, storedAt: record.storedAt) {
+            $0.add(record.key, from: 0, count: record.key.count)
+        }
+    }
+
+    /// Returns the digest of the `OutcomeRecord` for an origin, without building its key.
+    @_effects(releasenone) static func digest(
+        of outcome: StoredOutcome, member: UInt128, sequence: UInt64, storedAt: UInt64
+    ) -> UInt128 {
+        digest(of: outcome, operationHash: 0, storedAt: storedAt) { stream in
+            stream.add(UInt64(1 + IdempotencyTables.idBytes + 8))
+            // After the prefix, each big-endian number straddles two words.
+            let high = UInt64(truncatingIfNeeded: member >> 64).byteSwapped
+            let low = UInt64(truncatingIfNeeded: member).byteSwapped
+            stream.add(UInt64(IdempotencyTables.KeyPrefix.origin) | high << 8)
+            stream.add(high >> 56 | low << 8)
+            stream.add(low >> 56 | sequence.byteSwapped << 8)
+            stream.add(sequence.byteSwapped >> 56)
+        }
+    }
+
+    @inline(__always) private static func digest(
+        of outcome: StoredOutcome, operationHash: UInt128, storedAt: UInt64, addKey: (inout SipHashStream) -> Void
+    ) -> UInt128 {
         var stream = SipHashStream()
-        let outcome = record.outcome
         stream.add(
             Tag.outcome | UInt64(outcome.verdict.byte) << 8 | (outcome.number == nil ? 0 : 1 << 16)
                 | (outcome.wasReplay ? 1 << 17 : 0)
                 | UInt64(outcome.setting?.rawValue ?? 0) << 32)
         stream.add(outcome.revision)
         stream.add(outcome.number ?? 0)
-        stream.add(record.operationHash)
-        stream.add(record.storedAt)
-        stream.add(record.key, from: 0, count: record.key.count)
+        stream.add(operationHash)
+        stream.add(storedAt)
+        addKey(&stream)
         for result in outcome.stepResults {
             let hasNumber: UInt64 = result.number == nil ? 0 : 1 << 24
             stream.add(UInt64(result.step) | UInt64(result.status.rawValue) << 16 | hasNumber)
@@ -214,7 +237,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    private static func add(_ counters: ChildCounters, to stream: inout SipHashStream) {
+    @inline(__always) private static func add(_ counters: ChildCounters, to stream: inout SipHashStream) {
         stream.add(counters.childRevision)
         stream.add(counters.childVersion)
         stream.add(counters.childrenCount)
@@ -223,10 +246,22 @@ enum StateHash {
 
 extension StateMachine {
     /// The sum of the digests of all replicated records, maintained incrementally by `apply`.
-    package var stateHash: UInt128 {
-        tree.digest &+ tree.history.digest &+ idempotency.digest &+ membership.digest &+ globalsDigest
+    package var stateHash: UInt128 { summary.hash }
+
+    package var summary: StateSummary { computedSummary }
+
+    /// The same as `summary`, but reads the state in place, like `eventCounts`.
+    package mutating func summarize() -> StateSummary { computedSummary }
+
+    @inline(__always) private var computedSummary: StateSummary {
+        let tables =
+            tree.digest &+ tree.history.digest &+ idempotency.digest &+ idempotency.origins.digest &+ membership.digest
             &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessTable.digest
             &+ tree.deadlines.digest
+        return StateSummary(
+            revision: revision, epoch: epoch, featureLevel: featureLevel, nodesCount: nodesCount, bytes: stateBytes,
+            checksCount: checksCount, nextDeadline: nextDeadline,
+            clock: clock, floor: tree.history.floor, settings: settings, tablesDigest: tables)
     }
 
     /// Recomputes the state hash from every record. A result that differs from `stateHash` indicates memory corruption.
@@ -239,21 +274,5 @@ extension StateMachine {
     }
 
     /// The recomputed digest of the state outside the tables: the globals and the membership.
-    var recomputedRemainder: UInt128 { globalsDigest &+ membership.recomputedDigest }
-
-    /// The digest of the scalar fields and settings, computed on demand.
-    private var globalsDigest: UInt128 {
-        var stream = SipHashStream()
-        stream.add(StateHash.globalsTag)
-        stream.add(revision.rawValue)
-        stream.add(epoch.rawValue)
-        stream.add(clock)
-        stream.add(tree.history.floor)
-        stream.add(UInt64(featureLevel))
-        for setting in ReplicatedSettings.sorted where settings.isStored(setting, at: featureLevel) {
-            stream.add(UInt64(setting.rawValue))
-            stream.add(settings[setting])
-        }
-        return stream.finish()
-    }
+    var recomputedRemainder: UInt128 { summary.globalsDigest &+ membership.recomputedDigest }
 }

@@ -28,7 +28,7 @@ extension StateMachine {
     package var topicsCount: UInt64 { topics.topicsCount }
 
     /// When the next message expires, on the cluster clock; `nil` if none will.
-    package var nextMessageDeadline: UInt64? { topics.nextDeadline }
+    package var nextMessageDeadline: UInt64? { topics.byDeadline.count == 0 ? nil : topics.nextDeadline }
 
     /// Returns the topics that gained a message or were deleted since the last call.
     package mutating func takeChangedTopics() -> Set<Key> {

@@ -10,7 +10,7 @@ struct TopicTable: Sendable {
     private(set) var messages = OrderedIndex<MessageRecord>()
     /// The non-empty topics, largest first.
     private var bySize = OrderedIndex<TopicRank>()
-    private var byDeadline = OrderedIndex<TopicRank>()
+    private(set) var byDeadline = OrderedIndex<TopicRank>()
     private(set) var topicsCount: UInt64 = 0
     private(set) var digest: UInt128 = 0
     private var recordBytes: UInt64 = 0

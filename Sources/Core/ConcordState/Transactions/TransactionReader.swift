@@ -61,7 +61,7 @@ struct TransactionReader {
 
     private mutating func count(_ node: Node) {
         nodesCount += 1
-        bytes += node.key.bytes.count + (node.value?.count ?? 0)
+        bytes += node.key.count + node.valueCount
     }
 }
 

@@ -27,21 +27,8 @@ struct HistoryEvent: Blankable {
     var previousOfParent: UInt64
     /// If `changesChildren` is set, the parent's child counters before the event.
     let parentBefore: ChildCounters
-    private let ownChildRevision: UInt64
-    private let ownChildVersion: UInt64
-
-    init(
-        revision: UInt64, wallMilliseconds: UInt64, after: Body?, before: Body?, createRevision: UInt64,
-        version: UInt64, previousRevision: UInt64, cause: EventCause, isCounted: Bool, changesChildren: Bool,
-        previousOfKey: UInt64, previousOfParent: UInt64, parentBefore: ChildCounters, ownBefore: ChildCounters
-    ) {
-        precondition(ownBefore.childrenCount == 0, "a deleted node had children")
-        (self.revision, self.wallMilliseconds, self.after, self.before) = (revision, wallMilliseconds, after, before)
-        (self.createRevision, self.version, self.previousRevision) = (createRevision, version, previousRevision)
-        (self.cause, self.isCounted, self.changesChildren) = (cause, isCounted, changesChildren)
-        (self.previousOfKey, self.previousOfParent, self.parentBefore) = (previousOfKey, previousOfParent, parentBefore)
-        (ownChildRevision, ownChildVersion) = (ownBefore.childRevision, ownBefore.childVersion)
-    }
+    let ownChildRevision: UInt64
+    let ownChildVersion: UInt64
 
     /// For a deletion, the node's own final child counters.
     var ownBefore: ChildCounters {
@@ -53,7 +40,7 @@ struct HistoryEvent: Blankable {
     var body: Body { after ?? before ?? .empty }
 
     /// The bytes this event counts towards `historyBytesMax`.
-    var countedBytes: UInt64 {
+    @inline(__always) var countedBytes: UInt64 {
         guard let before else { return UInt64(body.keyCount) + StateLimits.eventBytes }
         let attributes = before.hasAttributes ? before.attributesRange.count : 0
         return UInt64(before.keyCount + before.valueCount + attributes) + StateLimits.eventBytes
@@ -63,6 +50,22 @@ struct HistoryEvent: Blankable {
         revision: 0, wallMilliseconds: 0, after: nil, before: nil, createRevision: 0, version: 0, previousRevision: 0,
         cause: .client, isCounted: false, changesChildren: false, previousOfKey: 0, previousOfParent: 0,
         parentBefore: .none, ownBefore: .none)
+}
+
+extension HistoryEvent {
+    @inline(__always) init(
+        revision: UInt64, wallMilliseconds: UInt64, after: Body?, before: Body?, createRevision: UInt64,
+        version: UInt64, previousRevision: UInt64, cause: EventCause, isCounted: Bool, changesChildren: Bool,
+        previousOfKey: UInt64, previousOfParent: UInt64, parentBefore: ChildCounters, ownBefore: ChildCounters
+    ) {
+        precondition(ownBefore.childrenCount == 0, "a deleted node had children")
+        self.init(
+            revision: revision, wallMilliseconds: wallMilliseconds, after: after, cause: cause, isCounted: isCounted,
+            changesChildren: changesChildren, before: before, createRevision: createRevision, version: version,
+            previousRevision: previousRevision, previousOfKey: previousOfKey, previousOfParent: previousOfParent,
+            parentBefore: parentBefore, ownChildRevision: ownBefore.childRevision,
+            ownChildVersion: ownBefore.childVersion)
+    }
 }
 
 /// The queue of events, oldest first.
@@ -78,9 +81,16 @@ struct History: Sendable {
     /// The number assigned to the next event.
     var next: UInt64 { events.next }
 
-    mutating func append(_ event: HistoryEvent) {
-        bytes += event.countedBytes
-        bytesSeen += event.countedBytes
+    /// Adds an event with the digests of the node versions that it wrote and replaced, which are 0 if there is none.
+    @inline(__always) mutating func append(_ event: consuming HistoryEvent, after: UInt128, before: UInt128) {
+        event.digest = StateHash.digest(of: event, after: after, before: before)
+        append(consume event)
+    }
+
+    @inline(__always) mutating func append(_ event: consuming HistoryEvent) {
+        let counted = event.countedBytes
+        bytes += counted
+        bytesSeen += counted
         digest &+= event.digest
         events.append(event)
     }
@@ -146,17 +156,19 @@ extension Tree {
         return currentVersion(record)
     }
 
-    func currentVersion(_ record: NodeRecord) -> NodeVersion {
+    @inline(__always) func currentVersion(_ record: NodeRecord) -> NodeVersion {
         NodeVersion(
             body: record.body, createRevision: record.createRevision, modifyRevision: record.modifyRevision,
             version: record.version, children: childCounters(of: record))
     }
 
-    func childCounters(of record: NodeRecord) -> ChildCounters {
-        guard record.hasDirectory, let directory = directories.record(record.keyBytes, record.keyCount) else {
-            return ChildCounters(childRevision: record.createRevision, childVersion: 0, childrenCount: 0)
-        }
-        return directory.counters
+    @inline(__always) func childCounters(of record: NodeRecord) -> ChildCounters {
+        (record.hasDirectory ? directoryCounters(of: record.body) : nil)
+            ?? ChildCounters(childRevision: record.createRevision, childVersion: 0, childrenCount: 0)
+    }
+
+    @inline(__always) private func directoryCounters(of body: Body) -> ChildCounters? {
+        directories.counters(of: body)
     }
 
     /// Returns a node as of `revision` by undoing its later events, newest first. All events after `revision` must
@@ -218,14 +230,13 @@ extension Tree {
     /// - Parameter revision: the current revision.
     /// - Parameter keptRevision: events after this revision are kept regardless of the limits.
     /// - Parameter added: the number of events the command appended.
-    mutating func trimHistory(
+    @inline(__always) mutating func trimHistory(
         to revision: Revision, keepingAfter keptRevision: Revision, bytesMax: UInt64, revisionsMax: UInt64,
         added: UInt64
     ) {
         var budget = StateLimits.eventsDroppedMax + added * StateLimits.eventsDroppedForEachAdded
         while !history.events.isEmpty, budget > 0,
-            history.bytes > bytesMax || history.events.count > StateLimits.eventsMax
-                || revision.rawValue + 1 - Swift.max(history.floor, 1) > revisionsMax
+            history.exceeds(bytes: bytesMax, revisions: revisionsMax, at: revision)
         {
             let oldest = history.events.read(history.events.first) { $0.revision }
             guard oldest <= keptRevision.rawValue else { return }
@@ -249,7 +260,7 @@ extension Tree {
         history.restore(floor: floor)
     }
 
-    private mutating func dropOldestEvent() {
+    @inline(never) private mutating func dropOldestEvent() {
         let number = history.events.first
         let event = history.events[number]
         let body = event.body
@@ -299,5 +310,20 @@ extension Tree {
             value: event.after?.value, version: event.version, createRevision: Revision(event.createRevision),
             previousRevision: event.isCreation ? nil : Revision(event.previousRevision), lease: event.body.lease,
             cause: event.cause, wallMilliseconds: event.wallMilliseconds)
+    }
+}
+
+extension OrderedIndex<DirectoryRecord> {
+    @inline(never) @_effects(releasenone) fileprivate func counters(of body: Body) -> ChildCounters? {
+        find(body.bytes, body.keyCount).map { read($0) { $0.counters } }
+    }
+}
+
+extension History {
+    @inline(__always) func exceeds(bytes bytesMax: UInt64, revisions revisionsMax: UInt64, at revision: Revision)
+        -> Bool
+    {
+        bytes > bytesMax || events.count > StateLimits.eventsMax
+            || revision.rawValue + 1 - Swift.max(floor, 1) > revisionsMax
     }
 }

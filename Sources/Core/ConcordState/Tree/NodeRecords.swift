@@ -21,12 +21,28 @@ struct Body: Sendable {
     }
 
     init(key: [UInt8], value: [UInt8]?, lease: LeaseID? = nil, attributes: NodeAttributes? = nil) {
-        precondition(key.count <= Int(UInt16.max), "the key length does not fit in 16 bits")
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(key.count + (value?.count ?? 0) + Body.size(lease: lease, attributes: attributes))
-        bytes.append(contentsOf: key)
-        if let value { bytes.append(contentsOf: value) }
-        self.init(bytes: consume bytes, keyCount16: UInt16(key.count), hasValue: value != nil, hasLease: lease != nil)
+        let bytes = [UInt8](atMost: key.count + (value?.count ?? 0) + Body.size(lease: lease, attributes: attributes)) {
+            $0.writeRaw(key)
+            if let value { $0.writeRaw(value) }
+        }
+        self.init(consume bytes, keyCount: key.count, hasValue: value != nil, lease: lease, attributes: attributes)
+    }
+
+    /// Takes over the buffer of a write, unless more must be stored in it.
+    @inline(__always) init(_ put: PutOperation, lease: LeaseID?, attributes: NodeAttributes?) {
+        var bytes = put.joined.storage
+        let extra = Body.size(lease: lease, attributes: attributes)
+        if extra > 0 { bytes.reserveCapacity(bytes.count + extra) }
+        self.init(
+            consume bytes, keyCount: put.joined.count, hasValue: put.hasValue, lease: lease, attributes: attributes)
+    }
+
+    /// - Parameter bytes: the key and the value.
+    @inline(__always) private init(
+        _ bytes: consuming [UInt8], keyCount: Int, hasValue: Bool, lease: LeaseID?, attributes: NodeAttributes?
+    ) {
+        precondition(keyCount <= Int(UInt16.max), "the key length does not fit in 16 bits")
+        self.init(bytes: bytes, keyCount16: UInt16(keyCount), hasValue: hasValue, hasLease: lease != nil)
         if let attributes { append(attributes) }
         if let lease { self.bytes.append(contentsOf: lease.recordKey) }
     }
@@ -37,14 +53,12 @@ struct Body: Sendable {
         let value = hasValue ? try reader.skipBytes(limit: ModelLimits.valueBytesMax) : 0..<0
         let lease = hasLease ? LeaseID(try reader.readNumber()) : nil
         let attributes = hasAttributes ? try NodeAttributes(decoding: &reader) : nil
-        guard let keyCount = UInt16(exactly: key.count) else { throw .tooLong }
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(key.count + value.count + Body.size(lease: lease, attributes: attributes))
-        bytes.append(contentsOf: reader.bytes[key])
-        bytes.append(contentsOf: reader.bytes[value])
-        self.init(bytes: consume bytes, keyCount16: keyCount, hasValue: hasValue, hasLease: hasLease)
-        if let attributes { append(attributes) }
-        if let lease { self.bytes.append(contentsOf: lease.recordKey) }
+        guard key.count <= Int(UInt16.max) else { throw .tooLong }
+        let bytes = [UInt8](atMost: key.count + value.count + Body.size(lease: lease, attributes: attributes)) {
+            $0.writeRaw(reader.bytes, in: key)
+            $0.writeRaw(reader.bytes, in: value)
+        }
+        self.init(consume bytes, keyCount: key.count, hasValue: hasValue, lease: lease, attributes: attributes)
     }
 
     private mutating func append(_ attributes: NodeAttributes) {
@@ -58,24 +72,25 @@ struct Body: Sendable {
 
     /// Writes the key for an image, followed by the value, lease and attributes of `contents`, if any.
     func encode(contents: Body?, into writer: inout ByteWriter) {
-        writer.writeBytes(slice: bytes[..<keyCount])
+        writer.writeBytes(bytes, in: 0..<keyCount)
         guard let contents else { return }
-        if let value = contents.valueSlice { writer.writeBytes(slice: value) }
+        if contents.hasValue { writer.writeBytes(contents.bytes, in: contents.valueRange) }
         if let lease = contents.lease { writer.write(lease.rawValue) }
         if contents.hasAttributes { writer.writeRaw(contents.bytes[contents.attributesRange]) }
     }
 
     /// Returns the size of the buffer that these parts would need.
     static func size(key: Key, value: [UInt8]?, lease: LeaseID?, attributes: NodeAttributes?) -> Int {
-        key.bytes.count + (value?.count ?? 0) + size(lease: lease, attributes: attributes)
+        key.count + (value?.count ?? 0) + size(lease: lease, attributes: attributes)
     }
 
-    @inline(__always) private static func size(lease: LeaseID?, attributes: NodeAttributes?) -> Int {
+    @inline(__always) static func size(lease: LeaseID?, attributes: NodeAttributes?) -> Int {
         (lease == nil ? 0 : leaseBytes) + (attributes.map { $0.encodedCount + 2 } ?? 0)
     }
 
     var keyCount: Int { Int(keyCount16) }
     var valueCount: Int { (hasAttributes ? attributesRange.lowerBound : leaseOffset) - keyCount }
+    var valueRange: Range<Int> { keyCount..<keyCount + valueCount }
     var key: Key { Key(Array(bytes[..<keyCount])) }
     var value: [UInt8]? { hasValue ? Array(bytes[keyCount..<keyCount + valueCount]) : nil }
     var valueSlice: ArraySlice<UInt8>? { hasValue ? bytes[keyCount..<keyCount + valueCount] : nil }
@@ -87,6 +102,11 @@ struct Body: Sendable {
         var reader = ByteReader(bytes, in: attributesRange)
         return try? NodeAttributes(decoding: &reader)
     }
+
+    var lifetime: NodeLifetime? { @inline(never) get { attributes?.lifetime } }
+
+    /// Whether a write of this node needs no look at leases, deadlines or services.
+    var isPlain: Bool { !hasLease && !hasAttributes && !mayBeInstance }
 
     /// Valid if `hasAttributes` is set. It stays within the buffer even if memory is corrupt, so that a scrub can report.
     var attributesRange: Range<Int> {
@@ -172,15 +192,14 @@ struct NodeVersion: Sendable {
     }
 
     /// Builds the `Node` with a key the caller already has, which avoids copying it.
-    func node(key: Key, withValue: Bool) -> Node {
-        var node = Node(
-            key: key, value: withValue ? body.value : nil, kind: body.hasLease ? .ephemeral : .persistent,
-            createRevision: Revision(createRevision), modifyRevision: Revision(modifyRevision), version: version,
-            lease: body.lease, childRevision: Revision(children.childRevision), childVersion: children.childVersion,
+    @inline(__always) func node(key: Key, withValue: Bool) -> Node {
+        let lifetime = body.hasAttributes ? body.lifetime : nil
+        return Node(
+            key, withValue && body.hasValue ? SharedBytes(body.bytes, in: body.valueRange) : nil,
+            kind: lifetime?.nodeKind ?? (body.hasLease ? .ephemeral : .persistent),
+            ttlMilliseconds: lifetime?.milliseconds ?? 0, createRevision: Revision(createRevision),
+            modifyRevision: Revision(modifyRevision), version: version, lease: body.lease,
+            childRevision: Revision(children.childRevision), childVersion: children.childVersion,
             childrenCount: children.childrenCount)
-        if body.hasAttributes, let lifetime = body.attributes?.lifetime {
-            (node.kind, node.ttlMilliseconds) = (lifetime.nodeKind, lifetime.milliseconds)
-        }
-        return node
     }
 }

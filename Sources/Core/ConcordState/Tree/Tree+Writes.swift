@@ -30,33 +30,45 @@ extension Tree {
     /// Creates a node or replaces an existing node's value.
     ///
     /// The checks run in this order: key and value limits, the condition, the parent, and capacity.
-    mutating func put(_ put: PutOperation, _ settings: ReplicatedSettings, _ change: ChangeContext) throws(RefusalError)
+    @inline(__always) mutating func put(_ put: PutOperation, _ settings: ReplicatedSettings, _ change: ChangeContext)
+        throws(RefusalError)
         -> NodeWriteResult
     {
-        try checkKeyAndValue(put.key, valueCount: put.value?.count ?? 0, settings)
-        let location = nodes.find(put.key.bytes)
+        let key = put.joined
+        try checkKeyAndValue(key, valueCount: key.storage.count - key.count, settings)
+        let location = nodes.find(key.storage, key.count)
         try checkCondition(put.condition, location)
-        if let location {
-            let old = nodes[location]
-            let lease = try newOwner(of: old, put, change)
-            let attributes = NodeAttributes.forReplacing(old, owner: put.owner, change)
-            try checkCapacity(
-                nodes: 0, bytesAdded: Body.size(key: put.key, value: put.value, lease: lease, attributes: attributes),
-                bytesRemoved: old.body.bytes.count, settings, change)
-            return NodeWriteResult(
-                status: .replaced,
-                node: replace(location, put.key, value: put.value, lease: lease, attributes: attributes, change))
-        }
-        let missing = put.needsParent ? try missingParents(of: put.key, create: put.createsParents) : []
+        guard let location else { return NodeWriteResult(status: .created, node: try create(put, settings, change)) }
+        guard case .unspecified = put.owner,
+            let oldCount = nodes.read(location, { $0.body.isPlain ? $0.body.bytes.count : nil })
+        else { return NodeWriteResult(status: .replaced, node: try replace(location, put, settings, change)) }
+        try checkCapacity(nodes: 0, bytesAdded: key.storage.count, bytesRemoved: oldCount, settings, change)
+        return NodeWriteResult(
+            status: .replaced, node: overwrite(location, with: Body(put, lease: nil, attributes: nil), change))
+    }
+
+    @inline(never) private mutating func replace(
+        _ location: OrderedIndex<NodeRecord>.Location, _ put: PutOperation, _ settings: ReplicatedSettings,
+        _ change: ChangeContext
+    ) throws(RefusalError) -> NodeVersion {
+        let old = nodes[location]
+        let lease = try newOwner(of: old, put, change)
+        let attributes = NodeAttributes.forReplacing(old, owner: put.owner, change)
+        let body = Body(put, lease: lease, attributes: attributes)
+        try checkCapacity(nodes: 0, bytesAdded: body.bytes.count, bytesRemoved: old.body.bytes.count, settings, change)
+        return replace(location, put.joined, with: body, attributes: attributes, change)
+    }
+
+    @inline(never) private mutating func create(
+        _ put: PutOperation, _ settings: ReplicatedSettings, _ change: ChangeContext
+    ) throws(RefusalError) -> NodeVersion {
+        let missing = put.needsParent ? try missingParents(of: put.joined, create: put.createsParents) : []
         let lease = try leases.owner(put.owner, change)
         let attributes = NodeAttributes.forCreating(owner: put.owner, change)
-        let size = Body.size(key: put.key, value: put.value, lease: lease, attributes: attributes)
-        try checkCapacity(creating: size, parents: missing, settings, change)
+        let body = Body(put, lease: lease, attributes: attributes)
+        try checkCapacity(creating: body.bytes.count, parents: missing, settings, change)
         for parent in missing { create(parent, value: nil, isCounted: true, change) }
-        return NodeWriteResult(
-            status: .created,
-            node: create(
-                put.key, value: put.value, lease: lease, attributes: attributes, isCounted: put.needsParent, change))
+        return create(put.joined, with: body, attributes: attributes, isCounted: put.needsParent, change)
     }
 
     /// Returns the lease that owns a node after an overwrite.
@@ -88,10 +100,10 @@ extension Tree {
 
     /// Returns the missing ancestors of a key, topmost first.
     private func missingParents(of key: Key, create: Bool) throws(RefusalError) -> [Key] {
-        guard let parentCount = Tree.parentCount(of: key.bytes, key.bytes.count) else {
+        guard let parentCount = Tree.parentCount(of: key.storage, key.count) else {
             throw RefusalError(.invalidRequest)
         }
-        if let parent = nodes.find(key.bytes, parentCount) {
+        if let parent = nodes.find(key.storage, parentCount) {
             try checkMayHaveChildren(parent)
             return []
         }
@@ -227,14 +239,15 @@ extension Tree {
 
 extension Tree {
     /// Checks the size and depth limits of a key and value, and refuses writes to the root.
+    @inline(__always)
     func checkKeyAndValue(_ key: Key, valueCount: Int, _ settings: ReplicatedSettings) throws(RefusalError) {
         if key.isRoot { throw RefusalError(.invalidRequest) }
         // The log format allows longer keys than `Body`, which stores the length in 16 bits.
-        if UInt64(key.bytes.count) > settings[.keyBytesMax] {
+        if UInt64(key.count) > settings[.keyBytesMax] {
             throw RefusalError(.tooLarge, number: settings[.keyBytesMax], setting: .keyBytesMax)
         }
-        let levels = key.bytes.reduce(into: UInt64(0)) { if $1 == Key.separator { $0 += 1 } }
-        if levels > settings[.keyLevelsMax] {
+        let levelsMax = settings[.keyLevelsMax]
+        if key.count > levelsMax, key.bytes.count(where: { $0 == Key.separator }) > levelsMax {
             throw RefusalError(.limitExceeded, number: settings[.keyLevelsMax], setting: .keyLevelsMax)
         }
         if UInt64(valueCount) > settings[.valueBytesMax] {
@@ -242,6 +255,7 @@ extension Tree {
         }
     }
 
+    @inline(__always)
     func checkCondition(_ condition: Condition, _ location: OrderedIndex<NodeRecord>.Location?) throws(RefusalError) {
         switch condition {
         case .none: return
@@ -266,7 +280,7 @@ extension Tree {
     }
 
     /// Refuses a change that would exceed the state's limits. A change that does not grow the state is always allowed.
-    func checkCapacity(
+    @inline(__always) func checkCapacity(
         nodes created: UInt64, bytesAdded: Int, bytesRemoved: Int, _ settings: ReplicatedSettings,
         _ change: ChangeContext
     ) throws(RefusalError) {

@@ -71,14 +71,20 @@ extension Tree {
         _ change: ChangeContext
     ) -> NodeVersion {
         let body = Body(key: key.bytes, value: value, lease: lease, attributes: attributes)
-        if let lease { leases.attach(.node, key, to: lease, revision: change.revision) }
+        return create(key, with: body, attributes: attributes, isCounted: isCounted, change)
+    }
+
+    mutating func create(
+        _ key: Key, with body: Body, attributes: NodeAttributes?, isCounted: Bool, _ change: ChangeContext
+    ) -> NodeVersion {
+        if let lease = body.lease { leases.attach(.node, key, to: lease, revision: change.revision) }
         let number = history.next
         var record = NodeRecord(
             body: body, isCounted: isCounted, createRevision: change.revision, modifyRevision: change.revision,
             version: 1, lastEvent: number)
-        record.hasDirectory = reviveDirectory(key.bytes, createRevision: change.revision)
+        record.hasDirectory = reviveDirectory(key, createRevision: change.revision)
         record.digest = StateHash.digest(of: record)
-        let previous = tombstones.count == 0 ? nil : tombstones.remove(key.bytes)
+        let previous = tombstones.count == 0 ? nil : tombstones.remove(key.storage, key.count)
         let membership = recordChildChange(
             body, by: 1, isCounted: isCounted, number: number, revision: change.revision)
         digest &+= record.digest
@@ -90,13 +96,12 @@ extension Tree {
         if attributes?.lifetime != nil { updateDeadline(of: key, change) }
         if isCounted, membership?.before.childrenCount == 0 { updateDeadline(ofParentOf: key, change) }
 
-        var event = HistoryEvent(
+        let event = HistoryEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: body, before: nil,
             createRevision: change.revision, version: 1, previousRevision: 0, cause: change.cause,
             isCounted: isCounted, changesChildren: membership != nil, previousOfKey: previous?.lastEvent ?? 0,
             previousOfParent: membership?.previous ?? 0, parentBefore: membership?.before ?? .none, ownBefore: .none)
-        event.digest = StateHash.digest(of: event, after: record.digest, before: 0)
-        history.append(event)
+        history.append(event, after: record.digest, before: 0)
         return NodeVersion(
             body: body, createRevision: change.revision, modifyRevision: change.revision, version: 1,
             children: ChildCounters(childRevision: change.revision, childVersion: 0, childrenCount: 0))
@@ -108,33 +113,54 @@ extension Tree {
         _ location: OrderedIndex<NodeRecord>.Location, _ key: Key, value: [UInt8]?, lease: LeaseID?,
         attributes: NodeAttributes?, _ change: ChangeContext
     ) -> NodeVersion {
+        let body = Body(key: key.bytes, value: value, lease: lease, attributes: attributes)
+        return replace(location, key, with: body, attributes: attributes, change)
+    }
+
+    mutating func replace(
+        _ location: OrderedIndex<NodeRecord>.Location, _ key: Key, with body: Body, attributes: NodeAttributes?,
+        _ change: ChangeContext
+    ) -> NodeVersion {
         let old = nodes[location]
-        let number = history.next
-        var new = old
-        new.body = Body(key: key.bytes, value: value, lease: lease, attributes: attributes)
-        if old.body.hasLease || lease != nil { leases.moveNode(old.body, to: lease, revision: change.revision) }
-        new.modifyRevision = change.revision
-        new.version = old.version + 1
-        new.lastEvent = number
-        new.digest = StateHash.digest(of: new)
-        digest = digest &- old.digest &+ new.digest
-        bytes = bytes - old.countedBytes + new.countedBytes
-        bodyBytesMax = max(bodyBytesMax, new.body.bytes.count)
-        nodes.update(location) { $0 = new }
-        if old.body.mayBeInstance { services.replace(old.body, with: new.body) }
+        if old.body.hasLease || body.hasLease { leases.moveNode(old.body, to: body.lease, revision: change.revision) }
+        let version = overwrite(location, with: body, change)
+        if old.body.mayBeInstance { services.replace(old.body, with: body) }
         if old.body.hasAttributes || attributes != nil, NodeAttributes(of: old).restartsCountdown(becoming: attributes)
         {
             updateDeadline(of: key, change)
         }
+        return version
+    }
 
-        var event = HistoryEvent(
-            revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: new.body, before: old.body,
-            createRevision: old.createRevision, version: new.version, previousRevision: old.modifyRevision,
-            cause: change.cause, isCounted: old.isCounted, changesChildren: false, previousOfKey: old.lastEvent,
-            previousOfParent: 0, parentBefore: .none, ownBefore: .none)
-        event.digest = StateHash.digest(of: event, after: new.digest, before: old.digest)
-        history.append(event)
-        return currentVersion(new)
+    /// Writes a node's next version and its event. That is all there is to do if both bodies are `isPlain`.
+    mutating func overwrite(
+        _ location: OrderedIndex<NodeRecord>.Location, with body: Body, _ change: ChangeContext
+    ) -> NodeVersion {
+        let number = history.next
+        let (old, written) = nodes.update(location) { node in
+            let written = StateHash.digest(
+                of: body, isCounted: node.isCounted, createRevision: node.createRevision,
+                modifyRevision: change.revision, version: node.version + 1)
+            let new = NodeRecord(
+                body: body, isCounted: node.isCounted, hasDirectory: node.hasDirectory,
+                createRevision: node.createRevision, modifyRevision: change.revision, version: node.version + 1,
+                lastEvent: number, digest: written)
+            return (exchange(&node, with: new), written)
+        }
+        digest = digest &- old.digest &+ written
+        bytes = bytes - UInt64(old.body.bytes.count) + UInt64(body.bytes.count)
+        bodyBytesMax = max(bodyBytesMax, body.bytes.count)
+        let version = NodeVersion(
+            body: body, createRevision: old.createRevision, modifyRevision: change.revision, version: old.version + 1,
+            children: childCounters(of: old))
+        history.append(
+            HistoryEvent(
+                revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: body, before: old.body,
+                createRevision: old.createRevision, version: old.version + 1, previousRevision: old.modifyRevision,
+                cause: change.cause, isCounted: old.isCounted, changesChildren: false, previousOfKey: old.lastEvent,
+                previousOfParent: 0, parentBefore: .none, ownBefore: .none),
+            after: written, before: old.digest)
+        return version
     }
 
     /// Removes a node, which must have no counted children, and returns its last version.
@@ -156,14 +182,13 @@ extension Tree {
         if old.body.mayBeInstance { services.replace(old.body, with: nil) }
         if old.isCounted, membership?.before.childrenCount == 1 { updateDeadline(ofParentOf: key, change) }
 
-        var event = HistoryEvent(
+        let event = HistoryEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: nil, before: old.body,
             createRevision: old.createRevision, version: old.version, previousRevision: old.modifyRevision,
             cause: change.cause, isCounted: old.isCounted, changesChildren: membership != nil,
             previousOfKey: old.lastEvent, previousOfParent: membership?.previous ?? 0,
             parentBefore: membership?.before ?? .none, ownBefore: version.children)
-        event.digest = StateHash.digest(of: event, after: 0, before: old.digest)
-        history.append(event)
+        history.append(event, after: 0, before: old.digest)
         return version
     }
 }
@@ -221,8 +246,8 @@ extension Tree {
 
     /// Attaches a new node to an orphaned directory record at its key, left by a deleted node or uncounted children.
     /// - Returns: whether there was such a record.
-    private mutating func reviveDirectory(_ key: [UInt8], createRevision: UInt64) -> Bool {
-        guard orphanedDirectories > 0, let location = directories.find(key) else { return false }
+    private mutating func reviveDirectory(_ key: Key, createRevision: UInt64) -> Bool {
+        guard orphanedDirectories > 0, let location = directories.find(key.storage, key.count) else { return false }
         orphanedDirectories -= 1
         let added = directories.update(location) { directory in
             directory.nodeExists = true

@@ -6,31 +6,40 @@ import FoundationEssentials
 
 extension ByteWriter {
     /// Writes `text` as a JSON string. Returns false and writes nothing if it is not UTF-8.
-    package mutating func writeJSONString(_ text: [UInt8]) -> Bool {
-        guard UTF8Text.isValid(text) else { return false }
-        writeValidJSONString(text)
+    package mutating func writeJSONString(_ text: [UInt8]) -> Bool { writeJSONString(text, in: 0..<text.count) }
+
+    private mutating func writeJSONString(_ text: [UInt8], in range: Range<Int>) -> Bool {
+        guard text.firstUnquotable(in: range) < range.upperBound else {
+            write(atMost: range.count + 2) {
+                $0.write(UInt8(ascii: "\""))
+                $0.writeRaw(text, in: range)
+                $0.write(UInt8(ascii: "\""))
+            }
+            return true
+        }
+        guard UTF8Text.isValid(text, in: range) else { return false }
+        writeValidJSONString(text, in: range)
         return true
     }
 
     /// Writes valid UTF-8 as a JSON string, escaping only quotation marks, backslashes and control characters (RFC 8259
     /// §7).
-    private mutating func writeValidJSONString(_ text: [UInt8]) {
+    private mutating func writeValidJSONString(_ text: [UInt8], in range: Range<Int>) {
         write(UInt8(ascii: "\""))
-        var runStart = 0
-        var index = 0
-        let end = text.count
-        while index < end {
-            let byte = text[index]
-            if byte >= 0x20 && byte != UInt8(ascii: "\"") && byte != UInt8(ascii: "\\") && byte != 0x7F {
+        var runStart = range.lowerBound
+        var index = text.firstUnquotable(in: range)
+        while index < range.upperBound {
+            if text[index] >= 0x80 {
+                index = text.skip(index..<range.upperBound) { $0 >= 0x80 }
+            } else {
+                writeRaw(text, in: runStart..<index)
+                writeEscape(text[index])
                 index += 1
-                continue
+                runStart = index
             }
-            if runStart < index { writeRaw(text[runStart..<index]) }
-            writeEscape(byte)
-            index += 1
-            runStart = index
+            index = text.firstUnquotable(in: index..<range.upperBound)
         }
-        if runStart < end { writeRaw(runStart == 0 ? text[...] : text[runStart..<end]) }
+        writeRaw(text, in: runStart..<range.upperBound)
         write(UInt8(ascii: "\""))
     }
 
@@ -50,51 +59,41 @@ extension ByteWriter {
     }
 
     /// Writes `text` as a JSON string, substituting replacement characters for invalid UTF-8.
-    package mutating func writeJSONStringLossy(_ text: [UInt8]) {
-        if !writeJSONString(text) {
-            writeValidJSONString([UInt8](String(decoding: text, as: UTF8.self).utf8))
-        }
+    package mutating func writeJSONStringLossy(_ text: [UInt8]) { writeJSONStringLossy(text, in: 0..<text.count) }
+
+    mutating func writeJSONStringLossy(_ text: [UInt8], in range: Range<Int>) {
+        guard !writeJSONString(text, in: range) else { return }
+        let repaired = [UInt8](String(decoding: text[range], as: UTF8.self).utf8)
+        writeValidJSONString(repaired, in: 0..<repaired.count)
     }
 
     /// Writes `"value":"…"`, `"value_base64":"…"` or `"value":null`.
     package mutating func writeJSONValueMember(_ value: [UInt8]?) {
-        guard let value else {
-            writeRaw("\"value\":null")
-            return
-        }
+        writeJSONValueMember(shared: value.map { SharedBytes($0) })
+    }
+
+    mutating func writeJSONValueMember(shared value: SharedBytes?) {
+        guard let value else { return writeRaw("\"value\":null") }
         let start = bytes.count
-        writeRaw("\"value\":")
-        if !writeJSONString(value) {
+        write(atMost: 8) { $0.writeRaw("\"value\":") }
+        if !writeJSONString(value.storage, in: value.range) {
             bytes.removeLast(bytes.count - start)
             writeRaw("\"value_base64\":\"")
-            writeRaw([UInt8](Data(value).base64EncodedData()))
+            writeRaw([UInt8](Data(value.storage[value.range]).base64EncodedData()))
             write(UInt8(ascii: "\""))
         }
     }
 
-    package mutating func writeJSONNumber(_ value: UInt64) {
-        if value < 10 {
-            write(UInt8(truncatingIfNeeded: value) + 0x30)
-            return
-        }
-        var divisor: UInt64 = 10
-        while value / divisor >= 10 { divisor *= 10 }
-        var rest = value
-        while divisor > 0 {
-            write(UInt8(truncatingIfNeeded: rest / divisor) + 0x30)
-            rest %= divisor
-            divisor /= 10
-        }
-    }
+    package mutating func writeJSONNumber(_ value: UInt64) { writeDecimal(value) }
 
     /// Writes two hexadecimal digits.
     package mutating func writeHexadecimal(_ byte: UInt8) {
-        writeHexadecimalDigit(byte >> 4)
-        writeHexadecimalDigit(byte & 15)
+        write(ByteWriter.hexadecimalDigit(byte >> 4))
+        write(ByteWriter.hexadecimalDigit(byte & 15))
     }
 
-    private mutating func writeHexadecimalDigit(_ digit: UInt8) {
-        write(digit < 10 ? digit + 0x30 : digit + (UInt8(ascii: "a") - 10))
+    static func hexadecimalDigit(_ digit: UInt8) -> UInt8 {
+        digit < 10 ? digit + 0x30 : digit + (UInt8(ascii: "a") - 10)
     }
 
     /// Writes 16 hexadecimal digits, the format of lease ids.

@@ -6,11 +6,29 @@ package import ConcordModel
 extension ByteWriter {
     /// - Parameter withValue: whether to include the value. A node without one is written with `"value":null`.
     package mutating func writeNodeDocument(_ node: Node, withValue: Bool) {
-        writeRaw("{\"path\":")
-        writePath(node.key)
+        let value = withValue ? node.sharedValue?.range ?? 0..<0 : 0..<0
+        let isPlain =
+            node.key.count > 0 && node.key.storage.firstUnquotable(in: 0..<node.key.count) == node.key.count
+            && (!withValue || node.sharedValue?.storage.firstUnquotable(in: value) == value.upperBound)
+        guard isPlain else { return writeEscapedDocument(node, withValue: withValue) }
+        write(atMost: 24 + node.key.count + value.count + ReservedBytes.nodeMembersBytesMax) {
+            $0.writeRaw("{\"path\":\"")
+            $0.writeRaw(node.key.storage, in: 0..<node.key.count)
+            if withValue, let storage = node.sharedValue?.storage {
+                $0.writeRaw("\",\"value\":\"")
+                $0.writeRaw(storage, in: value)
+            }
+            $0.write(UInt8(ascii: "\""))
+            $0.writeMembers(of: node)
+            $0.write(UInt8(ascii: "}"))
+        }
+    }
+
+    @inline(never) private mutating func writeEscapedDocument(_ node: Node, withValue: Bool) {
+        begin(node)
         if withValue {
             write(UInt8(ascii: ","))
-            writeJSONValueMember(node.value)
+            writeJSONValueMember(shared: node.sharedValue)
         }
         writeNodeMembers(node)
         write(UInt8(ascii: "}"))
@@ -18,8 +36,7 @@ extension ByteWriter {
 
     /// Writes the node as it was before its deletion, and the number of nodes deleted.
     package mutating func writeDeletionDocument(_ node: Node, deletedCount: UInt64) {
-        writeRaw("{\"path\":")
-        writePath(node.key)
+        begin(node)
         writeNodeMembers(node)
         writeRaw(",\"deleted_count\":")
         writeJSONNumber(deletedCount)
@@ -28,8 +45,7 @@ extension ByteWriter {
 
     /// Writes the node after an increment, with `number` as its value.
     package mutating func writeCounterDocument(_ node: Node, number: Int64) {
-        writeRaw("{\"path\":")
-        writePath(node.key)
+        begin(node)
         writeRaw(",\"value\":\"")
         writeRaw([UInt8](String(number).utf8))
         write(UInt8(ascii: "\""))
@@ -37,38 +53,49 @@ extension ByteWriter {
         write(UInt8(ascii: "}"))
     }
 
-    private mutating func writePath(_ key: Key) {
-        if key.isRoot {
+    private mutating func begin(_ node: Node) {
+        write(atMost: 8) { $0.writeRaw("{\"path\":") }
+        if node.key.isRoot {
             writeRaw("\"/\"")
         } else {
-            writeJSONStringLossy(key.bytes)
+            writeJSONStringLossy(node.key.storage, in: 0..<node.key.count)
         }
     }
 
     private mutating func writeNodeMembers(_ node: Node) {
+        write(atMost: ReservedBytes.nodeMembersBytesMax) { $0.writeMembers(of: node) }
+    }
+}
+
+extension ReservedBytes {
+    fileprivate static var nodeMembersBytesMax: Int { 160 + 6 * digitsMax }
+
+    @inline(__always) fileprivate mutating func writeMembers(of node: Node) {
         switch node.kind {
         case .persistent: writeRaw(",\"kind\":\"persistent\",\"revision\":")
         case .ephemeral: writeRaw(",\"kind\":\"ephemeral\",\"revision\":")
         case .container, .ttl:
             writeRaw(node.kind == .ttl ? ",\"kind\":\"ttl\",\"ttl_ms\":" : ",\"kind\":\"container\",\"ttl_ms\":")
-            writeJSONNumber(node.ttlMilliseconds)
+            writeDecimal(node.ttlMilliseconds)
             writeRaw(",\"revision\":")
         }
-        writeJSONNumber(node.modifyRevision.rawValue)
+        writeDecimal(node.modifyRevision.rawValue)
         writeRaw(",\"create_revision\":")
-        writeJSONNumber(node.createRevision.rawValue)
+        writeDecimal(node.createRevision.rawValue)
         writeRaw(",\"version\":")
-        writeJSONNumber(node.version)
+        writeDecimal(node.version)
         if let lease = node.lease {
             writeRaw(",\"lease\":\"")
-            writeHexadecimal(lease.rawValue)
+            for shift in stride(from: 60, through: 0, by: -4) {
+                write(ByteWriter.hexadecimalDigit(UInt8(truncatingIfNeeded: lease.rawValue >> shift) & 15))
+            }
             writeRaw("\",\"child_revision\":")
         } else {
             writeRaw(",\"lease\":null,\"child_revision\":")
         }
-        writeJSONNumber(node.childRevision.rawValue)
+        writeDecimal(node.childRevision.rawValue)
         writeRaw(",\"children_count\":")
-        writeJSONNumber(node.childrenCount)
+        writeDecimal(node.childrenCount)
     }
 }
 

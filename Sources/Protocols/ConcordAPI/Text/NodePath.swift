@@ -66,6 +66,21 @@ package struct NodePath: Hashable, Sendable {
         self.bytes = percentEncoded.isEmpty ? [] : try NodePath.check(percentEncoded, isEncoded: true)
     }
 
+    /// Whether the range is certainly a valid path that needs no decoding. It is a quick test for the usual case.
+    package static func isLiteral(_ bytes: [UInt8], in range: Range<Int>) -> Bool {
+        guard (2...2 * levelsMax).contains(range.count) else { return false }
+        var position = range.lowerBound
+        while position < range.upperBound {
+            // A name must not be empty or begin with a dot, which precedes the slash in ASCII.
+            guard bytes[position] == slash, position + 1 < range.upperBound, bytes[position + 1] | 1 != slash else {
+                return false
+            }
+            position = bytes.firstUnusualOrSlash(in: position + 1..<range.upperBound)
+            position = bytes.skip(position..<range.upperBound) { $0 &- 0x26 < 0x7F - 0x26 && $0 != slash }
+        }
+        return true
+    }
+
     package var text: String {
         bytes.isEmpty ? "/" : String(decoding: bytes, as: UTF8.self)
     }
@@ -98,7 +113,7 @@ package struct NodePath: Hashable, Sendable {
         _ = try check(child[...], isEncoded: false)
     }
 
-    private static let slash = UInt8(ascii: "/")
+    private static var slash: UInt8 { UInt8(ascii: "/") }
 
     private static func isPlain(_ byte: UInt8) -> Bool {
         switch byte {

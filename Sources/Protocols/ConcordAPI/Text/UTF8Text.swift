@@ -1,9 +1,11 @@
 /// Validates and quotes untrusted text.
 package enum UTF8Text {
     /// Returns whether the bytes are well-formed UTF-8: no overlong forms, no surrogates, nothing above U+10FFFF.
-    package static func isValid(_ bytes: [UInt8]) -> Bool {
+    package static func isValid(_ bytes: [UInt8]) -> Bool { isValid(bytes, in: 0..<bytes.count) }
+
+    static func isValid(_ bytes: [UInt8], in range: Range<Int>) -> Bool {
         do {
-            _ = try UTF8Span(validating: bytes.span)
+            _ = try UTF8Span(validating: bytes.span.extracting(range))
             return true
         } catch {
             return false

@@ -13,6 +13,13 @@ package final class AuditRecord: Sendable {
     private let rawPath: ArraySlice<UInt8>
     private let operation: Operation?
 
+    init(read request: HTTPRequest, tokenID: [UInt8]?) {
+        method = request.method
+        rawPath = request.path
+        self.tokenID = tokenID
+        (isChange, operation) = (false, nil)
+    }
+
     package init(_ request: HTTPRequest, _ decision: HTTPDecision<some Any>, tokenID: [UInt8]?) {
         method = request.method
         rawPath = request.path

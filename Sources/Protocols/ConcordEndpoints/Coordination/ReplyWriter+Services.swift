@@ -17,7 +17,7 @@ extension ReplyWriter {
         }
         var document = content.document(
             id: instance.id, isDraining: result.number == 1, lease: lease,
-            revision: result.node?.value == nil ? revision : result.node?.modifyRevision ?? revision)
+            revision: result.node?.sharedValue == nil ? revision : result.node?.modifyRevision ?? revision)
         if let health = result.node.flatMap({ InstanceHealth(of: $0) }), !health.checks.isEmpty {
             document.status = health.status.name
             document.checks = health.checks.map { CheckDocument($0) }

@@ -25,4 +25,6 @@ package enum ConnectionLimits {
     static let backupBytesPerSecondMin: UInt64 = 256 << 10
     /// The time that a client has before that rate applies.
     static let backupGraceMilliseconds: UInt64 = 10_000
+    /// A read that has waited this long for the shared barrier is passed to the replica, which knows when to give up.
+    static let barrierWaitMilliseconds: UInt64 = 250
 }

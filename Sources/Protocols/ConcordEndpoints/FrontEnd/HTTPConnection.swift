@@ -8,6 +8,8 @@ final class HTTPConnection {
     enum Activity {
         case none
         case replica(Ticket)
+        /// The request is among the front end's `reads`.
+        case barrier
         /// The worker thread parses the request or encodes the response.
         case job
         case watches
@@ -18,14 +20,15 @@ final class HTTPConnection {
     var parser: HTTPRequestParser
     var activity = Activity.none
     var bearer = BearerReader()
+    /// The request in flight, or else the last one.
+    var request = RequestRecord(route: 0)
+    var scratch = RouteScratch()
     /// The size of the request in flight.
     var requestBytes = 0
     /// Set if later requests were discarded, which the client learns from the connection's end.
     var closesAfterResponse = false
     /// Whether the request in flight counts towards the limit of concurrent backups.
     var holdsBackup = false
-    /// The request that began the connection's watches, if there is an audit log.
-    var watchRecord: AuditedRequest?
     /// Whether the watches have ended. Their last lines may still be in the output.
     var hasEndedWatches = false
     /// Whether parsing is paused because the output buffer is full.
@@ -60,8 +63,9 @@ final class HTTPConnection {
 
     /// Records the parser's phase. Each phase of each request has its own timeout.
     func updatePhase(now: UInt64, isNewRequest: Bool = false) {
-        let current: HTTPParsePhase = parser.phase == .idle && !channel.input.isEmpty ? .readingHead : parser.phase
-        if current != phase || isNewRequest {
+        var current = parser.phase
+        if case .idle = current, !channel.input.isEmpty { current = .readingHead }
+        if isNewRequest || current != phase {
             phase = current
             phaseStart = (now, channel.receivedBytes)
         }

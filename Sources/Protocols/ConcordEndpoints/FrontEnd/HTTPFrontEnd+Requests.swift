@@ -11,34 +11,35 @@ import ConcordReplica
 struct RequestRecord {
     var call: Call
     var method = HTTPMethod.other
-    var path: ArraySlice<UInt8>?
+    /// A part of the head, which the parser can reuse once this is reset.
+    var path: SharedBytes?
     var principal = Principal.anonymous
     /// `nil` without an audit log.
-    var audited: AuditedRequest?
+    var audited: AuditRecord?
 
     init(route: Int) { call = Call(route: route) }
 }
 
-typealias AuditedRequest = (record: AuditRecord, principal: Principal)
-
 extension HTTPFrontEnd {
     /// Starts a complete request, or refuses it before any work is spent on it.
     func begin(_ request: HTTPRequest, on connection: HTTPConnection) {
-        var record = RequestRecord(route: routes.route(of: request))
-        record.method = request.method
-        record.path = request.path
+        let route = routes.route(of: request)
+        connection.request.call = Call(route: route)
+        connection.request.method = request.method
+        connection.request.path = SharedBytes(request.headers.head, in: request.pathRange)
+        connection.request.audited = nil
         connection.requestBytes = request.bytesCount
-        let kind = routes.kind(ofRoute: record.call.route)
+        let kind = routes.kind(ofRoute: route)
         if let reason = refusal(on: connection, isUrgent: kind.isUrgent) {
-            return refuse(record, reason, on: connection, keepAlive: request.keepAlive)
+            return refuseRequest(reason, on: connection, keepAlive: request.keepAlive)
         }
-        record.call.startNanoseconds = gateway.environment.nanoseconds()
+        connection.request.call.startNanoseconds = gateway.environment.nanoseconds()
         guard !connection.channel.lacksTLS || kind == .healthCheck else {
             let problem = Problem(.invalidRequest, "this port requires TLS: use https:// instead of http://")
-            return fail(record, problem, on: connection)
+            return fail(connection.request.call, problem, on: connection)
         }
-        record.principal = principal(of: request, on: connection)
-        decide(request, record, on: connection, isAfterBarrier: false)
+        connection.request.principal = principal(of: request, on: connection)
+        decide(request, on: connection, isAfterBarrier: false)
     }
 
     private func refusal(on connection: HTTPConnection, isUrgent: Bool) -> OverloadReason? {
@@ -59,81 +60,106 @@ extension HTTPFrontEnd {
     }
 
     /// Applies the caller's rate limit and routes the request.
-    func decide(_ request: HTTPRequest, _ record: RequestRecord, on connection: HTTPConnection, isAfterBarrier: Bool) {
-        let kind = routes.kind(ofRoute: record.call.route)
-        var caller = Caller(record.principal)
-        caller.isAfterBarrier = isAfterBarrier
-        if kind == .secret { caller.randomBytes = gateway.environment.randomBytes(TokenText.secretBytes) }
-        let token = gateway.trackedToken(of: caller.principal, on: connection.channel)
-        let decision: HTTPDecision<Routes.Pending>
+    func decide(_ request: HTTPRequest, on connection: HTTPConnection, isAfterBarrier: Bool) {
+        let kind = routes.kind(ofRoute: connection.request.call.route)
+        let token =
+            connection.request.principal.bytes.isEmpty
+            ? nil : gateway.trackedToken(of: connection.request.principal, on: connection.channel)
         if let token, !isAfterBarrier, let delay = gateway.delay(for: token, isRenewal: kind == .renewal) {
             let problem = Problem(
                 .overloaded, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second",
                 retryAfterMilliseconds: delay)
-            decision = .respond(ImmediateReply(problem, to: request))
-        } else if kind == .bulk, request.body.count > OverloadLimits.inlineBytesMax / 2 {
-            return decideOnWorker(request, record, caller, tokenID: token?.id, on: connection)
-        } else {
-            decision = routes.decide(request, localMember: localMember, caller: caller)
+            return carryOut(
+                .respond(ImmediateReply(problem, to: request)), for: request, tokenID: token.id, on: connection)
         }
-        carryOut(decision, for: request, record, tokenID: token?.id, on: connection)
+        if !beginNodeRead(request, tokenID: token?.id, on: connection) {
+            var caller = Caller(connection.request.principal)
+            caller.isAfterBarrier = isAfterBarrier
+            if kind == .secret { caller.randomBytes = gateway.environment.randomBytes(TokenText.secretBytes) }
+            if kind == .bulk, request.body.count > OverloadLimits.inlineBytesMax / 2 {
+                return decideOnWorker(request, caller, tokenID: token?.id, on: connection)
+            }
+            decideHere(request, caller, tokenID: token?.id, on: connection)
+        }
+        if connection.scratch.key.capacity > HTTPLimits.keptBytesMax { connection.scratch.key = [] }
+    }
+
+    private func decideHere(_ request: HTTPRequest, _ caller: Caller, tokenID: [UInt8]?, on connection: HTTPConnection)
+    {
+        let route = connection.request.call.route
+        carryOut(
+            routes.decide(
+                request, route: route, localMember: localMember, caller: caller, scratch: &connection.scratch),
+            for: request, tokenID: tokenID, on: connection)
     }
 
     private func decideOnWorker(
-        _ request: HTTPRequest, _ record: RequestRecord, _ caller: Caller, tokenID: [UInt8]?,
-        on connection: HTTPConnection
+        _ request: HTTPRequest, _ caller: Caller, tokenID: [UInt8]?, on connection: HTTPConnection
     ) {
         connection.activity = .job
-        gateway.offload { [routes, localMember] in
-            routes.decide(request, localMember: localMember, caller: caller)
+        gateway.offload { [routes, localMember, route = connection.request.call.route] in
+            var scratch = RouteScratch()
+            return routes.decide(request, route: route, localMember: localMember, caller: caller, scratch: &scratch)
         } then: { [self] decision in
             guard case .job = connection.activity else { return }
             connection.activity = .none
-            carryOut(decision, for: request, record, tokenID: tokenID, on: connection)
+            carryOut(decision, for: request, tokenID: tokenID, on: connection)
             if !connection.hasRequestInFlight { release(connection, keepAlive: true) }
         }
     }
 
     private func carryOut(
-        _ decision: HTTPDecision<Routes.Pending>, for request: HTTPRequest, _ record: RequestRecord, tokenID: [UInt8]?,
+        _ decision: __owned HTTPDecision<Routes.Pending>, for request: HTTPRequest, tokenID: [UInt8]?,
         on connection: HTTPConnection
     ) {
-        var record = record
-        if gateway.isAuditing { record.audited = (AuditRecord(request, decision, tokenID: tokenID), record.principal) }
+        if gateway.isAuditing { connection.request.audited = AuditRecord(request, decision, tokenID: tokenID) }
         switch decision {
-        case .respond(var reply):
-            audit(record.audited, AuditResult(reply), on: connection)
-            reply.fillMetrics(renderMetrics)
-            reply.keepAlive = reply.keepAlive && staysOpen(connection)
-            let offset = connection.channel.output.count
-            routes.write(reply, localMember: localMember, into: &connection.channel.output)
-            finish(record, on: connection, at: offset, keepAlive: reply.keepAlive)
-        case .submit(let body, _, let pending) where body.waitsForChange && isAtWaitingLimit:
-            refuse(record, .waits, on: connection, keepAlive: pending.keepAlive)
+        case .respond(let reply): respond(with: reply, on: connection)
         case .submit(let body, let timeoutMilliseconds, let pending):
-            if body.waitsForChange { record.call.startNanoseconds = nil }
-            if case .backup = body { reserveBackup(on: connection) }
-            let isCounted = !connection.channel.origin.isAdmin && gateway.needsAdmission(body)
-            let ticket = gateway.submit(
-                body, as: record.principal, timeoutMilliseconds: timeoutMilliseconds,
-                cost: isCounted ? RequestCost(bytes: connection.requestBytes) : nil, for: self)
-            connection.activity = .replica(ticket)
-            connection.channel.isOccupied = isCounted
-            exchanges.insert(Exchange(connection: connection, request: record, pending: pending), at: ticket.slot)
+            submit(body, timeoutMilliseconds: timeoutMilliseconds, pending, on: connection)
         }
+    }
+
+    @inline(__always) func submit(
+        _ body: __owned ReplicaRequest.Body, timeoutMilliseconds: UInt64, _ pending: __owned Routes.Pending,
+        on connection: HTTPConnection
+    ) {
+        if body.waitsForChange {
+            guard !isAtWaitingLimit else { return refuseRequest(.waits, on: connection, keepAlive: pending.keepAlive) }
+            connection.request.call.startNanoseconds = nil
+        }
+        if case .backup = body { reserveBackup(on: connection) }
+        let isCounted = !connection.channel.origin.isAdmin && gateway.needsAdmission(body)
+        let ticket = gateway.submit(
+            body, as: connection.request.principal, timeoutMilliseconds: timeoutMilliseconds,
+            cost: isCounted ? RequestCost(bytes: connection.requestBytes) : nil, for: self)
+        connection.activity = .replica(ticket)
+        connection.channel.isOccupied = isCounted
+        exchanges.insert(Exchange(connection: connection, pending: pending), at: ticket.slot)
+    }
+
+    private func respond(with reply: ImmediateReply, on connection: HTTPConnection) {
+        var reply = reply
+        audit(AuditResult(reply), on: connection)
+        reply.fillMetrics(renderMetrics)
+        reply.keepAlive = reply.keepAlive && staysOpen(connection)
+        let offset = connection.channel.output.count
+        routes.write(reply, localMember: localMember, into: &connection.channel.output)
+        finish(connection.request.call, on: connection, at: offset, keepAlive: reply.keepAlive)
     }
 
     private var isAtWaitingLimit: Bool {
         watches.count + gateway.member.status.waitingRequests >= ConnectionLimits.waitingConnectionsMax
     }
 
-    /// Completes the audit record of a request, if it has one.
-    func audit(_ request: AuditedRequest?, _ result: @autoclosure () -> AuditResult, on connection: HTTPConnection) {
-        guard case (let record, let principal)? = request, case let result = result(),
+    /// Completes the audit record of the connection's request, if it has one.
+    func audit(_ result: @autoclosure () -> AuditResult, on connection: HTTPConnection) {
+        guard let record = connection.request.audited, case let result = result(),
             record.isChange || result.isDenial
         else { return }
         var entry = AuditEntry(
-            principal: principal, on: connection.channel, method: "\(record.method.name)", path: record.path)
+            principal: connection.request.principal, on: connection.channel, method: "\(record.method.name)",
+            path: record.path)
         entry.tokenID = record.tokenID
         entry.result = result.word
         entry.isDenial = result.isDenial

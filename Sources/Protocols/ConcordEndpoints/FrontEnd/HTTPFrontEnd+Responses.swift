@@ -10,23 +10,28 @@ package import ConcordReplica
 extension HTTPFrontEnd {
     @specialized(where Routes == Endpoints)
     package func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
-        guard var exchange = takeExchange(ticket) else { return }
+        answer(ticket, with: reply, queuedMilliseconds: queuedMilliseconds)
+    }
+
+    /// A function that is `@specialized` looks up the types of its generic form first, so the work is apart from it.
+    @inline(never) private func answer(_ ticket: Ticket, with reply: ReplicaReply, queuedMilliseconds: UInt64) {
+        guard let exchange = takeExchange(ticket) else { return }
         let connection = exchange.connection
-        exchange.request.call.queuedMilliseconds += queuedMilliseconds
+        connection.request.call.queuedMilliseconds += queuedMilliseconds
         if var request = exchange.pending.postponedRequest, case .answer = reply.result {
             request.keepAlive = exchange.pending.keepAlive
-            decide(request, exchange.request, on: connection, isAfterBarrier: true)
+            decide(request, on: connection, isAfterBarrier: true)
             if !connection.hasRequestInFlight { release(connection, keepAlive: true) }
             return
         }
-        if let audited = exchange.request.audited {
-            if reply.withholdsGrant { audit(audited, AuditResult(appliedBy: reply.revision), on: connection) }
-            audit(audited, exchange.pending.auditResult(of: reply), on: connection)
+        if gateway.isAuditing {
+            if reply.withholdsGrant { audit(AuditResult(appliedBy: reply.revision), on: connection) }
+            audit(exchange.pending.auditResult(of: reply), on: connection)
         }
         gateway.dropSlowReaders()
         guard connection.channel.stage != .closed else { return }
         let bytes = reply.result.estimatedBytes
-        if case .answer = reply.result, bytes > OverloadLimits.smallBytes, gateway.exceedsResponseBytes {
+        if bytes > OverloadLimits.smallBytes, case .answer = reply.result, gateway.exceedsResponseBytes {
             refuseRead(exchange)
         } else if bytes > OverloadLimits.inlineBytesMax {
             respondFromWorker(with: reply, to: exchange)
@@ -43,19 +48,19 @@ extension HTTPFrontEnd {
             let status = gateway.member.status
             let reply = ReplicaReply(
                 id: RequestID(0), result: .failed(failure), revision: status.revision, epoch: status.epoch)
-            audit(exchange.request.audited, exchange.pending.auditResult(of: reply), on: exchange.connection)
+            audit(exchange.pending.auditResult(of: reply), on: exchange.connection)
             return respond(with: reply, to: exchange)
         }
-        refuse(exchange.request, .queue, on: exchange.connection, keepAlive: exchange.pending.keepAlive)
+        refuseRequest(.queue, on: exchange.connection, keepAlive: exchange.pending.keepAlive)
         release(exchange.connection, keepAlive: true)
     }
 
     private func refuseRead(_ exchange: Exchange) {
-        refuse(exchange.request, .responseBytes, on: exchange.connection, keepAlive: exchange.pending.keepAlive)
+        refuseRequest(.responseBytes, on: exchange.connection, keepAlive: exchange.pending.keepAlive)
         release(exchange.connection, keepAlive: true)
     }
 
-    private func takeExchange(_ ticket: Ticket) -> Exchange? {
+    @inline(__always) private func takeExchange(_ ticket: Ticket) -> Exchange? {
         guard var exchange = exchanges.remove(at: ticket.slot) else { return nil }
         exchange.connection.activity = .none
         exchange.connection.channel.isOccupied = false
@@ -67,13 +72,13 @@ extension HTTPFrontEnd {
         let (connection, channel) = (exchange.connection, exchange.connection.channel)
         let offset = channel.output.count
         routes.write(reply, for: exchange.pending, localMember: localMember, into: &channel.output)
-        finish(exchange.request, on: connection, at: offset, keepAlive: true)
+        finish(connection.request.call, on: connection, at: offset, keepAlive: true)
         switch reply.result {
         case .watch(let starts) where !exchange.pending.isHead:
             connection.activity = .watches
-            connection.watchRecord = exchange.request.audited
+            gateway.wakeFrontEnds()
             gateway.markDirty(channel)
-            watches.begin(exchange.pending.watched ?? [], starts, as: exchange.request.principal, on: channel)
+            watches.begin(exchange.pending.watched ?? [], starts, as: connection.request.principal, on: channel)
             if isStopping { watches.endAll(.stopping) }
         case .backup(let source) where !exchange.pending.isHead:
             beginBackup(source, on: connection, keepAlive: exchange.pending.keepAlive)
@@ -103,30 +108,36 @@ extension HTTPFrontEnd {
             }
             let offset = channel.output.count
             channel.append(bytes)
-            finish(exchange.request, on: connection, at: offset, keepAlive: true)
+            finish(connection.request.call, on: connection, at: offset, keepAlive: true)
             release(connection, keepAlive: exchange.pending.keepAlive && staysOpen(connection))
         }
     }
 
     // MARK: The front end's own responses
 
+    /// Responds to the connection's request with 429.
+    func refuseRequest(_ reason: OverloadReason, on connection: HTTPConnection, keepAlive: Bool) {
+        refuse(
+            connection.request.call, reason, on: connection, isHead: connection.request.method == .head,
+            keepAlive: keepAlive)
+    }
+
     /// Responds with 429.
-    func refuse(_ record: RequestRecord, _ reason: OverloadReason, on connection: HTTPConnection, keepAlive: Bool) {
+    func refuse(
+        _ call: Call, _ reason: OverloadReason, on connection: HTTPConnection, isHead: Bool = false, keepAlive: Bool
+    ) {
         let (keepAlive, offset) = (keepAlive && staysOpen(connection), connection.channel.output.count)
         routes.write(
-            reason, isHead: record.method == .head, keepAlive: keepAlive, localMember: localMember,
-            into: &connection.channel.output)
+            reason, isHead: isHead, keepAlive: keepAlive, localMember: localMember, into: &connection.channel.output)
         gateway.metrics.countRefusal(reason)
-        var record = record
-        record.call.startNanoseconds = nil
-        finish(record, on: connection, at: offset, keepAlive: keepAlive)
+        finish(Call(route: call.route), on: connection, at: offset, keepAlive: keepAlive)
     }
 
     /// Responds with an error after which the connection cannot continue.
-    func fail(_ record: RequestRecord, _ problem: Problem, on connection: HTTPConnection) {
+    func fail(_ call: Call, _ problem: Problem, on connection: HTTPConnection) {
         let offset = connection.channel.output.count
         routes.write(problem, keepAlive: false, localMember: localMember, into: &connection.channel.output)
-        finish(record, on: connection, at: offset, keepAlive: false)
+        finish(call, on: connection, at: offset, keepAlive: false)
     }
 
     // MARK: The end of a request
@@ -136,7 +147,7 @@ extension HTTPFrontEnd {
     }
 
     /// Records the response that begins at `offset` in the connection's output.
-    func finish(_ record: RequestRecord, on connection: HTTPConnection, at offset: Int, keepAlive: Bool) {
+    func finish(_ call: Call, on connection: HTTPConnection, at offset: Int, keepAlive: Bool) {
         let channel = connection.channel
         connection.requestBytes = 0
         connection.updateHeldBytes()
@@ -144,11 +155,12 @@ extension HTTPFrontEnd {
         // Taking the status from "HTTP/1.1 200" covers every writer of responses.
         var status = 0
         for position in offset + 9..<offset + 12 { status = status * 10 + Int(channel.output[position] & 0x0F) }
-        gateway.finish(record.call, result: status, in: metrics, on: channel) {
+        gateway.finish(call, result: status, in: metrics, on: channel) {
             SlowRequest(
-                method: "\(record.method.name)", path: String(decoding: record.path ?? [], as: UTF8.self),
-                status: status)
+                method: "\(connection.request.method.name)",
+                path: String(decoding: connection.request.path?.bytes ?? [], as: UTF8.self), status: status)
         }
+        connection.request.path = nil
     }
 
     /// Lets the connection's next request start, once a response that was not immediate is fully buffered.

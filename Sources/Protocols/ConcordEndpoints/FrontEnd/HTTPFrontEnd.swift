@@ -14,40 +14,45 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     /// A request that the gateway has yet to answer.
     struct Exchange {
         let connection: HTTPConnection
-        var request: RequestRecord
         var pending: Routes.Pending
     }
 
     /// Returns the body of `/metrics`, which covers the whole member.
     package var renderMetrics: () -> [UInt8] = { [] }
-    /// This member's status, as reported in replies and by local endpoints.
-    package var localMember: LocalMember
     package let watches: WatchHub<WatchedSubject>
     let gateway: Gateway
     let metrics: RequestMetrics
     /// The route of requests that match no entry of the table.
     let otherRoute: Int
     var exchanges = SlotTable<Exchange>()
+    /// In the order of their barriers.
+    var reads: [WaitingRead] = []
+    /// When the oldest of them began, or earlier.
+    var readsSince: UInt64 = 0
     /// The number of backups that are requested or being streamed.
     var backupsCount = 0 {
-        didSet { localMember.isAtBackupLimit = backupsCount >= ConnectionLimits.backupsMax }
+        didSet { lastMember.isAtBackupLimit = backupsCount >= ConnectionLimits.backupsMax }
     }
     /// Set during shutdown, when every response closes its connection.
     private(set) var isStopping = false
     private(set) var connections = SlotTable<HTTPConnection>()
     let routes: Routes
+    private var lastMember: LocalMember
+    /// The `MemberView.version` that `lastMember` shows. Most turns serve no request, and do not refresh it.
+    private var memberVersion = UInt64.max
 
     package init(_ routes: Routes, _ gateway: Gateway) {
         self.routes = routes
         self.gateway = gateway
-        localMember = LocalMember(status: gateway.member.status, readiness: .init(gateway.member))
+        lastMember = LocalMember(status: gateway.member.status, readiness: .init(gateway.member))
         watches = WatchHub(gateway)
         otherRoute = routes.table.count
         metrics = RequestMetrics(routesCount: otherRoute + 1)
         watches.delegate = self
     }
 
-    package var nextDeadline: UInt64 { watches.isIdle ? .max : watches.nextDeadline }
+    package var nextDeadline: UInt64 { min(watches.isIdle ? .max : watches.nextDeadline, readsDeadline) }
+    package var isIdle: Bool { watches.isIdle && watches.count == 0 && reads.isEmpty }
     package var isWatching: Bool { watches.count > 0 }
     /// Ended watches do not count, since clients can resume them elsewhere.
     package var isBusy: Bool { connections.elements.contains { !$0.isIdle && !$0.hasEndedWatches } }
@@ -61,10 +66,10 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     @specialized(where Routes == Endpoints)
     package func wake(_ channel: Channel) -> Bool {
         guard let connection = connections[channel.slot] else { return false }
-        localMember.setClock(wallMilliseconds: gateway.wallMilliseconds)
         parse(connection)
         connection.updateHeldBytes()
         limitInput(of: connection)
+        channel.isQuiet = channel.isOccupied && channel.input.isEmpty && channel.wantsInput
         return connection.keepsUp
     }
 
@@ -79,7 +84,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         switch connection.activity {
         case .watches: watches.didSend(on: channel)
         case .backup(let transfer): continueBackup(transfer, on: connection)
-        case .none, .replica, .job: break
+        case .none, .replica, .barrier, .job: break
         }
         if connection.isBackpressured, !channel.isFull {
             connection.isBackpressured = false
@@ -96,10 +101,10 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     package func timeOut(_ channel: Channel) {
         guard let connection = connections[channel.slot], channel.stage == .open, channel.output.isEmpty else { return }
         if let reason = channel.origin.excess {
-            refuse(RequestRecord(route: otherRoute), reason, on: connection, keepAlive: false)
+            refuse(Call(route: otherRoute), reason, on: connection, keepAlive: false)
         } else if connection.isMidRequest {
             let problem = Problem(.timeout, "the request arrived too slowly; send it without pauses")
-            fail(RequestRecord(route: otherRoute), problem, on: connection)
+            fail(Call(route: otherRoute), problem, on: connection)
         }
     }
 
@@ -112,10 +117,12 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     private func endActivity(of connection: HTTPConnection, abortReason: String) {
         switch connection.activity {
         case .replica(let ticket):
-            audit(exchanges.remove(at: ticket.slot)?.request.audited, AuditResult(), on: connection)
+            exchanges.remove(at: ticket.slot)
+            audit(AuditResult(), on: connection)
             gateway.abandon(ticket)
         case .watches: watches.remove(connection.channel)
         case .backup(let transfer): endBackup(transfer, on: connection, abortReason: abortReason)
+        case .barrier: audit(AuditResult(), on: connection)
         case .none, .job: break
         }
         releaseBackup(of: connection)
@@ -141,15 +148,27 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
 
     // MARK: The member
 
-    @specialized(where Routes == Endpoints)
+    /// This member's status, as reported in replies and by local endpoints.
+    var localMember: LocalMember {
+        if memberVersion != gateway.member.version { refreshMember() }
+        lastMember.setClock(wallMilliseconds: gateway.wallMilliseconds)
+        return lastMember
+    }
+
+    @inline(never) private func refreshMember() {
+        lastMember.follow(gateway)
+        memberVersion = gateway.member.version
+    }
+
     package func observe(_ changes: ChangedSubjects?) {
-        localMember.refresh(status: gateway.member.status, readiness: .init(gateway.member))
-        localMember.access = gateway.member.access
-        localMember.setClock(wallMilliseconds: gateway.wallMilliseconds)
         if let changes { watches.note(changes) }
     }
 
-    package func advance(_ state: StateMachine) { if !watches.isIdle { watches.serve(state) } }
+    @specialized(where Routes == Endpoints)
+    package func advance(_ state: StateMachine) {
+        if !reads.isEmpty { answerReads(state) }
+        if !watches.isIdle { watches.serve(state) }
+    }
 
     package func writeMetrics(to page: inout MetricsText) {
         let names = routes.table.map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]
@@ -166,7 +185,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     private func parse(_ connection: HTTPConnection) {
         let channel = connection.channel
         var answered = 0
-        while channel.stage == .open && !connection.hasRequestInFlight {
+        while case .open = channel.stage, !connection.hasRequestInFlight {
             if channel.isFull { return connection.isBackpressured = true }
             if answered == ConnectionLimits.requestsPerTurn { return gateway.markRunnable(channel) }
             switch connection.parser.parse(&channel.input) {
@@ -176,7 +195,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
                 answered += 1
                 begin(request, on: connection)
                 connection.updatePhase(now: gateway.now, isNewRequest: true)
-            case .failed(let failure): fail(RequestRecord(route: otherRoute), Problem(failure), on: connection)
+            case .failed(let failure): fail(Call(route: otherRoute), Problem(failure), on: connection)
             }
         }
     }
@@ -198,7 +217,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
             connection.closesAfterResponse = true
             if !connection.hasRequestInFlight { connection.channel.stage = .closing }
         } else if connection.channel.stage == .open {
-            refuse(RequestRecord(route: route), .requestBytes, on: connection, keepAlive: false)
+            refuse(Call(route: route), .requestBytes, on: connection, keepAlive: false)
         }
     }
 }
@@ -206,7 +225,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
 extension HTTPFrontEnd: WatchHubDelegate {
     package func watchWasDenied(_ denial: AccessDenial, on channel: Channel) {
         guard let connection = connections[channel.slot] else { return }
-        audit(connection.watchRecord, AuditResult(denial), on: connection)
+        audit(AuditResult(denial), on: connection)
     }
 
     package func watchesDidEnd(on channel: Channel) {

@@ -2,6 +2,7 @@ package import ConcordAPI
 package import ConcordBytes
 package import ConcordGateway
 package import ConcordHTTP
+package import ConcordModel
 package import ConcordReplica
 
 /// An API over HTTP/1.1, without connections: it decides what a request means and writes the responses.
@@ -18,8 +19,18 @@ package protocol HTTPRoutes: Sendable {
     /// Returns the position of the request's route in `table`, or the table's size if it has none.
     func route(of request: HTTPRequest) -> Int
     func kind(ofRoute route: Int) -> RouteKind
-    func decide(_ request: HTTPRequest, localMember: LocalMember, caller: Caller) -> HTTPDecision<Pending>
+    func decide(
+        _ request: HTTPRequest, route: Int, localMember: LocalMember, caller: Caller, scratch: inout RouteScratch
+    ) -> HTTPDecision<Pending>
 
+    /// Recognizes a valid linearizable read of one node, which the front end can answer from the state. `decide` must
+    /// submit the same read for it.
+    func nodeRead(_ request: HTTPRequest, localMember: LocalMember, scratch: inout RouteScratch) -> NodeRead<Pending>?
+    /// Whether `nodeRead` may be asked about a request of this route.
+    func isNodeRead(route: Int) -> Bool
+
+    /// Writes the response to a `NodeRead` of a node that exists.
+    func write(_ node: Node, for pending: Pending, localMember: LocalMember, into output: inout ByteQueue)
     func write(_ reply: ImmediateReply, localMember: LocalMember, into output: inout ByteQueue)
     /// For backups and watches this writes only the head, and the front end streams the body.
     func write(_ reply: ReplicaReply, for pending: Pending, localMember: LocalMember, into output: inout ByteQueue)
@@ -27,6 +38,21 @@ package protocol HTTPRoutes: Sendable {
     func write(_ problem: Problem, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue)
     func write(
         _ reason: OverloadReason, isHead: Bool, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue)
+}
+
+/// What a connection keeps for its routes from one request to the next.
+package struct RouteScratch {
+    /// The storage of the last key. If the decision that shared it is gone, the next one allocates nothing.
+    package var key: [UInt8] = []
+    /// The last `Host` that was allowed.
+    package var host: [UInt8] = []
+
+    package init() {}
+}
+
+package struct NodeRead<Pending> {
+    package var timeoutMilliseconds: UInt64
+    package var pending: Pending
 }
 
 /// What the front end must know about a route before it spends work on a request.
@@ -47,6 +73,8 @@ package enum RouteKind: Sendable {
 
 /// What an API keeps about a submitted request in order to answer it.
 package protocol PendingResponse: Sendable {
+    /// The node that the request is about.
+    var key: Key { get }
     /// Whether the request was HEAD, so the body is omitted.
     var isHead: Bool { get }
     /// Whether the connection stays open after the response.

@@ -19,8 +19,12 @@ enum EntityTags: Equatable, Sendable {
 
     /// Parses the header `name`, or returns `nil` if it is absent.
     /// - Parameter weakly: whether `W/"5"` matches `"5"`, which is true only for `If-None-Match` (§8.8.3.2).
-    init?(_ headers: HTTPHeaders, _ name: StaticString, weakly: Bool) throws(Problem) {
+    @inline(__always) init?(_ headers: HTTPHeaders, _ name: StaticString, weakly: Bool) throws(Problem) {
         guard let first = headers.first(name) else { return nil }
+        try self.init(headers, name, first: first, weakly: weakly)
+    }
+
+    private init(_ headers: HTTPHeaders, _ name: StaticString, first: ArraySlice<UInt8>, weakly: Bool) throws(Problem) {
         let lines = headers.count(name)
         if lines == 1 && first.equals("*") {
             self = .any

@@ -14,7 +14,18 @@ struct HostRules: Sendable {
         self.names = names.map { $0.utf8.map(\.asciiLowercased) }
     }
 
-    func check(_ request: HTTPRequest) throws(Problem) {
+    /// - Parameter known: a `Host` that was allowed before. A client sends the same one in all its requests.
+    @inline(__always) func check(_ request: HTTPRequest, known: inout [UInt8]) throws(Problem) {
+        let range = request.headers.range(ofFirst: "host") ?? 0..<0
+        guard
+            range.isEmpty || !request.headers.head.matches(bytes: known, in: range)
+                || request.headers.mayContain("origin")
+        else { return }
+        try check(request)
+        known.refill(from: request.headers.head, in: range)
+    }
+
+    private func check(_ request: HTTPRequest) throws(Problem) {
         let host = request.headers.first("host") ?? []
         // Load balancers such as HAProxy check health over HTTP/1.0 without Host, which a browser never omits.
         guard allows(host) || host.isEmpty && Endpoints.isHealthCheck(request) else {

@@ -133,6 +133,9 @@ struct ParameterSet: OptionSet, Sendable {
         .raw, .revision, .consistency, .minRevision, .children, .values, .recursive, .count, .limit, .next, .timeout,
         .wait, .after, .history,
     ]
+    /// The parameters of a read that needs only the current version of one node.
+    static let plainReading = ParameterSet(
+        rawValue: raw.rawValue | consistency.rawValue | minRevision.rawValue | timeout.rawValue)
     /// The parameters that are valid only for a listing.
     static let listing: ParameterSet = [.values, .recursive, .count, .limit, .next]
     /// The parameters that set the kind of a written node.

@@ -36,6 +36,10 @@ struct QueryParameters {
     private(set) var progressMilliseconds: UInt64?
     private(set) var timeoutMilliseconds: UInt64 = EndpointLimits.timeoutMillisecondsDefault
 
+    static let none = QueryParameters()
+
+    private init() {}
+
     init(_ query: ArraySlice<UInt8>, endpoint: Endpoint) throws(Problem) {
         guard !query.isEmpty else { return }
         var start = query.startIndex

@@ -8,6 +8,7 @@ import ConcordModel
 extension HTTPRequest {
     /// Rejects a partial or compressed body, which would otherwise be taken for the value (RFC 9110 §14.5, §8.4).
     func checkContentHeaders() throws(Problem) {
+        guard headers.mayContain("content-range") || headers.mayContain("content-encoding") else { return }
         for field in headers.fields {
             if headers.head.matches("content-range", in: field.name) {
                 throw Problem(.invalidRequest, "a write cannot be partial; send the whole body without Content-Range")

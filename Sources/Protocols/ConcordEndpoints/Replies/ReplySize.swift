@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
@@ -10,7 +11,9 @@ extension ReplicaReply.Result {
         case .answer(let answer): return answer.estimatedBytes
         case .outcome(let outcome):
             guard case .applied(let results) = outcome.verdict else { return 0 }
-            return size(of: results) { ($0.node?.value?.count ?? 0) + size(of: $0.nodes ?? []) { $0.bytesCount } }
+            // Only the steps of a transaction return lists.
+            if results.count == 1 { return results[0].node?.sharedValue?.range.count ?? 0 }
+            return size(of: results) { ($0.node?.valueCount ?? 0) + size(of: $0.nodes ?? []) { $0.bytesCount } }
         case .cluster, .backup, .watch, .leases, .leader, .failed: return 0
         }
     }
@@ -43,7 +46,7 @@ extension QueryResult {
 }
 
 extension Node {
-    fileprivate var bytesCount: Int { key.bytes.count + (value?.count ?? 0) }
+    fileprivate var bytesCount: Int { key.count + valueCount }
 }
 
 extension LockView {

@@ -10,6 +10,17 @@ extension ReplyWriter {
     // MARK: Writes
 
     func write(_ outcome: Outcome, for pending: PendingReply, into writer: inout ByteWriter) {
+        if case .put = pending.kind, case .applied(let results) = outcome.verdict, results.count == 1,
+            let node = results[0].node
+        {
+            let isCreated = if case .created = results[0].status { true } else { false }
+            return write(document: node, status: isCreated ? 201 : 200, withValue: false, into: &writer)
+        }
+        write(other: outcome, for: pending, into: &writer)
+    }
+
+    @inline(never) private func write(other outcome: Outcome, for pending: PendingReply, into writer: inout ByteWriter)
+    {
         if case .transaction(let shape) = pending.kind { return write(outcome, shape, for: pending, into: &writer) }
         if case .nodeImport = pending.kind { return write(import: outcome, for: pending, into: &writer) }
         if case .topic = pending.kind { return write(topic: outcome, for: pending, into: &writer) }
@@ -48,9 +59,6 @@ extension ReplyWriter {
     ) {
         begin(result.status == .created ? 201 : 200, into: &writer)
         switch pending.kind {
-        case .put:
-            writeEntityTag(node.modifyRevision, into: &writer)
-            finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         case .sequential:
             writeLocation(node.key, into: &writer)
             writeEntityTag(node.modifyRevision, into: &writer)
@@ -61,7 +69,7 @@ extension ReplyWriter {
         case .delete:
             let count = UInt64(clamping: result.number ?? 1)
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
-        case .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
+        case .put, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
             .coordination,
             .watch, .transaction, .nodeImport, .topic, .history:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
@@ -98,22 +106,8 @@ extension ReplyWriter {
     // MARK: Reads
 
     func write(_ answer: QueryResult, for pending: PendingReply, into writer: inout ByteWriter) {
+        if case .node(let node) = answer { return write(node, for: pending, into: &writer) }
         switch (answer, pending.kind) {
-        case (.node(let node), .node(let raw, let tags)):
-            let tag = NodeTag(node, raw: raw)
-            let children =
-                localMember.status.featureLevel >= NodeTag.childRevisionFeatureLevel ? tag.childRevision : nil
-            if let tags, tags.contains(tag) {
-                begin(304, into: &writer)
-                writeEntityTag(tag.revision, children: children, into: &writer)
-                writer.writeNoBody()
-            } else if raw {
-                writeRaw(node, into: &writer)
-            } else {
-                begin(200, into: &writer)
-                writeEntityTag(tag.revision, children: children, into: &writer)
-                finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: true) }
-            }
         case (.page(let page), .list(let shape)):
             write(page, shape, key: pending.key, into: &writer)
         case (.settings(let values, let featureLevel), .settings):
@@ -133,10 +127,25 @@ extension ReplyWriter {
         }
     }
 
+    func write(_ node: Node, for pending: PendingReply, into writer: inout ByteWriter) {
+        guard case .node(let raw, let tags) = pending.kind else { return writeMismatch(into: &writer) }
+        let tag = NodeTag(node, raw: raw)
+        let children = localMember.status.featureLevel >= NodeTag.childRevisionFeatureLevel ? tag.childRevision : nil
+        if let tags, tags.contains(tag) {
+            begin(304, into: &writer)
+            writeEntityTag(tag.revision, children: children, into: &writer)
+            writer.writeNoBody()
+        } else if raw {
+            writeRaw(node, into: &writer)
+        } else {
+            write(document: node, status: 200, withValue: true, children: children, into: &writer)
+        }
+    }
+
     /// Writes the raw value as the body and the node's metadata as headers. A node without a value gets 204, which
     /// distinguishes it from an empty value.
     private func writeRaw(_ node: Node, into writer: inout ByteWriter) {
-        begin(node.value == nil ? 204 : 200, into: &writer)
+        begin(node.sharedValue == nil ? 204 : 200, into: &writer)
         writeEntityTag(node.modifyRevision, into: &writer)
         writer.writeHeader("Concord-Modify-Revision", decimal: node.modifyRevision.rawValue)
         writer.writeHeader("Concord-Create-Revision", decimal: node.createRevision.rawValue)
@@ -149,10 +158,8 @@ extension ReplyWriter {
             writer.writeHeader("Concord-Lease", [UInt8](HexadecimalText.text(lease.rawValue).utf8))
         }
         guard let value = node.value else { return writer.writeNoBody() }
-        // Prevent browsers from sniffing the value as HTML and executing it.
         writer.writeHeader("Content-Type", "application/octet-stream")
         // Otherwise a browser would run a stored value as a script of the console's origin.
-        writer.writeHeader("X-Content-Type-Options", "nosniff")
         writer.writeHeader("X-Content-Type-Options", "nosniff")
         finish(value, into: &writer)
     }

@@ -1,7 +1,7 @@
 package import ConcordAPI
 package import ConcordBytes
 package import ConcordHTTP
-import ConcordModel
+package import ConcordModel
 package import ConcordReplica
 
 extension Endpoints {
@@ -31,15 +31,26 @@ extension Endpoints {
     package func write(
         _ reply: ReplicaReply, for pending: PendingReply, localMember: LocalMember, into output: inout ByteQueue
     ) {
+        guard case .outcome(let outcome) = reply.result else {
+            return write(read: reply, for: pending, localMember: localMember, into: &output)
+        }
+        var response = ReplyWriter(localMember: localMember, isHead: pending.isHead, keepAlive: pending.keepAlive)
+        response.revision = outcome.revision
+        response.epoch = reply.epoch
+        response.isReplayed = outcome.replayed
+        output.write { response.write(outcome, for: pending, into: &$0) }
+    }
+
+    @inline(never) private func write(
+        read reply: ReplicaReply, for pending: PendingReply, localMember: LocalMember, into output: inout ByteQueue
+    ) {
         output.write { writer in
             var response = ReplyWriter(localMember: localMember, isHead: pending.isHead, keepAlive: pending.keepAlive)
             response.revision = reply.revision
             response.epoch = reply.epoch
             switch reply.result {
-            case .outcome(let outcome):
-                response.revision = outcome.revision
-                response.isReplayed = outcome.replayed
-                response.write(outcome, for: pending, into: &writer)
+            case .outcome:
+                response.writeMismatch(into: &writer)
             case .answer(let answer):
                 response.write(answer, for: pending, into: &writer)
             case .cluster(let view):
@@ -59,6 +70,14 @@ extension Endpoints {
             case .failed(let failure):
                 response.write(Problem(failure, for: pending), into: &writer)
             }
+        }
+    }
+
+    package func write(_ node: Node, for pending: PendingReply, localMember: LocalMember, into output: inout ByteQueue)
+    {
+        output.write { writer in
+            ReplyWriter(localMember: localMember, isHead: pending.isHead, keepAlive: pending.keepAlive)
+                .write(node, for: pending, into: &writer)
         }
     }
 
@@ -99,10 +118,42 @@ struct ReplyWriter {
     /// Writes the status line and the common headers.
     func begin(_ status: Int, into writer: inout ByteWriter) {
         writer.writeStatusLine(status, keepAlive: keepAlive)
-        writer.writeHeader("Concord-Revision", decimal: revision.rawValue)
-        writer.writeHeader("Concord-Epoch", decimal: epoch.rawValue)
-        writer.writeRaw(localMember.headerLines)
+        let lines = localMember.headerLines
+        writer.write(atMost: ReplyWriter.numberLinesBytesMax + lines.count) { writeCommonHeaders(lines, into: &$0) }
         if isReplayed { writer.writeHeader("Idempotency-Replayed", "true") }
+    }
+
+    /// Enough for the revision, the epoch and an entity tag.
+    private static var numberLinesBytesMax: Int { 56 + 4 * ReservedBytes.digitsMax }
+
+    @inline(__always) private func writeCommonHeaders(_ lines: [UInt8], into bytes: inout ReservedBytes) {
+        bytes.writeRaw("Concord-Revision: ")
+        bytes.writeDecimal(revision.rawValue)
+        bytes.writeRaw("\r\nConcord-Epoch: ")
+        bytes.writeDecimal(epoch.rawValue)
+        bytes.writeRaw("\r\n")
+        bytes.writeRaw(lines)
+    }
+
+    /// Writes a whole response with a node's document. This is the most frequent one, so its head is written at once.
+    func write(
+        document node: Node, status: Int, withValue: Bool, children: Revision? = nil, into writer: inout ByteWriter
+    ) {
+        let isUsual = status == 200 && keepAlive
+        if !isUsual { writer.writeStatusLine(status, keepAlive: keepAlive) }
+        let lines = localMember.headerLines
+        writer.write(atMost: 128 + ReplyWriter.numberLinesBytesMax + lines.count) {
+            if isUsual { $0.writeRaw("HTTP/1.1 200 OK\r\n") }
+            writeCommonHeaders(lines, into: &$0)
+            if isReplayed { $0.writeRaw("Idempotency-Replayed: true\r\n") }
+            $0.writeEntityTag(node.modifyRevision, children: children)
+            $0.writeRaw("Content-Type: application/json\r\n")
+            $0.writeLengthPlaceholder()
+        }
+        let mark = HTTPBodyMark(bodyStart: writer.count)
+        writer.writeNodeDocument(node, withValue: withValue)
+        writer.write(UInt8(ascii: "\n"))
+        writer.endBody(mark, keepingBody: !isHead)
     }
 
     func write(json document: [UInt8], into writer: inout ByteWriter) {
@@ -148,12 +199,18 @@ struct ReplyWriter {
 
     /// Writes a header such as `ETag: "17"` or `ETag: "17-c20"`.
     func writeEntityTag(_ revision: Revision, children: Revision? = nil, into writer: inout ByteWriter) {
-        writer.writeRaw("ETag: \"")
-        writer.writeDecimal(revision.rawValue)
+        writer.write(atMost: ReplyWriter.numberLinesBytesMax) { $0.writeEntityTag(revision, children: children) }
+    }
+}
+
+extension ReservedBytes {
+    @inline(__always) fileprivate mutating func writeEntityTag(_ revision: Revision, children: Revision?) {
+        writeRaw("ETag: \"")
+        writeDecimal(revision.rawValue)
         if let children {
-            writer.writeRaw("-c")
-            writer.writeDecimal(children.rawValue)
+            writeRaw("-c")
+            writeDecimal(children.rawValue)
         }
-        writer.writeRaw("\"\r\n")
+        writeRaw("\"\r\n")
     }
 }

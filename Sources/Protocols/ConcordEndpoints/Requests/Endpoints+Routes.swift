@@ -9,7 +9,9 @@ extension Endpoints: HTTPRoutes {
     package var largeBody: HTTPLargeBody { EndpointLimits.largeBody }
 
     package func route(of request: HTTPRequest) -> Int {
-        guard let resource = Resource(request.path) else { return Endpoint.all.count }
+        let isNode =
+            request.pathRange.count >= 7 && request.headers.head.hasInlined("/v1/kv/", at: request.pathRange.lowerBound)
+        guard let resource = isNode ? .node : Resource(request.path) else { return Endpoint.all.count }
         let method = request.method == .head ? .get : request.method
         return Endpoint.all.firstIndex { $0.resource == resource && $0.method == method } ?? Endpoint.all.count
     }

@@ -7,18 +7,40 @@ import ConcordReplica
 // Handlers for /v1/kv.
 
 extension Endpoints {
-    func readNode(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+    func readNode(
+        _ request: HTTPRequest, _ parameters: QueryParameters, _ scratch: inout [UInt8]
+    ) throws(Problem) -> EndpointDecision {
         let misplaced = parameters.present.intersection(.listing)
         guard misplaced.isEmpty else {
             let names = misplaced.members.map(\.name.description).joined(separator: ", ")
             throw Problem(.invalidRequest, "\(names) needs children: send ?children&\(names)")
         }
+        let pending = try pendingRead(request, parameters, &scratch)
+        return try read(
+            .node(NodeQuery(key: pending.key, at: parameters.revision)), .node(pending.key), parameters, pending)
+    }
+
+    /// Returns `nil` if the read waits, looks at the past or the children, or is local.
+    @inline(__always) func nodeRead(
+        _ request: HTTPRequest, _ parameters: QueryParameters, _ localMember: LocalMember, _ scratch: inout [UInt8]
+    ) throws(Problem) -> NodeRead<PendingReply>? {
+        guard parameters.present.isSubset(of: .plainReading), case .linearizable = parameters.consistency,
+            parameters.minRevision <= localMember.status.revision,
+            !settings.requiresTokens || localMember.access.isEnabled
+        else { return nil }
+        return NodeRead(
+            timeoutMilliseconds: parameters.timeoutMilliseconds, pending: try pendingRead(request, parameters, &scratch)
+        )
+    }
+
+    @inline(__always) private func pendingRead(
+        _ request: HTTPRequest, _ parameters: QueryParameters, _ scratch: inout [UInt8]
+    ) throws(Problem) -> PendingReply {
         try refuseIfMatch(request)
-        let key = try key(of: request)
+        let keyCount = try decodePath(of: request, into: &scratch)
         let tags = try EntityTags(request.headers, "if-none-match", weakly: true)
-        let query = Query.node(NodeQuery(key: key, at: parameters.revision))
-        let kind = PendingReply.Kind.node(raw: parameters.flags.contains(.raw), ifNoneMatch: tags)
-        return try read(query, .node(key), parameters, PendingReply(kind, key, request))
+        return PendingReply(
+            .node(raw: parameters.flags.contains(.raw), ifNoneMatch: tags), Key(scratch, count: keyCount), request)
     }
 
     func list(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
@@ -66,8 +88,9 @@ extension Endpoints {
     }
 
     /// Submits a read, or a long poll if `wait` is given.
-    func read(
-        _ query: Query, _ subject: WatchSubject, _ parameters: QueryParameters, minimum: Revision? = nil,
+    @inline(__always) func read(
+        _ query: Query, _ subject: @autoclosure () -> WatchSubject, _ parameters: QueryParameters,
+        minimum: Revision? = nil,
         _ pending: PendingReply
     ) throws(Problem) -> EndpointDecision {
         let minimum = minimum ?? parameters.minRevision
@@ -84,15 +107,19 @@ extension Endpoints {
         }
         return .submit(
             .poll(
-                query, subject, after: parameters.after, minimum: minimum, waitMilliseconds: waitMilliseconds),
+                query, subject(), after: parameters.after, minimum: minimum, waitMilliseconds: waitMilliseconds),
             timeoutMilliseconds: waitMilliseconds + parameters.timeoutMilliseconds, pending)
     }
 
-    func put(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        let key = try key(of: request)
+    func put(
+        _ request: HTTPRequest, _ parameters: QueryParameters, _ scratch: inout [UInt8]
+    ) throws(Problem) -> EndpointDecision {
+        let keyCount = try decodePath(of: request, into: &scratch)
+        let hasValue = try hasValue(request, parameters)
+        let key = Key(scratch, count: keyCount)
         let operation = PutOperation(
-            key: key, value: try value(of: request, parameters), condition: try Condition(request.headers),
-            createsParents: parameters.flags.contains(.parents), owner: parameters.owner)
+            joined: key, hasValue: hasValue, condition: try Condition(request.headers),
+            createsParents: parameters.flags.contains(.parents), needsParent: true, owner: parameters.owner)
         return try write(.put(operation), .put, key, request, parameters)
     }
 
@@ -113,7 +140,7 @@ extension Endpoints {
             throw Problem(.invalidPath, "the prefix of sequential does not make a path: \(error.detail)")
         }
         let operation = CreateSequentialOperation(
-            parent: parent, prefix: prefix, value: try value(of: request, parameters),
+            parent: parent, prefix: prefix, value: try hasValue(request, parameters) ? request.body : nil,
             width: EndpointLimits.sequenceDigits,
             createsParents: parameters.flags.contains(.parents), owner: parameters.owner)
         return try write(.createSequential(operation), .sequential, parent, request, parameters)
@@ -143,16 +170,18 @@ extension Endpoints {
     }
 
     /// Submits a write with the request's idempotency token and fencing tokens.
-    func write(
-        _ operation: Operation, _ kind: PendingReply.Kind, _ key: Key, _ request: HTTPRequest,
+    @inline(__always) func write(
+        _ operation: __owned Operation, _ kind: __owned PendingReply.Kind, _ key: __owned Key, _ request: HTTPRequest,
         _ parameters: QueryParameters
     ) throws(Problem) -> EndpointDecision {
-        let retry = try IdempotencyToken(request.headers)
-        var pending = PendingReply(kind, key, request)
-        pending.hasIdempotencyToken = retry != .none
+        let mayRetry = request.headers.mayContain("idempotency-key") || request.headers.mayContain("concord-client")
+        let retry = mayRetry ? try IdempotencyToken(request.headers) : .none
+        let tokens = request.headers.mayContain("concord-fencing-token") ? try LockToken.list(request.headers) : []
+        let isDeduplicated = if case .none = retry { false } else { true }
         return .submit(
-            .write(operation, retry, tokens: try LockToken.list(request.headers)),
-            timeoutMilliseconds: parameters.timeoutMilliseconds, pending)
+            .write(operation, retry, tokens: tokens), timeoutMilliseconds: parameters.timeoutMilliseconds,
+            PendingReply(
+                kind: kind, key: key, isHead: false, hasIdempotencyToken: isDeduplicated, keepAlive: request.keepAlive))
     }
 
     // MARK: Request parsing
@@ -166,24 +195,41 @@ extension Endpoints {
         }
     }
 
+    /// Replaces `bytes` with the request's key, followed by its body.
+    /// - Returns: the length of the key.
+    private func decodePath(of request: HTTPRequest, into bytes: inout [UInt8]) throws(Problem) -> Int {
+        let path =
+            request.pathRange.lowerBound + Resource.root.template.utf8CodeUnitCount..<request.pathRange.upperBound
+        guard NodePath.isLiteral(request.headers.head, in: path) else {
+            let key = try key(of: request)
+            bytes = key.bytes + request.body
+            return key.count
+        }
+        bytes.refill(count: path.count + request.body.count) {
+            $0.writeRaw(request.headers.head, in: path)
+            if !request.body.isEmpty { $0.writeRaw(request.body) }
+        }
+        return path.count
+    }
+
     /// Rejects values that exceed the log format's limit. The cluster's lower, configurable limit is checked when the
     /// write is applied.
-    /// - Returns: the body, or `nil` for `?directory`. An empty body is an empty value, not a missing one.
-    private func value(of request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> [UInt8]? {
+    /// - Returns: false for `?directory`. An empty body is an empty value, not a missing one.
+    private func hasValue(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> Bool {
         if parameters.flags.contains(.directory) {
             guard request.body.isEmpty else {
                 throw Problem(.invalidRequest, "a directory has no value; send no body, or leave directory out")
             }
-            return nil
+            return false
         }
         guard request.body.count <= ModelLimits.valueBytesMax else {
             throw Problem(.tooLarge, "a value has at most \(ModelLimits.valueBytesMax) bytes")
         }
-        return request.body
+        return true
     }
 
-    func refuseIfMatch(_ request: HTTPRequest) throws(Problem) {
-        guard request.headers.first("if-match") == nil else {
+    @inline(__always) func refuseIfMatch(_ request: HTTPRequest) throws(Problem) {
+        guard !request.headers.mayContain("if-match") || request.headers.count("if-match") == 0 else {
             throw Problem(.invalidRequest, "If-Match is only for writes; a read takes If-None-Match")
         }
     }

@@ -18,7 +18,8 @@ final class WatchStream<Encoder: WatchEncoder> {
     }
 
     let group: WatchGroup<Encoder>
-    unowned let watcher: Watcher<Encoder>
+    /// Like the group, the watcher holds this stream until the hub removes it.
+    let watcher: Watcher<Encoder>
     /// All changes up to this revision have been written to the output buffer.
     private(set) var revision: Revision
     private var sending: Sending?

@@ -132,9 +132,20 @@ package final class StreamPort: Port {
             // Under overload, pipelined requests stay in the kernel until the pending one is answered. One read and one
             // send then serve them all.
             channel.isReadPaused = gateway.isShedding && channel.isOccupied && !link.hasReceivedAhead
-            if !channel.isReadPaused { receive(on: link, scratch: scratch) }
+            if !channel.isReadPaused { return receiveNew(on: link, scratch: scratch) }
         }
         gateway.markDirty(channel)
+    }
+
+    private func receiveNew(on link: StreamLink, scratch: borrowing ScratchBuffer) {
+        link.channel.isQuiet = false
+        receive(on: link, scratch: scratch)
+        // TLS may have bytes of its own to send.
+        if link.wantedInterest == link.interest {
+            gateway.didReceive(on: link.channel)
+        } else {
+            gateway.markDirty(link.channel)
+        }
     }
 
     private func receive(on link: StreamLink, scratch: borrowing ScratchBuffer) {

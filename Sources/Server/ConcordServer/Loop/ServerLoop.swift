@@ -1,3 +1,4 @@
+internal import ConcordBytes
 internal import ConcordDrivers
 internal import ConcordGateway
 internal import ConcordLinux
@@ -34,6 +35,9 @@ final class ServerLoop {
     var join: JoinThread?
     private var hasJoined = false
     var replica: Replica
+    /// Empty between turns. It is kept for its storage.
+    private var effects = ReplicaEffects()
+    private var replicaDeadline: UInt64 = 0
     private let scratch = ScratchBuffer()
     private var ready: [ReadyDescriptor] = []
     /// The index of the first unhandled event in `ready`. Events carry over when a turn exceeds its time budget.
@@ -99,7 +103,7 @@ final class ServerLoop {
             ingress.close()
         }
         peers.setTargets(replica.targets, now: now)
-        perform(replica.takeEffects())
+        endTurnOfReplica()
         _ = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
         while exit == nil {
             try turn()
@@ -124,9 +128,9 @@ final class ServerLoop {
         takeInput(isNew: polls, start: start)
         feedReplica()
         if nextReady == ready.count { replica.step(.pollCompleted) }
-        perform(replica.takeEffects())
+        endTurnOfReplica()
         peers.flush(now: now)
-        withReplica { gateway.advance($0.state) }
+        gateway.advance(&replica)
         flushPorts()
         if stop.isUnderWay { continueStop() }
         drainGateway()
@@ -139,7 +143,7 @@ final class ServerLoop {
     @inline(never) func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }
 
     private var nextDeadline: UInt64 {
-        let deadline = min(withReplica { $0.nextDeadline }, peers.nextDeadline, ingress.nextDeadline)
+        let deadline = min(replicaDeadline, peers.nextDeadline, ingress.nextDeadline)
         return min(deadline, peerListener.resumesAt ?? .max, stop.nextDeadline, checkChanges.nextDeadline)
     }
 
@@ -221,40 +225,44 @@ final class ServerLoop {
     }
 
     private func feedReplica() {
-        for event in peers.events {
+        peers.events.drain { event in
             switch event {
             case .connected(let peer): replica.step(.peerConnected(peer))
-            case .message(let sender, let message): replica.step(.peerMessage(from: sender, message))
+            case .message(let sender, let message): replica.receive(message, from: sender)
             case .lost(let peer): replica.step(.peerLost(peer))
             }
         }
-        peers.events.removeAll(keepingCapacity: true)
-        withReplica { replica in
-            gateway.prepare(replica.state)
-            gateway.feed(&replica)
-        }
+        gateway.feed(&replica)
     }
 
     // MARK: Effects
 
-    private func perform(_ effects: ReplicaEffects) {
+    private func endTurnOfReplica() {
+        replica.takeEffects(replacing: &effects)
+        replicaDeadline = effects.nextDeadline
+        perform(&effects)
+    }
+
+    private func perform(_ effects: inout ReplicaEffects) {
         if !effects.logWrites.isEmpty { storage.write(effects.logWrites) }
         for index in effects.logReads { storage.read(from: index) }
-        if let record = effects.memberRecord { storage.write(record) }
+        for record in effects.memberRecords { storage.write(record) }
         if let index = effects.releasedLog { storage.release(upTo: index) }
         for job in effects.snapshotJobs { add(job) }
         for job in effects.jobs { start(job) }
         if !effects.probes.isEmpty { probes.submit(effects.probes, members: withReplica { $0.state.members.members }) }
-        for (member, message) in effects.messages { peers.send(message, to: member, now: now) }
-        withReplica { gateway.observe($0, effects.changes) }
+        effects.messages.drain { peers.send($0.message, to: $0.to, now: now) }
+        gateway.observe(&replica, effects.changes)
         observeStatus()
-        for reply in effects.replies {
+        effects.replies.drain { reply in
             gateway.deliver(reply)
             if gateway.isOutOfMemory { flushPorts() }
         }
         if let targets = effects.targets { peers.setTargets(targets, now: now) }
         for notice in effects.notices { report(notice) }
         if let reason = effects.halt { halt(reason) }
+        // A job may hold a copy of the state.
+        effects.removeAll()
         if let thread = join, !hasJoined, replica.isVoter {
             log.info("joined", [("name", .text(replica.record.name))])
             thread.stop()

@@ -1,0 +1,1 @@
+// The manifest links the library. A C target needs one source file.

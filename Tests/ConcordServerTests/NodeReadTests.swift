@@ -1,0 +1,100 @@
+import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
+import Testing
+
+/// Linearizable reads of one node share a barrier, and reach the replica one by one only if anything is unusual.
+@Suite struct NodeReadTests {
+    private let driver: ConnectionDriver
+    private var gateway: Gateway { driver.gateway }
+    private var state = StateMachine()
+
+    init() throws {
+        driver = try ConnectionDriver(connectionsMax: 10)
+        _ = state.apply(Command(operation: .put(PutOperation(key: Key(text: "/a"), value: Array("old".utf8)))))
+    }
+
+    @Test func `the reads of a turn share one barrier, and are answered only after it`() throws {
+        let clients = try (0..<3).map { _ in try read("/a") }
+        gateway.prepare(state)
+        gateway.advance(state)
+        #expect(gateway.requests.count == 1 && gateway.buffered.responses == 0)
+        endBarrier(0, .answer(.notFound))
+        for client in clients { #expect(try driver.response(on: client).contains(#""value":"old""#)) }
+        #expect(gateway.requests.count == 1 && gateway.admittedCount == 0)
+    }
+
+    @Test mutating func `a read that arrives during a barrier waits for the next one`() throws {
+        let first = try read("/a")
+        gateway.prepare(state)
+        let second = try read("/a")
+        gateway.prepare(state)
+        endBarrier(0, .answer(.notFound))
+        #expect(try driver.response(on: first).contains(#""value":"old""#))
+        _ = state.apply(Command(operation: .put(PutOperation(key: Key(text: "/a"), value: Array("new".utf8)))))
+        endBarrier(1, .answer(.notFound))
+        #expect(try driver.response(on: second).contains(#""value":"new""#))
+    }
+
+    @Test(arguments: [false, true]) func `a read goes to the replica if its barrier fails or is late`(isLate: Bool)
+        throws
+    {
+        let client = try read("/a")
+        gateway.prepare(state)
+        if isLate {
+            driver.tick(300)
+            gateway.advance(state)
+        } else {
+            endBarrier(0, .failed(.overloaded))
+        }
+        let request = try #require(gateway.requests.dropFirst().first)
+        guard case .read(.node, .linearizable, _) = request.body else { return _ = Issue.record("\(request.body)") }
+        #expect(request.timeoutMilliseconds == (isLate ? 8700 : 9000) && gateway.admittedCount == 1)
+        withExtendedLifetime(client) {}
+    }
+
+    @Test func `the replica answers for a missing node, without a second barrier`() throws {
+        let client = try read("/b")
+        gateway.prepare(state)
+        endBarrier(0, .answer(.notFound))
+        let request = try #require(gateway.requests.dropFirst().first)
+        guard case .read(.node, .local, _) = request.body else { return _ = Issue.record("\(request.body)") }
+        gateway.deliver(ReplicaReply(id: request.id, result: .answer(.notFound), revision: .zero, epoch: .zero))
+        #expect(try driver.response(on: client).hasPrefix("HTTP/1.1 404"))
+    }
+
+    @Test func `reads that wait for a barrier count as admitted`() throws {
+        gateway.limits.admittedRequestsMax = 2
+        let clients = try (0..<3).map { _ in try read("/a") }
+        gateway.prepare(state)
+        gateway.serveQueue()
+        #expect(gateway.requests.count == 1 && gateway.admittedCount == 2)
+        endBarrier(0, .answer(.notFound))
+        gateway.serveQueue()
+        #expect(gateway.requests.count == 2 && gateway.admittedCount == 1)
+        withExtendedLifetime(clients) {}
+    }
+
+    @Test func `a lagging follower does not answer with its old value`() throws {
+        let cluster = try SecuredCluster()
+        try cluster.arrange("PUT /v1/kv/a old")
+        cluster.lagging = cluster.follower
+        try cluster.arrange("PUT /v1/kv/a new")
+        let exchange = try cluster.start("GET /v1/kv/a", as: cluster.admin)
+        cluster.lagging = nil
+        #expect(try cluster.read(exchange).field("value") == "new")
+    }
+
+    private func read(_ path: String) throws -> ConnectionDriver.Client {
+        let (client, before) = (try driver.connect(), gateway.buffered.requests)
+        try client.send("GET /v1/kv\(path)?timeout=9s")
+        try driver.run { gateway.buffered.requests > before }
+        return client
+    }
+
+    private func endBarrier(_ position: Int, _ result: ReplicaReply.Result) {
+        gateway.deliver(ReplicaReply(id: gateway.requests[position].id, result: result, revision: .zero, epoch: .zero))
+        gateway.advance(state)
+    }
+}

@@ -60,6 +60,22 @@ import Testing
         #expect(deletions == [3000, 1, 0])
     }
 
+    @Test func `a large revision in the middle of an entry is captured for a watcher that has no room`() throws {
+        for start in stride(from: 0, to: 3000, by: 1000) {
+            let puts = (start..<start + 1000).map {
+                PutOperation(key: Key(text: "/d/\($0)"), value: nil, createsParents: true)
+            }
+            member.write(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
+        }
+        member.write(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
+        let client = try member.get("/v1/watch?path=/d&scope=children")
+        member.put("/d/0", WatchDriver.padding)
+        let other = Operation.put(PutOperation(key: Key(text: "/other"), value: nil))
+        member.write(other, .delete(DeleteOperation(key: Key(text: "/d"), recursive: true)), other)
+        for _ in 0..<4 { member.write(other) }
+        #expect(try member.read(client, until: #""type":"end""#).ranges(of: #""type":"delete""#).count == 3000)
+    }
+
     @Test func `a large response holds back the next request of its connection, but no other`() throws {
         let value = String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1)
         member.put("/large", value)

@@ -17,7 +17,7 @@ package struct HistoryMark: Sendable {
 
 extension StateMachine {
     /// The maximum number of events scanned per call. Beyond it, a change is assumed, which costs a spurious wakeup.
-    static let scannedEventsMax = 2000
+    package static let scannedEventsMax = 2000
 
     /// The current end of the history.
     package var historyMark: HistoryMark {

@@ -37,9 +37,11 @@ final class WatchDriver {
         }
     }
 
-    func write(_ operation: Operation) {
-        replica.step(
-            .request(ReplicaRequest(id: RequestID(0), timeoutMilliseconds: 1000, body: .write(operation, .none))))
+    /// Writes the operations in one entry.
+    func write(_ operations: Operation...) {
+        for operation in operations {
+            replica.submit(ReplicaRequest(id: RequestID(0), timeoutMilliseconds: 1000, body: .write(operation, .none)))
+        }
         settle()
     }
 

@@ -95,6 +95,17 @@ final class WatchGroup<Encoder: WatchEncoder> {
         return latest
     }
 
+    /// Like `batch`, but reaches the current revision, however many events must be scanned.
+    func wholeBatch(after revision: Revision, _ state: StateMachine, _ jobs: WatchJobs<Encoder>) -> WatchBatch? {
+        guard state.eventsCount(after: revision) ?? 0 > StateMachine.scannedEventsMax else {
+            return batch(after: revision, state, isWhole: true, jobs)
+        }
+        latest =
+            cachedBatch(after: revision, state, isWhole: true)
+            ?? jobs.encodeEvents(for: self, after: revision, through: state.revision, state)
+        return latest
+    }
+
     /// Returns the most recent batch if it serves a watcher at `revision`.
     func cachedBatch(after revision: Revision, _ state: StateMachine, isWhole: Bool) -> WatchBatch? {
         guard let latest else { return nil }

@@ -25,7 +25,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     /// Watchers that may have events to send and have buffer space. A full one is requeued when it drains.
     private var ready: ArraySlice<Watcher<Encoder>> = []
     /// Set when recent changes may soon be compacted, so every watcher must capture them in this turn.
-    private var mustCaptureEvents = false
+    private var endangeredSince: Revision?
     /// The groups that may have a cached batch. Their batches are released once no watcher is ready, or when the list
     /// grows long under constant load.
     private var cachingGroups: [WatchGroup<Encoder>] = []
@@ -73,7 +73,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     /// Wakes the watchers whose subjects changed in this turn. The others stay up to date without reading the history.
     package func note(_ changes: ChangedSubjects) {
-        mustCaptureEvents = changes.mayBeEvicted
+        endangeredSince = changes.mayBeEvicted ? changes.since : nil
         func wake(_ groups: [WatchGroup<Encoder>]) {
             for group in groups {
                 group.changedAt = gateway.member.status.revision
@@ -127,7 +127,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         for group in jobs.completed {
             for stream in group.streams { markReady(stream.watcher) }
         }
-        if mustCaptureEvents { captureEvents(state) }
+        if let since = endangeredSince.take() { captureEvents(since: since, state) }
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
         var isOver = gateway.exceedsResponseBytes
         for _ in 0..<ready.count where !isOver {
@@ -160,11 +160,10 @@ package final class WatchHub<Encoder: WatchEncoder> {
     }
 
     /// Makes lagging watchers capture their pending events, even if their output buffers are full.
-    private func captureEvents(_ state: StateMachine) {
-        mustCaptureEvents = false
+    private func captureEvents(since: Revision, _ state: StateMachine) {
         for group in groups.values.joined() where !group.sendsState {
             let hadBatch = group.hasBatch
-            for stream in group.streams where !stream.captureEvents(state, captureBudget, jobs) {
+            for stream in group.streams where !stream.captureEvents(since: since, state, captureBudget, jobs) {
                 end(stream, .compacted)
             }
             if !group.forgetBatch(), !hadBatch { cachingGroups.append(group) }

@@ -54,12 +54,18 @@ final class WatchStream<Encoder: WatchEncoder> {
     }
 
     /// Captures all pending events in a batch, so that compaction cannot discard them.
+    /// - Parameter since: where this turn's changes begin. A stream that is further behind gets only one scan.
     /// - Returns: false if some have already been compacted.
-    func captureEvents(_ state: StateMachine, _ budget: BatchBudget, _ jobs: WatchJobs<Encoder>) -> Bool {
+    func captureEvents(since: Revision, _ state: StateMachine, _ budget: BatchBudget, _ jobs: WatchJobs<Encoder>)
+        -> Bool
+    {
         guard isBehind, sending == nil, offset == nil, !group.sendsState else { return true }
         // Without budget, the watcher keeps reading from the history and may find it compacted.
         if budget.isExhausted, group.cachedBatch(after: revision, state, isWhole: true) == nil { return true }
-        guard let batch = group.batch(after: revision, state, isWhole: true, jobs) else { return false }
+        let batch =
+            revision >= since
+            ? group.wholeBatch(after: revision, state, jobs) : group.batch(after: revision, state, isWhole: true, jobs)
+        guard let batch else { return false }
         batch.charge(to: budget)
         sending = .batch(batch)
         return true

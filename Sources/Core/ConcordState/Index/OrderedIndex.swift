@@ -19,7 +19,8 @@ package struct OrderedIndex<Record: IndexedRecord>: Sendable {
         var upper: [UInt8]?
     }
 
-    static var leafMax: Int { 64 }
+    /// With the array's header, 64 nodes would just exceed 4 KiB, and the allocator would add a quarter.
+    static var leafMax: Int { 63 }
     static var leafMin: Int { 16 }
 
     var leaves = PagedArray<SortedRun<Record>>()

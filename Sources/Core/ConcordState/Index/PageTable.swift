@@ -26,19 +26,20 @@ package struct PageTable<Element: Sendable>: Sendable {
     }
 
     /// Fills `slot`, which must be the next free slot in its page.
-    @inline(__always) package mutating func append(_ element: consuming Element, at slot: UInt32) {
-        if slot & 63 == 0 { addPage(at: slot) }
+    /// - Parameter used: how many slots of the page will be filled.
+    @inline(__always) package mutating func append(_ element: consuming Element, at slot: UInt32, used: Int = 64) {
+        if slot & 63 == 0 { addPage(at: slot, used: used) }
         let count = root[Int(slot >> 22)][Int(slot >> 14 & 255)][Int(slot >> 6 & 255)].appendCounting(element)
         precondition(count == Int(slot & 63), "a page must be filled in slot order")
     }
 
-    @inline(never) private mutating func addPage(at slot: UInt32) {
+    @inline(never) private mutating func addPage(at slot: UInt32, used: Int) {
         precondition(slot < Self.capacity, "page table overflow: the caller did not enforce its limit")
         let (first, second, third) = (Int(slot >> 22), Int(slot >> 14 & 255), Int(slot >> 6 & 255))
         if first == root.count { root.append([]) }
         if second == root[first].count { root[first].append([]) }
         if third == root[first][second].count { root[first][second].append([]) }
-        root[first][second][third].reserveCapacity(64)
+        root[first][second][third].reserveCapacity(used)
     }
 
     /// Frees the page that ends at `slot`, along with any parent tables that end there too.
@@ -150,7 +151,13 @@ package struct PagedQueue<Element: Blankable>: Sendable {
     package var count: UInt64 { next - first }
     package var isEmpty: Bool { first == next }
     /// The capacity is one page less than the ring, so that the tail never wraps around into the head's page.
-    package static var countMax: UInt64 { UInt64(PageTable<Element>.capacity - PageTable<Element>.pageCount) }
+    package static var countMax: UInt64 { (pagesCount - 1) * perPage }
+    @inline(__always) private static var pagesCount: UInt64 {
+        UInt64(PageTable<Element>.capacity / PageTable<Element>.pageCount)
+    }
+
+    /// A page stays within 8 KiB, including its array's header. The allocator would round a larger one up to 10 KiB.
+    @inline(__always) private static var perPage: UInt64 { UInt64(min(64, (8192 - 32) / MemoryLayout<Element>.stride)) }
 
     @inline(__always)
     package func contains(_ number: UInt64) -> Bool { number >= first && number < next }
@@ -175,15 +182,15 @@ package struct PagedQueue<Element: Blankable>: Sendable {
 
     @inline(__always) package mutating func append(_ element: consuming Element) {
         precondition(count < PagedQueue.countMax, "queue overflow: the caller did not enforce its limit")
-        table.append(element, at: PagedQueue.slot(next))
+        table.append(element, at: PagedQueue.slot(next), used: Int(PagedQueue.perPage))
         next += 1
     }
 
     package mutating func removeFirst() {
         precondition(!isEmpty, "an element was taken from an empty queue")
         let slot = PagedQueue.slot(first)
-        if slot & 63 == 63 {
-            table.dropPage(endingAt: slot)
+        if first % PagedQueue.perPage == 0 {
+            table.dropPage(endingAt: slot | 63)
         } else {
             table.update(slot) { $0 = Element.blank }
         }
@@ -192,10 +199,11 @@ package struct PagedQueue<Element: Blankable>: Sendable {
 
     /// Like `removeFirst`, but releases elements only a page at a time, so that it never copies a shared page.
     mutating func skipFirst() {
-        if PagedQueue.slot(first) & 63 == 63 { removeFirst() } else { first += 1 }
+        if first % PagedQueue.perPage == 0 { removeFirst() } else { first += 1 }
     }
 
-    private static func slot(_ number: UInt64) -> UInt32 {
-        UInt32(truncatingIfNeeded: number - 1) & (PageTable<Element>.capacity - 1)
+    @inline(__always) private static func slot(_ number: UInt64) -> UInt32 {
+        let (page, offset) = (number - 1).quotientAndRemainder(dividingBy: perPage)
+        return UInt32(truncatingIfNeeded: (page % pagesCount) << 6 | offset)
     }
 }

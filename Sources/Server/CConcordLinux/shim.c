@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <malloc.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -145,6 +146,8 @@ int concord_thread_detach(uint64_t thread) { return -pthread_detach((pthread_t)t
 
 // On Linux, the nice value belongs to the thread. A failure only leaves it as it was.
 void concord_lower_thread_priority(void) { setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + 5); }
+
+void concord_yield(void) { sched_yield(); }
 
 // Null in a program that does not link mimalloc.
 extern void mi_collect(_Bool force) __attribute__((weak));

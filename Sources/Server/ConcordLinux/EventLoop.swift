@@ -92,9 +92,10 @@ package struct EventLoop: ~Copyable {
     /// Waits until a descriptor is ready, `wakeup` is signalled, a signal arrives or the deadline passes.
     /// - Parameter deadline: a `SystemClock.monotonicMilliseconds` time, or `nil` to wait indefinitely.
     /// - Parameter ready: replaced with the ready descriptors. Wakeups are not included.
-    package borrowing func wait(
+    /// - Returns: false if nothing happened before the deadline, not even a wakeup.
+    @discardableResult package borrowing func wait(
         until deadline: UInt64?, into ready: inout [ReadyDescriptor]
-    ) throws(SystemError) {
+    ) throws(SystemError) -> Bool {
         ready.removeAll(keepingCapacity: true)
         var timeout: Int32 = -1
         if let deadline {
@@ -121,6 +122,7 @@ package struct EventLoop: ~Copyable {
                     isWritable: closed || flags & concord_epoll_writable() != 0,
                     isClosed: closed))
         }
+        return count > 0
     }
 }
 

@@ -34,6 +34,8 @@ package final class Mailbox<Value: Sendable>: Sendable {
         if wasEmpty { wakeup.signal() }
     }
 
+    package var hasValues: Bool { !isEmpty.load(ordering: .sequentiallyConsistent) }
+
     /// Removes and returns all queued values without blocking.
     package func takeAll() -> [Value] {
         if isEmpty.load(ordering: .sequentiallyConsistent) { return [] }

@@ -72,7 +72,7 @@ final class ProbeLoop: @unchecked Sendable {
         let polledAt = now
         let hasWork = !(waiting.isEmpty && waitingForTLS.isEmpty && handshakes.isEmpty)
         let isIdle = attempts.isEmpty && finished.isEmpty
-        try? events.wait(until: hasWork ? 0 : isIdle ? nil : nextTick * ProbeLimits.tickMilliseconds, into: &ready)
+        _ = try? events.wait(until: hasWork ? 0 : isIdle ? nil : nextTick * ProbeLimits.tickMilliseconds, into: &ready)
         readClock()
         for event in ready { handle(event) }
         for answer in lookups.takeAnswers(now: now) { handle(answer) }

@@ -112,6 +112,7 @@ int concord_thread_start(void *(*entry)(void *), void *context, const char *name
 int concord_thread_join(uint64_t thread);
 int concord_thread_detach(uint64_t thread);
 void concord_lower_thread_priority(void);
+void concord_yield(void);
 void concord_release_free_memory(void);
 
 // Signals and processes.

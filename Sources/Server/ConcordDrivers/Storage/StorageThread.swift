@@ -61,7 +61,13 @@ package final class StorageThread: Sendable {
             var writer = Writer(directory, log: log, preparations: preparations, completions: completions)
             // Hold the lock until the process exits, since writes are possible until then.
             withExtendedLifetime(lock) {
-                while true { writer.run(jobs.waitAndTakeAll()) }
+                var lookout = Lookout()
+                while true {
+                    _ = lookout.look { jobs.hasValues }
+                    let taken = jobs.waitAndTakeAll()
+                    lookout.noteWork(at: SystemClock.monotonicNanoseconds())
+                    writer.run(taken)
+                }
             }
         }
     }

@@ -42,6 +42,8 @@ final class ServerLoop {
     private var ready: [ReadyDescriptor] = []
     /// The index of the first unhandled event in `ready`. Events carry over when a turn exceeds its time budget.
     private var nextReady = 0
+    /// While writes follow each other closely, so do their acknowledgements and commits.
+    private var lookout = Lookout()
     var turns = TurnTimes()
     var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private var stop = GracefulShutdown()
@@ -114,7 +116,7 @@ final class ServerLoop {
     private func turn() throws(SystemError) {
         let polls = nextReady == ready.count
         if polls {
-            try poller.loop.wait(until: nextDeadline, into: &ready)
+            try poll()
             nextReady = 0
         }
         let start = SystemClock.monotonicNanoseconds()
@@ -137,6 +139,13 @@ final class ServerLoop {
         let ended = SystemClock.monotonicNanoseconds()
         noteTurn(from: start, to: ended)
         warnAboutSlowTurn(milliseconds: (ended - start) / 1_000_000)
+    }
+
+    private func poll() throws(SystemError) {
+        let deadline = nextDeadline
+        func finds() throws(SystemError) -> Bool { try poller.loop.wait(until: 0, into: &ready) }
+        if deadline > now, try lookout.look(finds) { return }
+        try poller.loop.wait(until: deadline, into: &ready)
     }
 
     /// Accesses the replica in place. Reading the property would copy the whole value and retain all of its tables.
@@ -244,7 +253,10 @@ final class ServerLoop {
     }
 
     private func perform(_ effects: inout ReplicaEffects) {
-        if !effects.logWrites.isEmpty { storage.write(effects.logWrites) }
+        if !effects.logWrites.isEmpty {
+            storage.write(effects.logWrites)
+            lookout.noteWork(at: SystemClock.monotonicNanoseconds())
+        }
         for index in effects.logReads { storage.read(from: index) }
         for record in effects.memberRecords { storage.write(record) }
         if let index = effects.releasedLog { storage.release(upTo: index) }

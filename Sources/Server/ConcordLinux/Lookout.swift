@@ -1,0 +1,38 @@
+internal import CConcordLinux
+
+/// Lets a thread look for work briefly before it sleeps, but only while work keeps arriving. Waking an idle processor
+/// takes longer than most steps of a write.
+package struct Lookout: Sendable {
+    /// About two round trips and a sync on one site.
+    package static let lookNanoseconds: UInt64 = 300_000
+    /// Work that arrives less often than this is not worth any waiting.
+    package static let gapNanosecondsMax: UInt64 = 2_000_000
+    /// Ends the looking even if the clock stands still.
+    package static let looksMax = 1000
+
+    private var lastWork: UInt64?
+    private var expectsUntil: UInt64 = 0
+
+    package init() {}
+
+    package mutating func noteWork(at nanoseconds: UInt64) {
+        if let lastWork, nanoseconds < lastWork + Lookout.gapNanosecondsMax {
+            expectsUntil = nanoseconds + Lookout.gapNanosecondsMax
+        }
+        lastWork = nanoseconds
+    }
+
+    /// Calls `finds` until it is true or the time is up, and lets other threads run in between.
+    /// - Returns: false if the thread should sleep.
+    package func look<Failure>(
+        clock: () -> UInt64 = SystemClock.monotonicNanoseconds, _ finds: () throws(Failure) -> Bool
+    ) throws(Failure) -> Bool {
+        let end = min(expectsUntil, clock() + Lookout.lookNanoseconds)
+        for _ in 0..<Lookout.looksMax {
+            guard clock() < end else { break }
+            if try finds() { return true }
+            concord_yield()
+        }
+        return false
+    }
+}

@@ -1,0 +1,31 @@
+import ConcordLinux
+import Testing
+
+@Suite struct LookoutTests {
+    private static let gap = Lookout.gapNanosecondsMax
+
+    /// Counts the looks of a thread that finds nothing, if each takes `step`.
+    private func looks(afterWorkAt times: [UInt64], from start: UInt64, step: UInt64 = 100_000) -> Int {
+        var (lookout, now, count) = (Lookout(), start, 0)
+        for time in times { lookout.noteWork(at: time) }
+        let hasFound = lookout.look(clock: { now }) {
+            now += step
+            count += 1
+            return false
+        }
+        #expect(!hasFound)
+        return count
+    }
+
+    @Test func `a thread sleeps at once unless work keeps arriving`() {
+        #expect(looks(afterWorkAt: [], from: 0) == 0)
+        #expect(looks(afterWorkAt: [0], from: 0) == 0)
+        #expect(looks(afterWorkAt: [0, Self.gap], from: Self.gap) == 0)
+        #expect(looks(afterWorkAt: [0, 1], from: 1 + Self.gap) == 0)
+    }
+
+    @Test func `a thread looks only briefly, even if the clock stands still`() {
+        #expect(looks(afterWorkAt: [0, 1], from: 1) == 3)
+        #expect(looks(afterWorkAt: [0, 1], from: 1, step: 0) == Lookout.looksMax)
+    }
+}

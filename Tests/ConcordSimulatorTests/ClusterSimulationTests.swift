@@ -36,6 +36,10 @@ import Testing
         #expect(plan.hasHealthChecks && SeedResult.run(plan).problems == [])
     }
 
+    @Test func `writes that a leader keeps refusing cause no storm of messages`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
+    }
+
     @Test(arguments: Array(7_001...7_006) + [SimulationPlan.tenantSeeds.lowerBound])
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)

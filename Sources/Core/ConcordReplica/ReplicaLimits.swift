@@ -39,6 +39,8 @@ package enum ReplicaLimits {
     package static let resendMilliseconds: UInt64 = 1000
     /// The delay before a rejected forwarded write or read barrier is retried.
     package static let refusedRetryMilliseconds: UInt64 = 20
+    /// That delay doubles this often for a write, because a leader can refuse all writes for seconds.
+    package static let refusedRetryDoublingsMax: UInt8 = 3
     /// The maximum snapshot chunk size. A heartbeat queued after a chunk is delayed by only milliseconds.
     package static let snapshotChunkBytesMax = 1 << 20
     /// Bytes of state written or read in one step of the snapshot worker.

@@ -86,7 +86,8 @@ struct WriteDispatcher: Sendable {
             return (write.request, failure)
         }
         write.sentAt = nil
-        write.notBefore = now + ReplicaLimits.refusedRetryMilliseconds
+        write.notBefore = now + (ReplicaLimits.refusedRetryMilliseconds << write.retryDoublings)
+        write.retryDoublings = min(write.retryDoublings + 1, ReplicaLimits.refusedRetryDoublingsMax)
         table[sequence] = write
         retry(at: write.notBefore)
         return nil
@@ -115,6 +116,7 @@ struct WriteDispatcher: Sendable {
         for sequence in sequences {
             table[sequence]?.sentAt = nil
             table[sequence]?.notBefore = 0
+            table[sequence]?.retryDoublings = 0
         }
     }
 

@@ -10,6 +10,8 @@ struct PendingWrite {
     var unsettledSends = 0
     /// When the write was last sent; `nil` while it waits to be sent.
     var sentAt: UInt64?
+    /// How often the delay after a refusal has doubled.
+    var retryDoublings: UInt8 = 0
     /// The earliest time to resend the write.
     var notBefore: UInt64 = 0
 

@@ -154,8 +154,10 @@ final class KeptLease: Sendable {
         state.withLock { ($0.onLoss, $0.onChange) = (nil, nil) }
     }
 
-    func noteFailure(_ text: String) {
-        state.withLock { $0.failure = text }
+    /// - Parameter isTimeout: a keep-alive times out only at the cutoff, however late it was sent. An earlier failure
+    ///   says more.
+    func noteFailure(_ text: String, isTimeout: Bool = false) {
+        state.withLock { if !isTimeout || $0.failure == nil { $0.failure = text } }
     }
 
     /// The error of a call or a scope that depends on this lease.

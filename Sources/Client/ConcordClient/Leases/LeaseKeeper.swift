@@ -144,7 +144,7 @@ final class LeaseKeeper: Sendable {
                 retry(lease)
             } catch {
                 let failure = error as? TransportFailure ?? .closed
-                lease.noteFailure("\(endpoint): \(failure.reason)")
+                lease.noteFailure("\(endpoint): \(failure.reason)", isTimeout: failure == .timedOut)
                 if failure != .timedOut, failure != .closed { retry(lease) }
             }
             state.withLock { $0.inFlight -= 1 }

@@ -189,7 +189,9 @@ def exceed_the_budget(*ports: Port) -> None:
     check(still_open(first) == first and metrics(member)[DROPPED] == 0, "a reader was closed within the budget")
     request_large_value(second)
     # A port may refuse the large reads that do not fit. Small reads are always served, so these exceed the budget.
-    await_metric(member, BUFFERED, RESPONSES_MAX - 2 * MIB)
+    # If the large ones have exceeded it already, the buffers were full for only a moment.
+    until(lambda: (seen := metrics(member))[BUFFERED] >= RESPONSES_MAX - 2 * MIB or seen[DROPPED] > 0,
+          "the buffers are full")
     for client in last:
         client.socket.sendall(b"".join(client.read("/small") for _ in range(40)))
     check_served(member)

@@ -118,7 +118,7 @@ import Testing
         change(.rotateToken(id: bytes("one"), digest: digest(2), overlapMilliseconds: 100))
         let lease = LeaseID(send(.lease(.grant(ttlMilliseconds: 1000)), as: token("one")).revision.rawValue)
         var (copy, scrub) = (try machine.reloaded(), StateScrub(machine))
-        let isIntact = scrub.advance(records: .max, bytes: .max)
+        let isIntact = scrub.advance(in: machine, records: .max, bytes: .max)
         #expect(isIntact == true && copy.recomputedHash() == machine.stateHash && copy.access.nextExpiry == 100)
         copy.resetForNewCluster(revision: Revision(1000), epoch: Epoch(9), members: [])
         let denials = [token("one"), Principal(certificate: [1]), .anonymous].map {

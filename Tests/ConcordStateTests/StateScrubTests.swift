@@ -30,7 +30,7 @@ import Testing
         var scrub = StateScrub(machine)
         var steps = 1
         while true {
-            if let isSound = scrub.advance(records: records, bytes: bytes) { return (isSound, steps) }
+            if let isSound = scrub.advance(in: machine, records: records, bytes: bytes) { return (isSound, steps) }
             steps += 1
         }
     }
@@ -42,7 +42,8 @@ import Testing
         #expect(count > 1000)
         let (isSound, steps) = scrub(machine)
         #expect(isSound)
-        #expect(steps == count / 7 + 1)
+        // Each page of stored digests counts as one more record.
+        #expect((count / 7 + 1...(count + count / 16) / 7).contains(steps))
         #expect(scrub(machine, records: .max) == (true, 1))
         // The byte limit also bounds a step, but each step reads at least one record.
         #expect(scrub(machine, records: .max, bytes: 1).steps > count - 4)
@@ -79,13 +80,45 @@ import Testing
         var isSound: Bool?
         var number = 0
         while isSound == nil {
-            isSound = scrub.advance(records: 20, bytes: 1 << 20)
+            isSound = scrub.advance(in: machine, records: 20, bytes: 1 << 20)
             machine.put("/d1/n\(number % 50)", "changed \(number)")
             machine.delete("/d2/n\(2 + number % 30 * 9)")
             number += 1
         }
         #expect(isSound == true)
         expectConsistent(machine)
+    }
+
+    @Test func `a pass checks the live nodes and events, and keeps no old version of them`() {
+        for damagesNode in [true, false] {
+            var machine = machine()
+            var scrub = StateScrub(machine)
+            #expect(scrub.advance(in: machine, records: 20, bytes: .max) == nil)
+            let isDamaged =
+                damagesNode
+                ? machine.damageStoredNode(Key(text: "/d5/n5"), byte: 8)
+                : machine.damageHistory(at: 150, isConsistent: false)
+            #expect(isDamaged && scrub.advance(in: machine, records: .max, bytes: .max) == false)
+        }
+    }
+
+    @Test func `a pass ends although nodes are created ahead of it faster than it rehashes`() {
+        var machine = machine()
+        var scrub = StateScrub(machine)
+        var isSound: Bool?
+        for step in 0..<400 where isSound == nil {
+            isSound = scrub.advance(in: machine, records: 10, bytes: .max)
+            for number in 0..<30 { machine.put("/d4/z\(100_000 + step * 30 + number)", "new") }
+        }
+        #expect(isSound == true)
+    }
+
+    @Test func `a pass ends although the history that it has yet to check is evicted`() {
+        var machine = machine()
+        var scrub = StateScrub(machine)
+        #expect(scrub.advance(in: machine, records: Int(scrub.recordsCount) - 100, bytes: .max) == nil)
+        machine.resetForNewCluster(revision: Revision(1000), epoch: Epoch(9), members: [])
+        #expect(machine.retainedEventsCount == 0 && scrub.advance(in: machine, records: 1, bytes: .max) == true)
     }
 
     @Test func `the image writer detects corrupt memory`() {
@@ -122,10 +155,10 @@ import Testing
         let machine = machine()
         let image = machine.image(pieceBytes: 500)
         var first = StateScrub(machine)
-        #expect(first.advance(records: 400, bytes: .max) == nil)
+        #expect(first.advance(in: machine, records: 400, bytes: .max) == nil)
         var second = first
-        #expect(first.advance(records: .max, bytes: .max) == true)
-        #expect(second.advance(records: .max, bytes: .max) == true)
+        #expect(first.advance(in: machine, records: .max, bytes: .max) == true)
+        #expect(second.advance(in: machine, records: .max, bytes: .max) == true)
         #expect(machine.image(pieceBytes: 500) == image)
     }
 }

@@ -155,7 +155,7 @@ extension StateMachine {
     /// Reloads the state from its image, and checks its hash, its scrub and what is derived.
     fileprivate func checkedCopy() throws -> StateMachine {
         var scrub = StateScrub(self)
-        let (copy, isSound) = (try reloaded(), scrub.advance(records: .max, bytes: .max))
+        let (copy, isSound) = (try reloaded(), scrub.advance(in: self, records: .max, bytes: .max))
         expectConsistent(self)
         #expect(isSound == true && copy.stateBytes == stateBytes && copy.views == views)
         return copy

@@ -147,7 +147,7 @@ package struct Replica: Sendable {
         summary = state.summary
         appliedIndex = start.snapshot?.snapshot.identity.index ?? .zero
         snapshots = SnapshotTracker(start.snapshot)
-        consistencyCheck = StateConsistencyCheck(stateDivergence: start.stateDivergence, now: start.now)
+        consistencyCheck = StateConsistencyCheck(start)
         reads = ReadTable(boot: start.record.boot)
         transfers = TransferTable(boot: start.record.boot)
         keepAlives = KeepAliveTable(boot: start.record.boot)

@@ -81,12 +81,13 @@ struct StateConsistencyCheck: Sendable {
     var requestedSnapshots: [MemberID: (index: LogIndex, until: UInt64)] = [:]
     var transferRotation = TransferTargetRotation()
 
-    init(stateDivergence: LogIndex?, now: UInt64) {
-        divergedUpTo = stateDivergence
-        cause = stateDivergence == nil ? nil : .remembered
-        reportDueAt = now
-        scrubDueAt = now
-        newestSnapshotAt = now
+    init(_ start: ReplicaStart) {
+        divergedUpTo = start.stateDivergence
+        cause = start.stateDivergence == nil ? nil : .remembered
+        reportDueAt = start.now
+        // Loading has just rehashed a snapshot, and a scrub's copy would keep all that the log's replay replaces.
+        scrubDueAt = start.now + (start.snapshot == nil ? 0 : start.stateChecks.pauseMilliseconds)
+        newestSnapshotAt = start.now
     }
 }
 
@@ -236,7 +237,7 @@ extension Replica {
         guard !isStateDiverged, effects.halt == nil, now >= consistencyCheck.scrubDueAt else { return }
         if consistencyCheck.scrub == nil { consistencyCheck.scrub = StateScrub(state) }
         let isSound = consistencyCheck.scrub?.advance(
-            records: ReplicaLimits.scrubbedRecordsPerStep, bytes: ReplicaLimits.scrubbedBytesPerStep)
+            in: state, records: ReplicaLimits.scrubbedRecordsPerStep, bytes: ReplicaLimits.scrubbedBytesPerStep)
         switch isSound {
         case nil: consistencyCheck.scrubDueAt = now + start.stateChecks.stepMilliseconds
         case true?:

@@ -14,12 +14,16 @@ struct StateRecordCursor: Sendable {
     /// The sum of the digests of the globals and of the records visited so far.
     private(set) var hash: UInt128
 
-    init(_ state: StateMachine) {
+    /// - Parameter rehashesTree: if false, the cursor first adds up the stored digests of the nodes and events, a page
+    ///   at a time, and does not visit them.
+    init(_ state: StateMachine, rehashesTree: Bool = true) {
+        let (nodes, directories) = (IndexWalk(state.tree.nodes), IndexWalk(state.tree.directories))
+        let history = HistoryWalk(events: state.tree.history.events)
         // Every replicated table, in the order of `StateImage.Kind`.
-        walks = [
-            IndexWalk(state.tree.nodes),
-            IndexWalk(state.tree.directories),
-            HistoryWalk(events: state.tree.history.events),
+        walks =
+            rehashesTree
+            ? [nodes, directories, history] : [StoredDigestWalk(nodes: nodes, history: history), directories]
+        walks += [
             IndexWalk(state.idempotency.origins.records),
             IndexWalk(state.idempotency.clients),
             IndexWalk(state.idempotency.outcomes),
@@ -54,7 +58,7 @@ struct StateRecordCursor: Sendable {
             if walks[walks.count - 1].advance(&step) { walks.removeLast() }
         }
         hash &+= step.digest
-        visitedCount += UInt64(step.recordsCount)
+        visitedCount += UInt64(step.visitedCount)
     }
 }
 
@@ -65,18 +69,31 @@ extension StateRecordCursor {
         var bytesMax = Int.max
         /// Receives the records' encodings. With a writer, `bytesMax` limits its contents instead of the hashed bytes.
         var writer: ByteWriter?
+        /// The work done: records rehashed, and pages of stored digests added.
         fileprivate(set) var recordsCount = 0
         fileprivate(set) var hashedBytes = 0
+        /// The number of records that `digest` covers.
+        fileprivate(set) var visitedCount = 0
         fileprivate(set) var digest: UInt128 = 0
 
-        fileprivate var hasRoom: Bool { recordsCount < recordsMax && writer?.bytes.count ?? hashedBytes < bytesMax }
+        var hasRoom: Bool { recordsCount < recordsMax && writer?.bytes.count ?? hashedBytes < bytesMax }
 
-        fileprivate mutating func visit(_ record: some StateRecord) {
+        /// Recomputes a record's digest, and counts the work towards the limits.
+        mutating func rehash(_ record: some StateRecord) -> UInt128 {
             let rehashed = record.rehashed
             recordsCount += 1
             hashedBytes += rehashed.bytes
-            digest &+= rehashed.digest
+            return rehashed.digest
+        }
+
+        fileprivate mutating func visit(_ record: some StateRecord) {
+            add(rehash(record))
             writer?.write(record: record)
+        }
+
+        fileprivate mutating func add(_ recordDigest: UInt128) {
+            visitedCount += 1
+            digest &+= recordDigest
         }
     }
 }
@@ -111,15 +128,21 @@ private struct IndexWalk<Record: IndexedRecord & StateRecord>: TableWalk {
                 position += 1
                 continue
             }
-            guard leavesLeft > 0, let lower = upper else { return true }
-            let slot: UInt32
-            (slot, upper) = index.branches.leaf(from: lower)
-            leaf = index.leaves[slot].records
+            guard let next = nextLeaf() else { return true }
+            leaf = next
             position = 0
-            leavesLeft -= 1
-            if upper != nil { index.leaves.replace(slot, with: SortedRun()) }
         }
         return false
+    }
+
+    mutating func nextLeaf() -> [Record]? {
+        guard leavesLeft > 0, let lower = upper else { return nil }
+        let slot: UInt32
+        (slot, upper) = index.branches.leaf(from: lower)
+        let records = index.leaves[slot].records
+        leavesLeft -= 1
+        if upper != nil { index.leaves.replace(slot, with: SortedRun()) }
+        return records
     }
 }
 
@@ -133,6 +156,30 @@ private struct HistoryWalk: TableWalk {
             guard !events.isEmpty else { return true }
             step.visit(events[events.first])
             events.skipFirst()
+        }
+        return false
+    }
+}
+
+/// Adds up the stored digests of the nodes and events, without touching their keys or values.
+private struct StoredDigestWalk: TableWalk {
+    var nodes: IndexWalk<NodeRecord>
+    var history: HistoryWalk
+
+    var count: UInt64 { nodes.count &+ history.count }
+
+    mutating func advance(_ step: inout StateRecordCursor.Step) -> Bool {
+        while step.hasRoom {
+            if let leaf = nodes.nextLeaf() {
+                for position in leaf.indices { step.add(leaf[position].digest) }
+            } else {
+                guard !history.events.isEmpty else { return true }
+                for _ in 0..<min(history.count, UInt64(PageTable<HistoryEvent>.pageCount)) {
+                    step.add(history.events.read(history.events.first) { $0.digest })
+                    history.events.skipFirst()
+                }
+            }
+            step.recordsCount += 1
         }
         return false
     }

@@ -123,7 +123,7 @@ extension StateMachine {
     /// Checks the hash and a scrub, and returns the state after a round trip through its image.
     func verifiedCopy(sourceLocation: SourceLocation = #_sourceLocation) throws -> StateMachine {
         var scrub = StateScrub(self)
-        let isIntact = scrub.advance(records: .max, bytes: .max)
+        let isIntact = scrub.advance(in: self, records: .max, bytes: .max)
         try #require(isIntact == true && stateHash == recomputedHash(), sourceLocation: sourceLocation)
         let copy = try reloaded()
         try #require(copy.stateHash == stateHash && copy.recomputedHash() == stateHash, sourceLocation: sourceLocation)

@@ -118,6 +118,17 @@ private func expectRefusal(_ disk: SimulatedDisk, file: String, _ context: Strin
         expectRefusal(disk, file: logFile(3), "the log was released up to the newer one")
     }
 
+    @Test func `a snapshot that the caller has verified is not read again, and every other one is`() throws {
+        let disk = try logged(14)
+        let older = try writeSnapshot(6, term: 1, on: disk)
+        let newer = try writeSnapshot(12, term: 1, on: disk)
+        #expect(SnapshotStore.newestFile(on: disk) == newer.fileName)
+        for snapshot in [older, newer] { disk.flipBit(2, ofByte: 140, in: snapshot.fileName) }
+        let opened = try DataDirectory.open(
+            disk, newMember: ownID, name: "a", verified: { $0 == newer.fileName ? newer : nil })
+        #expect(opened.snapshots.kept == [newer])
+    }
+
     /// The log may have been reset for the newer snapshot, or may never have contained its entries.
     @Test func `the log is not reset to an older snapshot when a newer one is corrupt`() throws {
         for (index, term) in [(20, 1), (5, 2)] as [(UInt64, UInt64)] {

@@ -43,11 +43,8 @@ package struct BackupReader: Sendable {
             preconditionFailure("a complete backup must have a header and an identity")
         }
         guard depth == .state else { return BackupContent(header: header, identity: identity, state: nil) }
-        // Move the reader out of `self`, so that `finish` can mutate the state without copying it.
-        var image = StateImageReader()
-        swap(&image, &self.image)
         let state: StateMachine
-        do throws(StateImageError) { state = try (consume image).finish() } catch { throw .image(error, offset: nil) }
+        do throws(StateImageError) { state = try image.finish() } catch { throw .image(error, offset: nil) }
         return BackupContent(header: header, identity: identity, state: state)
     }
 

@@ -46,10 +46,16 @@ package protocol Disk {
     mutating func write(_ bytes: [UInt8], to file: DiskFile, at offset: Int) throws(DiskError)
     /// Makes the file's contents and size durable, like `fdatasync`.
     mutating func synchronize(_ file: DiskFile) throws(DiskError)
+    /// Advises that the file's first `count` bytes are synced and will not be read again, so a cache need not keep them.
+    mutating func releaseCache(of file: DiskFile, count: Int)
     /// Renames a file, replacing `newName` if it exists.
     mutating func rename(_ name: String, to newName: String) throws(DiskError)
     mutating func remove(_ name: String) throws(DiskError)
     /// The names in the directory, sorted.
     mutating func list() throws(DiskError) -> [String]
     mutating func synchronizeDirectory() throws(DiskError)
+}
+
+extension Disk {
+    package mutating func releaseCache(of file: DiskFile, count: Int) {}
 }

@@ -32,9 +32,8 @@ package enum StorageLimits {
     /// The maximum size of a snapshot file: far above any permitted state, and low enough to rule out overflow.
     package static let snapshotBytesMax: UInt64 = 1 << 40
     /// The bytes of a snapshot written between fsyncs. The log shares the disk, and a larger fsync would stall it.
+    /// Writers and readers release the page cache behind them in steps of this size.
     package static let snapshotSyncBytes = 4 << 20
-    /// The size of each read from a snapshot file.
-    static let snapshotReadBytes = 1 << 20
     /// The number of snapshots to keep: the newest, and a fallback in case it becomes unreadable.
     package static let snapshotsKept = 2
 }

@@ -119,7 +119,7 @@ int concord_fdatasync(int descriptor) { return answer(fdatasync(descriptor)); }
 int concord_fsync(int descriptor) { return answer(fsync(descriptor)); }
 
 // This is only a hint: the kernel may keep the pages without reporting an error.
-void concord_drop_pages(int descriptor) { (void)posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED); }
+void concord_drop_pages(int descriptor, int64_t count) { (void)posix_fadvise(descriptor, 0, count, POSIX_FADV_DONTNEED); }
 
 int concord_fallocate(int descriptor, int64_t offset, int64_t count) {
     int result;

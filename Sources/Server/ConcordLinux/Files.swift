@@ -141,8 +141,9 @@ package struct File: ~Copyable, Sendable {
     }
 
     /// Evicts the file's clean pages from the page cache, so that the next read comes from the device.
-    package func dropCachedPages() {
-        concord_drop_pages(descriptor.number)
+    /// - Parameter count: how many bytes from the start of the file; 0 for all.
+    package func dropCachedPages(count: Int = 0) {
+        concord_drop_pages(descriptor.number, Int64(count))
     }
 
     /// Preallocates a byte range, extending the file if necessary.

@@ -43,20 +43,25 @@ extension Server {
 
     /// Opens the directory and loads its snapshot.
     ///
-    /// Another thread verifies the files while this one builds the state from the newest snapshot file. The verification
-    /// alone chooses the snapshot. If that is another one, or anything fails here, it is loaded afterwards.
+    /// This thread verifies the newest snapshot file and builds the state from it, while another verifies the rest and
+    /// chooses the snapshot. If that is another one, or anything fails here, it is loaded afterwards.
     static func load(
         _ configuration: ServerConfiguration, log: Logger
     ) throws(StartFailure) -> (DataDirectory<FileDisk>, RestoredSnapshot?) {
         let began = SystemClock.monotonicMilliseconds()
+        let disk = try openDisk(configuration.dataDirectory)
+        let file = SnapshotStore.newestFile(on: disk)
+        let verdict = Mailbox<StoredSnapshot?>(waking: try system { () throws(SystemError) in try Wakeup() })
         let opened = Mutex<Result<DataDirectory<FileDisk>, StartFailure>?>(nil)
         let verification = try system { () throws(SystemError) in
             try Thread.start(name: "verify") {
-                let result = Result { () throws(StartFailure) in try openDirectory(configuration, log: log) }
+                let result = Result { () throws(StartFailure) in
+                    try openDirectory(configuration, log: log) { $0 == file ? verdict.waitAndTakeAll()[0] : nil }
+                }
                 opened.withLock { $0 = result }
             }
         }
-        var newest = newestState(in: configuration.dataDirectory)
+        var newest = file.flatMap { state(in: $0, on: disk, verdict: verdict) }
         verification.join()
         guard let directory = try opened.withLock({ $0.take() })?.get() else {
             preconditionFailure("the verification ended without a result")
@@ -68,16 +73,19 @@ extension Server {
         )
     }
 
-    private static func newestState(in path: String) -> (snapshot: StoredSnapshot, state: StateMachine)? {
-        guard let disk = try? FileDisk(path: path) else { return nil }
+    /// - Parameter verdict: receives the snapshot as soon as the file is verified, or `nil` if it is unreadable.
+    private static func state(
+        in file: String, on disk: FileDisk, verdict: Mailbox<StoredSnapshot?>
+    ) -> (snapshot: StoredSnapshot, state: StateMachine)? {
         var (image, isValid) = (StateImageReader(), true)
-        let snapshot = SnapshotStore.readNewestFile(on: disk) { isValid = isValid && (try? image.read($0)) != nil }
+        let snapshot = try? SnapshotStore.verify(file, on: disk) { isValid = isValid && (try? image.read($0)) != nil }
+        verdict.post(snapshot)
         guard let snapshot, isValid, let state = try? image.finish() else { return nil }
         return (snapshot, state)
     }
 
     private static func openDirectory(
-        _ configuration: ServerConfiguration, log: Logger
+        _ configuration: ServerConfiguration, log: Logger, verified: (String) -> StoredSnapshot?
     ) throws(StartFailure) -> DataDirectory<FileDisk> {
         let disk = try openDisk(configuration.dataDirectory)
         let (present, isEmpty) = try reading(configuration) { () throws(StorageError) in
@@ -87,7 +95,7 @@ extension Server {
         let directory = try reading(configuration) { () throws(StorageError) in
             try DataDirectory.open(
                 disk, newMember: MemberID(SystemRandom.uint128()), name: configuration.name,
-                payloadBytes: StorageLimits.startupPayloadBytes)
+                payloadBytes: StorageLimits.startupPayloadBytes, verified: verified)
         }
         for note in directory.recovered.notes { log.warning("recovered", [("what", "\(note)")]) }
         return directory

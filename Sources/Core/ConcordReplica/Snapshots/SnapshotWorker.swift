@@ -249,42 +249,41 @@ package struct SnapshotWorker<Storage: Disk> {
 
     /// Restores the next piece. The file gets its final name only afterwards, so every published file is restorable.
     private mutating func continueRestoring(_ results: inout [SnapshotResult]) throws(StorageError) {
-        guard var restoring else { return }
-        if let piece = try restoring.reader.next() {
+        guard let identity = restoring?.identity else { return }
+        // The state is built in place. With a copy, each piece would copy every page that it changes.
+        if let piece = try restoring?.reader.next() {
             do throws(StateImageError) {
-                try restoring.image.read(piece)
+                try restoring?.image.read(piece)
             } catch {
                 try discardReceived()
-                return results.append(restoring.result(of: error))
+                results.append(SnapshotResult(error, in: identity))
             }
-            self.restoring = restoring
             return
         }
-        guard let state = try? restoring.image.finish() else {
+        guard let state = try? restoring?.image.finish(), var restoring = restoring.take() else {
             try discardReceived()
-            return results.append(.refused(restoring.identity))
+            return results.append(.refused(identity))
         }
         restoring.reader.close()
-        self.restoring = nil
         let stored: StoredSnapshot
         do throws(StorageError) {
             stored = try restoring.receiver.publish()
         } catch {
             guard case .full = error else { throw error }
             try restoring.receiver.discard()
-            return results.append(.noSpaceToReceive(restoring.identity))
+            return results.append(.noSpaceToReceive(identity))
         }
         keep(stored, &results)
         results.append(.installed(stored, state))
     }
 }
 
-extension SnapshotWorker.Restoring {
-    fileprivate func result(of error: StateImageError) -> SnapshotResult {
+extension SnapshotResult {
+    fileprivate init(_ error: StateImageError, in identity: SnapshotIdentity) {
         switch error {
-        case .newerFeatureLevel(let level): .unsupported(identity, featureLevel: level)
-        case .newerVersion: .unsupported(identity, featureLevel: nil)
-        case .malformed, .inconsistent, .otherHash: .refused(identity)
+        case .newerFeatureLevel(let level): self = .unsupported(identity, featureLevel: level)
+        case .newerVersion: self = .unsupported(identity, featureLevel: nil)
+        case .malformed, .inconsistent, .otherHash: self = .refused(identity)
         }
     }
 }

@@ -84,8 +84,9 @@ package struct StateImageReader: Sendable {
         }
     }
 
-    /// Validates and returns the state after the last piece has been read.
-    package consuming func finish() throws(StateImageError) -> StateMachine {
+    /// Validates and returns the state after the last piece has been read. It completes the state in place, because
+    /// a second reference would make it copy every page.
+    package mutating func finish() throws(StateImageError) -> StateMachine {
         guard counts.count > 1, counts.allSatisfy({ $0 == 0 }) else { throw .inconsistent("records are missing") }
         guard keysWithoutNode == 0 else { throw .inconsistent("an event whose node is missing") }
         try state.tree.checkRestored(floor: state.historyFloor.rawValue)

@@ -15,7 +15,8 @@ package struct StateImageWriter: Sendable {
     /// Returns the next piece, or `nil` at the end. A piece holds whole records and may exceed `bytes` by one record.
     package mutating func next(bytes: Int) -> [UInt8]? {
         guard !cursor.isAtEnd else { return nil }
-        var writer = ByteWriter(capacity: Swift.min(bytes, 1 << 20))
+        // The spare room usually holds the last record, and the framing of a snapshot's piece.
+        var writer = ByteWriter(capacity: Swift.min(bytes, 1 << 20) * 9 / 8)
         globals.take()?.encode(into: &writer)
         var step = StateRecordCursor.Step(bytesMax: bytes, writer: consume writer)
         cursor.advance(&step)

@@ -50,7 +50,7 @@ extension Tree {
         let number = history.next
         let node = nodes.find(key.bytes, key.keyCount)
         let gone = node == nil ? tombstones.record(key.bytes, key.keyCount) : nil
-        let previous = node.map { nodes[$0].lastEvent } ?? gone?.lastEvent ?? 0
+        let previous = node.map { nodes.read($0) { $0.lastEvent } } ?? gone?.lastEvent ?? 0
         var event = event
         event.previousOfKey = previous
         let replaced = StateHash.replacedDigest(event)

@@ -18,9 +18,11 @@ package struct DataDirectory<Storage: Disk> {
     /// - Parameter name: used only for a new member. An existing member keeps its recorded name.
     /// - Parameter payloadBytes: if set, the recovered entries are evicted, except for this many bytes of those after
     ///   the snapshot. `LogStore.entries(from:)` reads them back.
+    /// - Parameter verified: returns the snapshot in a file if the caller has verified it, which saves reading it again.
     package static func open(
         _ disk: Storage, newMember id: MemberID, name: String,
-        segmentBytes: Int = StorageLimits.segmentBytesDefault, payloadBytes: Int? = nil
+        segmentBytes: Int = StorageLimits.segmentBytesDefault, payloadBytes: Int? = nil,
+        verified: (_ file: String) -> StoredSnapshot? = { _ in nil }
     ) throws(StorageError) -> DataDirectory {
         guard var member = try MemberStore.open(disk) else {
             let (log, recovered) = try LogStore.open(disk, snapshot: nil, segmentBytes: segmentBytes)
@@ -28,7 +30,7 @@ package struct DataDirectory<Storage: Disk> {
             let member = try MemberStore.create(disk, record: MemberRecord(id: id, name: name, boot: 1))
             return DataDirectory(member: member, log: log, recovered: recovered, snapshots: snapshots)
         }
-        var (snapshots, notes) = try SnapshotStore.read(disk)
+        var (snapshots, notes) = try SnapshotStore.read(disk, verified: verified)
         if let cluster = member.record.clusterID { notes += snapshots.excludeSnapshots(notOf: cluster) }
         let snapshot = snapshots.kept.first
         var (log, recovered) = try LogStore.open(

@@ -182,6 +182,7 @@ extension LogStore {
             guard bytes.count == size else {
                 throw .damaged(file: name, offset: bytes.count, what: "the file is shorter than expected")
             }
+            disk.releaseCache(of: file, count: size)
             try scan.read(segment: sequence, bytes: bytes)
             scanned.append(ScannedSegment(sequence: sequence, contents: bytes))
         }

@@ -11,14 +11,12 @@ package struct SnapshotEncoder: Sendable {
     }
 
     /// - Parameter piece: 1 to `StorageLimits.snapshotPieceBytesMax` bytes.
-    package mutating func encode(_ piece: [UInt8]) -> [UInt8] {
-        precondition(
-            1...StorageLimits.snapshotPieceBytesMax ~= piece.count,
-            "a snapshot piece is empty or too large")
-        let (bytes, checksum) = SnapshotFormat.encodePiece(piece, after: checksum)
-        self.checksum = checksum
-        content.count(piece.count)
-        return bytes
+    package mutating func encode(_ piece: consuming [UInt8]) -> [UInt8] {
+        let count = piece.count
+        precondition(1...StorageLimits.snapshotPieceBytesMax ~= count, "a snapshot piece is empty or too large")
+        content.count(count)
+        checksum = SnapshotFormat.encodePiece(&piece, after: checksum)
+        return piece
     }
 
     /// The trailer that ends the file after the pieces encoded so far.

@@ -39,13 +39,15 @@ enum SnapshotFormat {
         return (writer.bytes, checksum)
     }
 
-    static func encodePiece(_ content: [UInt8], after previous: UInt32) -> (bytes: [UInt8], checksum: UInt32) {
-        var writer = ByteWriter(capacity: pieceOverheadBytes + content.count)
+    /// Puts the length and checksum in front of a piece's content, in place if the array has room.
+    /// - Returns: the checksum.
+    static func encodePiece(_ content: inout [UInt8], after previous: UInt32) -> UInt32 {
+        var writer = ByteWriter(capacity: pieceOverheadBytes)
         writer.write(UInt32(content.count))
         let checksum = CRC32C.checksum(content, seed: CRC32C.checksum(writer.bytes, seed: previous))
         writer.write(checksum)
-        writer.writeRaw(content)
-        return (writer.bytes, checksum)
+        content.insert(contentsOf: writer.bytes, at: 0)
+        return checksum
     }
 
     /// Encodes the trailer, which makes truncation detectable. It starts with a zero length, unlike any piece.
@@ -76,8 +78,7 @@ enum SnapshotFormat {
     static func readHeader<Storage: Disk>(
         _ cursor: inout SnapshotCursor<Storage>
     ) throws(StorageError) -> (header: SnapshotHeader, checksum: UInt32) {
-        try cursor.ensureBuffered(preambleBytes, for: "its header")
-        var reader = cursor.reader(preambleBytes)
+        var reader = ByteReader(try cursor.peek(0..<preambleBytes, for: "its header"))
         guard let preamble = try? readPreamble(&reader), preamble.tag == tag else {
             throw cursor.damaged("it has no snapshot header")
         }
@@ -85,16 +86,16 @@ enum SnapshotFormat {
         guard length >= headerBytesMin, length <= StorageLimits.snapshotHeaderBytesMax else {
             throw cursor.damaged("the length of its header is wrong")
         }
-        try cursor.ensureBuffered(length, for: "its header")
-        let checksum = cursor.checksum(length - 4, seed: 0)
-        var end = cursor.reader(length, from: length - 4)
+        let bytes = try cursor.peek(0..<length, for: "its header")
+        let checksum = CRC32C.checksum(bytes, in: 0..<length - 4)
+        var end = ByteReader(bytes, in: length - 4..<length)
         guard (try? end.readUInt32()) == checksum else {
             throw cursor.damaged("its header does not match its checksum")
         }
         guard preamble.version <= version else {
             throw .newerFormat(file: cursor.name, found: Int(preamble.version), known: Int(version))
         }
-        reader = cursor.reader(length - 4, from: preambleBytes)
+        reader = ByteReader(bytes, in: preambleBytes..<length - 4)
         guard preamble.version == version, let header = try? readFields(&reader) else {
             throw cursor.damaged("its header has invalid fields")
         }

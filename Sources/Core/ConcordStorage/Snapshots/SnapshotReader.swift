@@ -89,8 +89,8 @@ struct SnapshotPartReader<Storage: Disk> {
     mutating func next() throws(StorageError) -> [UInt8]? {
         if isAtEnd { return nil }
         let overhead = SnapshotFormat.pieceOverheadBytes
-        try cursor.ensureBuffered(overhead, for: "a piece")
-        var reader = cursor.reader(overhead)
+        let prefix = try cursor.peek(0..<overhead, for: "a piece")
+        var reader = ByteReader(prefix)
         guard let length = try? reader.readUInt32(), let storedChecksum = try? reader.readUInt32() else {
             throw cursor.damaged("a piece has no length")
         }
@@ -99,12 +99,11 @@ struct SnapshotPartReader<Storage: Disk> {
             throw cursor.damaged("a piece exceeds the maximum size")
         }
         let end = overhead + Int(length)
-        try cursor.ensureBuffered(end, for: "a piece")
-        let found = cursor.checksum(end, from: overhead, seed: cursor.checksum(4, seed: checksum))
+        let piece = try cursor.peek(overhead..<end, for: "a piece")
+        let found = CRC32C.checksum(piece, seed: CRC32C.checksum(prefix, in: 0..<4, seed: checksum))
         guard found == storedChecksum else {
             throw cursor.damaged("piece \(content.pieces) does not match its checksum")
         }
-        let piece = cursor.content(end, from: overhead)
         cursor.advance(end)
         content.count(piece.count)
         checksum = found
@@ -113,9 +112,9 @@ struct SnapshotPartReader<Storage: Disk> {
 
     private mutating func readTrailer() throws(StorageError) -> [UInt8]? {
         let end = SnapshotFormat.trailerBytes
-        try cursor.ensureBuffered(end, for: "its trailer")
+        let trailer = try cursor.peek(0..<end, for: "its trailer")
         let expected = SnapshotFormat.encodeTrailer(content, after: checksum)
-        guard cursor.content(end, from: 0) == expected.bytes else {
+        guard trailer == expected.bytes else {
             throw cursor.damaged("its trailer does not match its content")
         }
         cursor.advance(end)

@@ -22,7 +22,10 @@ package struct SnapshotStore<Storage: Disk> {
     }
 
     /// Like `open`, but does not remove anything.
-    static func read(_ disk: Storage) throws(StorageError) -> (SnapshotStore, [RecoveryNote]) {
+    /// - Parameter verified: see `DataDirectory.open`.
+    static func read(
+        _ disk: Storage, verified: (String) -> StoredSnapshot? = { _ in nil }
+    ) throws(StorageError) -> (SnapshotStore, [RecoveryNote]) {
         var disk = disk
         let names = try onDisk { () throws(DiskError) in
             // A killed process may have left a rename that is visible but not yet durable.
@@ -37,7 +40,7 @@ package struct SnapshotStore<Storage: Disk> {
         for name in names {
             guard let position = SnapshotName.position(of: name) else { continue }
             do throws(StorageError) {
-                let snapshot = try SnapshotPartReader<Storage>.verify(name, on: disk)
+                let snapshot = if let known = verified(name) { known } else { try verify(name, on: disk) }
                 guard snapshot.identity.index == position.index, snapshot.identity.term == position.term else {
                     throw .damaged(file: name, offset: 0, what: "its content does not match its name")
                 }
@@ -57,14 +60,19 @@ package struct SnapshotStore<Storage: Disk> {
         return (store, notes)
     }
 
-    /// Reads the verified pieces of the newest snapshot file, without opening the directory or changing it.
-    /// - Returns: `nil` if there is no such file, if it is unreadable, or if the state is marked as diverged.
-    package static func readNewestFile(on disk: Storage, _ take: ([UInt8]) -> Void) -> StoredSnapshot? {
+    /// Returns the name of the newest snapshot file, without opening the directory or changing it.
+    /// - Returns: `nil` if there is no such file, or if the state is marked as diverged.
+    package static func newestFile(on disk: Storage) -> String? {
         var disk = disk
-        guard let names = try? disk.list(), !names.contains(StateDivergedMark.fileName),
-            let name = names.last(where: { SnapshotName.position(of: $0) != nil })
-        else { return nil }
-        return try? SnapshotPartReader<Storage>.verify(name, on: disk, take)
+        guard let names = try? disk.list(), !names.contains(StateDivergedMark.fileName) else { return nil }
+        return names.last { SnapshotName.position(of: $0) != nil }
+    }
+
+    /// Reads a whole file, and passes on each piece once it is verified.
+    package static func verify(
+        _ name: String, on disk: Storage, _ take: ([UInt8]) -> Void = { _ in }
+    ) throws(StorageError) -> StoredSnapshot {
+        try SnapshotPartReader<Storage>.verify(name, on: disk, take)
     }
 
     private init(disk: Storage, leftovers: [String]) {

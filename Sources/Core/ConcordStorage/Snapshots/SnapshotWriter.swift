@@ -25,7 +25,7 @@ package struct SnapshotWriter<Storage: Disk> {
     }
 
     /// - Parameter piece: 1 to `StorageLimits.snapshotPieceBytesMax` bytes.
-    package mutating func append(_ piece: [UInt8]) throws(StorageError) {
+    package mutating func append(_ piece: consuming [UInt8]) throws(StorageError) {
         try output.write(encoder.encode(piece))
     }
 
@@ -84,6 +84,7 @@ struct SnapshotOutput<Storage: Disk> {
                 rest = rest.dropFirst(part.count)
                 guard output.unsynchronizedBytes == StorageLimits.snapshotSyncBytes else { continue }
                 try output.disk.synchronize(file)
+                output.disk.releaseCache(of: file, count: output.bytes)
                 output.unsynchronizedBytes = 0
             }
         }

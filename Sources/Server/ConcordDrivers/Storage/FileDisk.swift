@@ -39,6 +39,8 @@ package struct FileDisk: Disk, Sendable {
         try OpenFileTable.withDiskErrors { () throws(SystemError) in try file.file.synchronizeData() }
     }
 
+    package mutating func releaseCache(of file: DiskFile, count: Int) { files[file].file.dropCachedPages(count: count) }
+
     package mutating func rename(_ name: String, to newName: String) throws(DiskError) {
         try files.withDirectory { directory throws(SystemError) in try directory.rename(name, to: newName) }
     }

@@ -55,6 +55,10 @@ import Testing
         #expect(Set(hashes).count == hashes.count)
     }
 
+    @Test func `a run settles although the cluster forms late and then refuses a wiped member`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 400_710)).problems.isEmpty)
+    }
+
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()

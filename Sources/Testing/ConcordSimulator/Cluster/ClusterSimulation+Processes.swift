@@ -161,6 +161,8 @@ extension ClusterSimulation {
                 problem("\(member.name) is refused by a cluster that it never announced")
             }
             coverage.reached(.wipedMemberRefused)
+            // If the cluster formed only after the healing, this member was still counted on.
+            healing?.quorum.remove(member.position)
             return markLost(member, "it is no longer a member")
         }
         if case .removed = halt { return handleRemoval(member) }

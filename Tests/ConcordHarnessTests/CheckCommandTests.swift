@@ -117,12 +117,11 @@ import Testing
         }
     }
 
-    /// Knossos has such a history among its valid examples.
-    @Test func `a history of only nemesis events is valid, with a warning`() throws {
+    @Test func `a history of only nemesis events is not valid`() throws {
         let text = #"{"type":"info","process":"nemesis","f":"kill"}"#
         try withFiles(["nemesis.jsonl": text]) { directory in
             let outcome = try run("-m", "register", "\(directory)/nemesis.jsonl")
-            #expect(outcome.code == .success && outcome.output.contains("shows nothing"), "\(outcome.output)")
+            #expect(outcome.code == .usage && outcome.output.contains("no operation"), "\(outcome.output)")
         }
     }
 

@@ -55,7 +55,9 @@ extension ByteScanner {
     }
 
     mutating func skipLine() {
-        while position < end, bytes[position] != UInt8(ascii: "\n") { position += 1 }
+        while position < end, bytes[position] != UInt8(ascii: "\n"), bytes[position] != UInt8(ascii: "\r") {
+            position += 1
+        }
     }
 
     private mutating func ednSequence(until close: UInt8) throws(HistoryError) -> [HistoryValue] {

@@ -88,7 +88,8 @@ package struct HistoryError: Error, Equatable, Sendable, CustomStringConvertible
         line = 1
         column = 1
         for index in 0..<min(position, bytes.count) {
-            if bytes[index] == UInt8(ascii: "\n") {
+            let isLoneReturn = bytes[index] == UInt8(ascii: "\r") && bytes[(index + 1)...].first != UInt8(ascii: "\n")
+            if bytes[index] == UInt8(ascii: "\n") || isLoneReturn {
                 line += 1
                 column = 1
             } else {

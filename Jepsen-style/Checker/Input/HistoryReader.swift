@@ -41,9 +41,13 @@ extension RecordedOperation {
 
 /// Parses a history in any supported format, which it detects from the content.
 package enum HistoryReader {
-    package static func read(_ bytes: [UInt8]) throws(HistoryError) -> History {
+    package static func read(_ file: [UInt8]) throws(HistoryError) -> History {
+        guard let bytes = TextEncoding.utf8(file) else {
+            throw HistoryError("the file is in UTF-16 or UTF-32, but damaged or cut short", at: 0, in: [])
+        }
         var scanner = ByteScanner(bytes)
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { scanner.position = 3 }
+        scanner.skipCommentLines()
         let format = try format(of: scanner)
         var pairing = OperationPairing(expecting: bytes.count)
         switch format {
@@ -51,7 +55,10 @@ package enum HistoryReader {
         case .edn: try scanner.readEDNEvents(into: &pairing)
         case .log: try scanner.readLogEvents(into: &pairing)
         }
-        guard pairing.eventCount > 0 else { throw scanner.error("the file contains no events") }
+        guard pairing.eventCount > 0 else {
+            let cause = format == .log ? "; it begins like neither JSON nor EDN, and no line is of Jepsen's log" : ""
+            throw scanner.error("the file contains no events" + cause)
+        }
         return History(format: format, operations: pairing.finished(), eventCount: pairing.eventCount)
     }
 
@@ -78,6 +85,21 @@ package enum HistoryReader {
 }
 
 extension ByteScanner {
+    /// Skips the lines that begin with `;`, `//` or `#`, unless the `#` begins a tag or a discarded form of EDN.
+    fileprivate mutating func skipCommentLines() {
+        while true {
+            skipSpace()
+            guard "#;/".utf8.contains(byte) else { return }
+            var line = self
+            line.skipLine()
+            let isEDN =
+                byte(after: 1) == UInt8(ascii: "_")
+                || byte(after: 1) > UInt8(ascii: "#") && bytes[position..<line.position].contains(UInt8(ascii: "{"))
+            guard byte == UInt8(ascii: "#") ? !isEDN : take(";") || take("//") else { return }
+            position = line.position
+        }
+    }
+
     /// Parses JSON lines, or a single JSON array of events.
     fileprivate mutating func readJSONEvents(into pairing: inout OperationPairing) throws(HistoryError) {
         skipSpace()

@@ -28,7 +28,8 @@ struct CheckResult {
         let initial = initial ?? (model == .counter ? .int(0) : .null)
         verdict = Checker.check(
             history.operations(for: model, initial: initial), model: model, initial: initial,
-            limits: CheckLimits(seconds: seconds))
+            limits: CheckLimits(seconds: seconds)
+        ).unlessEmpty(history)
         self.seconds = (ContinuousClock.now - start) / .seconds(1)
     }
 
@@ -37,7 +38,7 @@ struct CheckResult {
         let start = ContinuousClock.now
         history = try Self.history(in: file)
         subject = name
-        verdict = workload.check(history, limits: CheckLimits(seconds: seconds))
+        verdict = workload.check(history, limits: CheckLimits(seconds: seconds)).unlessEmpty(history)
         self.seconds = (ContinuousClock.now - start) / .seconds(1)
         summary = workload.summary(of: history)
     }
@@ -143,5 +144,13 @@ extension Verdict {
         case .violation: "violation"
         case .unknown: "unknown"
         }
+    }
+}
+
+extension Verdict {
+    /// A history without operations usually means that its recording failed, which a script must not take for success.
+    fileprivate func unlessEmpty(_ history: History) -> Verdict {
+        guard case .valid = self, history.operations.isEmpty else { return self }
+        return .unknown("the history has no operation of a client")
     }
 }

@@ -39,7 +39,8 @@ concord_certificates *concord_certificates_parse(const uint8_t *pem, int count) 
     BIO *bio = BIO_new_mem_buf(pem, count);
     concord_certificates *list = sk_X509_new_null();
     X509 *next = NULL;
-    while (bio && list && (next = PEM_read_bio_X509(bio, NULL, no_password, NULL)) && sk_X509_push(list, next)) {}
+    // The _AUX form also reads TRUSTED CERTIFICATE blocks.
+    while (bio && list && (next = PEM_read_bio_X509_AUX(bio, NULL, no_password, NULL)) && sk_X509_push(list, next)) {}
     X509_free(next);
     BIO_free(bio);
     // Any other error means that a certificate is damaged, perhaps because the file is still being written.
@@ -74,6 +75,33 @@ int concord_certificate_name(concord_certificates *list, int index, uint8_t *nam
 int concord_certificate_key_digest(concord_certificates *list, int index, uint8_t *digest, int capacity) {
     if (capacity < SHA256_DIGEST_LENGTH) return -1;
     return X509_pubkey_digest(sk_X509_value(list, index), EVP_sha256(), digest, NULL) ? SHA256_DIGEST_LENGTH : -1;
+}
+
+int concord_certificate_host_names(concord_certificates *list, uint8_t *names, int capacity) {
+    GENERAL_NAMES *all = X509_get_ext_d2i(sk_X509_value(list, 0), NID_subject_alt_name, NULL, NULL);
+    int count = 0;
+    for (int index = 0; index < sk_GENERAL_NAME_num(all); index++) {
+        GENERAL_NAME *name = sk_GENERAL_NAME_value(all, index);
+        int length = name->type == GEN_DNS ? ASN1_STRING_length(name->d.dNSName) : 0;
+        if (length <= 0 || length >= capacity - count) continue;
+        memcpy(names + count, ASN1_STRING_get0_data(name->d.dNSName), (size_t)length);
+        count += length;
+        names[count++] = 0;
+    }
+    GENERAL_NAMES_free(all);
+    return count;
+}
+
+int concord_certificate_is_for_servers(concord_certificates *list) {
+    return X509_check_purpose(sk_X509_value(list, 0), X509_PURPOSE_SSL_SERVER, 0) == 1;
+}
+
+int concord_certificate_is_issued_by(concord_certificates *list, int index, concord_certificates *issuers, int issuer) {
+    X509 *subject = sk_X509_value(list, index);
+    X509 *signer = sk_X509_value(issuers, issuer);
+    int is_issued = X509_check_issued(signer, subject) == X509_V_OK && X509_verify(subject, X509_get0_pubkey(signer)) == 1;
+    ERR_clear_error();
+    return is_issued;
 }
 
 static int64_t unix_seconds(const ASN1_TIME *time) {

@@ -31,6 +31,12 @@ int concord_certificate_key_digest(concord_certificates *list, int index, uint8_
 // In Unix seconds.
 int64_t concord_certificate_not_before(concord_certificates *list, int index);
 int64_t concord_certificate_not_after(concord_certificates *list, int index);
+// Writes the DNS names of the first certificate that fit, each followed by a zero byte.
+int concord_certificate_host_names(concord_certificates *list, uint8_t *names, int capacity);
+// Whether the usages of the first certificate allow a TLS server.
+int concord_certificate_is_for_servers(concord_certificates *list);
+// Compares the names and verifies the signature, but ignores the periods of validity.
+int concord_certificate_is_issued_by(concord_certificates *list, int index, concord_certificates *issuers, int issuer);
 // Without an issuer, makes a self-signed authority. `usage` and `hosts` have the syntax of x509v3_config(5) for
 // extendedKeyUsage and subjectAltName, and may be empty.
 int concord_certificate_issue(

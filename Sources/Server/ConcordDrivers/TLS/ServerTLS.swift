@@ -59,6 +59,7 @@ package final class ServerTLS: Sendable {
     private func reloadForever(waking wakeup: Wakeup) {
         var throttle = LogThrottle(intervalMilliseconds: 3_600_000)
         while true {
+            warnAboutDefect(&throttle)
             warnAboutExpiry(&throttle)
             _ = reloadRequests.wait(milliseconds: ServerLimits.certificateReloadMilliseconds)
             ports.forEach(reload)
@@ -78,6 +79,15 @@ package final class ServerTLS: Sendable {
                     ("advice", "the previous certificates stay in use: correct the files before this member restarts"),
                 ])
         }
+    }
+
+    private func warnAboutDefect(_ throttle: inout LogThrottle) {
+        guard let defect = clients?.source.current.defect(),
+            throttle.admit(defect, now: SystemClock.monotonicMilliseconds()) != nil
+        else { return }
+        log.warning(
+            "certificate_unusable",
+            [("reason", .text(defect)), ("advice", "clients will probably refuse to connect: correct the file")])
     }
 
     private func warnAboutExpiry(_ throttle: inout LogThrottle) {

@@ -15,8 +15,11 @@ internal import CConcordLinux
 
     let handle: OpaquePointer
     private var authorities: [Certificate] = []
-    /// When its own chain or the last of its authorities expires, in Unix seconds.
+    private var chain: CertificateChain?
+    /// When a certificate on the path of its own, or the last of its authorities, expires, in Unix seconds.
     package private(set) var expiry = Int64.max
+    /// The DNS names in its certificate.
+    package private(set) var hostNames: [String] = []
 
     package init(
         _ purpose: Purpose, identity: TLSIdentity?, authorities: PEMFile?, now: Int64 = Certificate.now
@@ -27,8 +30,13 @@ internal import CConcordLinux
             throw OpenSSL.failure("set up TLS")
         }
         unsafe self.handle = handle
-        if authorities != nil || purpose == .client { try trust(authorities, needsCertificate: isPeer) }
-        if let identity { try identify(as: identity, for: purpose, now: now) }
+        let list = try authorities.map(CertificateList.init)
+        if list != nil || purpose == .client { try trust(list, in: authorities, needsCertificate: isPeer) }
+        guard let identity else { return }
+        let chain = CertificateChain(try identify(as: identity, for: purpose, now: now), now: now)
+        self.chain = chain
+        expiry = min(expiry, chain.expiry(under: list, now: now))
+        hostNames = chain.hostNames
     }
 
     deinit { unsafe concord_tls_context_free(handle) }
@@ -38,8 +46,13 @@ internal import CConcordLinux
         authorities.contains { $0.keyDigest != nil && $0.keyDigest == peer.authority.keyDigest }
     }
 
-    private func trust(_ file: PEMFile?, needsCertificate: Bool) throws(SystemError) {
-        let list = try file.map(CertificateList.init)
+    /// Returns why clients would refuse this server's certificates. Some may not, since only they know whom they trust.
+    /// - Parameter old: the context that this one is to replace.
+    package func defect(replacing old: TLSContext? = nil, now: Int64 = Certificate.now) -> String? {
+        chain?.defect(now: now) ?? old?.chain.flatMap { chain?.omission(since: $0, now: now) }
+    }
+
+    private func trust(_ list: CertificateList?, in file: PEMFile?, needsCertificate: Bool) throws(SystemError) {
         guard unsafe concord_tls_context_trust(handle, list?.handle, needsCertificate ? 1 : 0) == 0 else {
             throw OpenSSL.failure("load \(file?.path ?? "the system's authorities")")
         }
@@ -47,7 +60,9 @@ internal import CConcordLinux
         expiry = authorities.map(\.notAfter).max() ?? .max
     }
 
-    private func identify(as identity: TLSIdentity, for purpose: Purpose, now: Int64) throws(SystemError) {
+    private func identify(as identity: TLSIdentity, for purpose: Purpose, now: Int64) throws(SystemError)
+        -> CertificateList
+    {
         let (chain, key) = try identity.parse(now: now)
         defer { withExtendedLifetime((chain, key)) {} }
         let file = identity.certificate
@@ -55,9 +70,8 @@ internal import CConcordLinux
         guard unsafe concord_tls_context_identify(handle, chain.handle, key.handle) == 0 else {
             throw file.failure(OpenSSL.lastError)
         }
-        expiry = certificates.map(\.notAfter).reduce(expiry, min)
         // A member must not switch to a certificate that the others would refuse.
-        guard case .peer(let name) = purpose else { return }
+        guard case .peer(let name) = purpose else { return chain }
         guard certificates[0].name == name else {
             throw file.failure("its common name is '\(certificates[0].name ?? "")', but this member is '\(name)'")
         }
@@ -65,6 +79,7 @@ internal import CConcordLinux
             let text = unsafe String(cString: reason)
             throw file.failure("the peer authority must have issued it for both serverAuth and clientAuth (\(text))")
         }
+        return chain
     }
 }
 

@@ -49,12 +49,17 @@ package final class TLSContextSource: Sendable {
 
     package var current: TLSContext { loaded.withLock { $0.context } }
 
-    /// Reads the files again. If they are invalid, the current context stays.
+    /// Reads the files again. If they are invalid, or only they have a defect, the current context stays.
     /// - Returns: whether they have changed.
     package func reload() throws(SystemError) -> Bool {
         let contents = try Contents(files, after: loaded.withLock { $0.contents })
         guard loaded.withLock({ $0.contents != contents }) else { return false }
         let context = try TLSContext(purpose, identity: contents.identity, authorities: contents.authorities)
+        if purpose == .server, let file = contents.identity?.certificate,
+            let defect = context.defect(replacing: current), current.defect() == nil
+        {
+            throw file.failure("clients could not verify it: \(defect)")
+        }
         loaded.withLock { $0 = (contents, context) }
         return true
     }

@@ -3,7 +3,7 @@ import ConcordHarness
 import ConcordTrials
 import Foundation
 
-let arguments = Array(CommandLine.arguments.dropFirst())
+let arguments = Program.arguments
 // Trials launch this program again for the clients that they freeze or kill.
 if let holder = LockHolder(arguments) { exit(holder.run()) }
 if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }

@@ -78,6 +78,7 @@ import Testing
     @Test func `choices and integers outside their range are rejected`() {
         #expect(ValueParser<String>.choice(of: ["a", "b"]).parse("b") == "b")
         #expect(ValueParser<String>.choice(of: ["a", "b"]).parse("c") == nil)
+        #expect(ValueParser<String>.choice(of: ["debug", "info"]).parse("INFO") == "info")
         #expect(ValueParser<Int>.integer(in: 1...3).parse("3") == 3)
         #expect(ValueParser<Int>.integer(in: 1...3).parse("4") == nil)
         #expect(ValueParser<Int>.integer(in: -3...3).parse("-3") == -3)

@@ -25,6 +25,8 @@ import Testing
     static let unsafeFiles: Set = [
         // Writes to the terminal, including on platforms without ConcordLinux.
         "Sources/Tool/ConcordCommandLine/Output/StandardStream.swift",
+        // Reads the arguments from the kernel, in programs without Foundation.
+        "Sources/Tool/ConcordCommandLine/Program+Arguments.swift",
         // Creates files exclusively and replaces them atomically, which Foundation cannot do.
         "Sources/Tool/ConcordCommandLine/Output/AtomicFile.swift",
         // The harness needs its own sockets because it must not import the code under test.

@@ -3,7 +3,7 @@ import ConcordDrivers
 import ConcordServer
 
 let environment = ServerFlags.environment
-let arguments = ServerFlags.addingDefaultCommand(Array(CommandLine.arguments.dropFirst()))
+let arguments = ServerFlags.addingDefaultCommand(Program.arguments)
 let exit: ServerExit
 switch Program.start(ServerFlags.program, arguments: arguments, environment: environment) {
 case .exit(let code):

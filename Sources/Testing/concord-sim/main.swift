@@ -2,7 +2,7 @@ import ConcordCommandLine
 import ConcordSimulator
 import Foundation
 
-let arguments = Array(CommandLine.arguments.dropFirst())
+let arguments = Program.arguments
 let environment = ProcessInfo.processInfo.environment
 if arguments.contains("--explore") {
     end(explore(arguments.filter { $0 != "--explore" }, environment: environment))

@@ -70,7 +70,7 @@ package struct Switch: FlagProtocol {
             name: name, short: short, environment: environment, placeholder: nil, help: help, defaultText: nil,
             isRequired: false, isRepeatable: false, separator: ",", expectation: expectation
         ) { text in
-            switch text {
+            switch text.lowercased() {
             case "true", "1", "yes": .value(true)
             case "false", "0", "no": .value(false)
             default: .invalid(expectation: expectation)

@@ -15,6 +15,14 @@ package enum NearestName {
         return best?.name
     }
 
+    /// Returns the candidate that begins most like `name`, however distant. A small edit distance comes first.
+    package static func closest(to name: String, among candidates: [String]) -> String? {
+        func rank(_ candidate: String) -> (Int, Int) {
+            (-zip(name, candidate).prefix { $0 == $1 }.count, distance(name, candidate))
+        }
+        return of(name, among: candidates) ?? candidates.min { rank($0) < rank($1) }
+    }
+
     /// Returns the edit distance, counting insertions, deletions, substitutions and adjacent swaps (optimal string
     /// alignment). Words over 64 characters count as infinitely distant, which keeps the table small.
     static func distance(_ left: String, _ right: String) -> Int {

@@ -56,7 +56,7 @@ extension ValueParser where Value == String {
     package static func choice(of words: [String]) -> ValueParser<String> {
         let all = words.joined(separator: ", ")
         return ValueParser(placeholder: words.joined(separator: "|"), expectation: "one of \(all)") {
-            words.contains($0) ? $0 : nil
+            text in words.first { $0.lowercased() == text.lowercased() }
         }
     }
 }

@@ -212,7 +212,7 @@ import Testing
     }
 
     @Test func `invalid options and endpoints are rejected`() throws {
-        for endpoints in [[], ["a b"], ["http://a:0"], ["http://a/x"], ["ftp://a:1"], ["http://u@a:1"]] {
+        for endpoints in [[], ["a b"], ["http://a:0"], ["http://a/v1/kv"], ["ftp://a:1"], ["http://u@a:1"]] {
             #expect(throws: ConcordError.self) { try ConcordClient(endpoints: endpoints) }
         }
         for change: (inout ConcordClient.Options) -> Void in [
@@ -226,5 +226,16 @@ import Testing
         #expect(ConcordEndpoint("localhost")?.description == "http://localhost:7400")
         #expect(ConcordEndpoint("https://[::1]:9/")?.description == "https://[::1]:9")
         #expect(ConcordEndpoint("HTTP://a:1")?.description == "http://a:1")
+    }
+
+    @Test func `an endpoint can have a path prefix, and then the default port of its scheme`() {
+        #expect(ConcordEndpoint("https://a")?.description == "https://a:7400")
+        #expect(ConcordEndpoint("https://a", isURL: true)?.description == "https://a:443")
+        #expect(ConcordEndpoint("https://a/x/v1/")?.description == "https://a:443/x/v1")
+        #expect(ConcordEndpoint("http://[::1]/x")?.pathPrefix == "/x")
+        #expect(ConcordEndpoint("http://a:1/x") != ConcordEndpoint("http://a:1/y"))
+        for path in ["/x?y", "/x#y", "//", "/x//y", "/..", "/x y", "/%2F", "/v1", "/ü"] {
+            #expect(ConcordEndpoint("http://a:1" + path) == nil, "\(path)")
+        }
     }
 }

@@ -114,7 +114,7 @@ extension RequestExecutor {
             return .retry(try self.error(of: error, at: endpoint), after: .zero)
         }
         if reply.status == 200 { return .done(SnapshotFacts(reply)) }
-        let problem = ReplyProblem(reply)
+        let problem = ReplyProblem(reply, isRead: true)
         guard problem.mayBeRetried else { throw problem.error }
         return .retry(problem.error, after: problem.retryAfter)
     }

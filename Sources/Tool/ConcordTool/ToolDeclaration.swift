@@ -1,11 +1,17 @@
 import ConcordAPI
+import ConcordClient
 package import ConcordCommandLine
 import ConcordModel
 
 /// The command line of `concord`.
 package enum ToolDeclaration {
     static let endpoints = Flag(
-        "endpoints", short: "e", environment: "CONCORD_ENDPOINTS", .list(of: .url),
+        "endpoints", short: "e", environment: "CONCORD_ENDPOINTS",
+        .list(
+            of: ValueParser(
+                placeholder: "URL",
+                expectation: "a URL such as http://127.0.0.1:7400, or https://example.com/concord for a proxy"
+            ) { ConcordEndpoint($0, isURL: true) }),
         default: "http://127.0.0.1:7400,http://127.0.0.1:7410,http://127.0.0.1:7420",
         help: "Member URLs, tried in order until one responds. On a member, /etc/concord/concord.env sets the default.")
     static let timeout = OptionalFlag(

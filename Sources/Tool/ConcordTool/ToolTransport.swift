@@ -54,7 +54,8 @@ final class ToolTransport: ConcordTransport {
     ) async throws(TransportFailure) -> TransportReply {
         do throws(TransportFailure) {
             let reply = try await attempt()
-            lastResults.withLock { $0[endpoint.description] = "answered" }
+            let isFromProxy = reply.status >= 500 && reply.header("Concord-Revision") == nil
+            lastResults.withLock { $0[endpoint.description] = isFromProxy ? "HTTP \(reply.status)" : "answered" }
             return reply
         } catch {
             lastResults.withLock { $0[endpoint.description] = error.reason }

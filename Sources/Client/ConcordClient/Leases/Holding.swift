@@ -28,7 +28,7 @@ struct Holding: Equatable, Sendable {
     /// - Throws: the reply's error, if it tells neither.
     func isHeld(by lease: KeptLease, _ reply: TransportReply) throws(ConcordError) -> Bool {
         guard reply.status == 200 else {
-            let error = ReplyProblem(reply).error
+            let error = ReplyProblem(reply, isRead: true).error
             guard kind == .node, error.code == .notFound else { throw error }
             return false
         }

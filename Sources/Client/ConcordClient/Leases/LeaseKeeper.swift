@@ -161,7 +161,7 @@ final class LeaseKeeper: Sendable {
             return try await executor.send(request.meant(for: lease.cluster), to: endpoint, timeout: timeout)
         }
         let reply = try await ask(TransportRequest(method: "POST", target: "/v1/leases/\(lease.id)/keepalive"))
-        guard reply.status == 200 else { throw ReplyProblem(reply).error }
+        guard reply.status == 200 else { throw ReplyProblem(reply, isRead: false).error }
         guard let document = JSONDocument.decodeReply(LeaseDocument.self, from: reply.body), document.lease == lease.id
         else { throw ConcordError(.invalidReply, detail: "\(endpoint) did not confirm the keep-alive") }
         let holding = lease.doubtfulHolding(at: document.revision)

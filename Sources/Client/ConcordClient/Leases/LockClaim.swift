@@ -142,7 +142,7 @@ struct LockClaim: Sendable {
                 return .failed(error)
             }
         }
-        let problem = ReplyProblem(reply)
+        let problem = ReplyProblem(reply, isRead: false)
         if let cause = problem.error.leaseLossCause {
             lease.lose(because: cause)
             return .failed(lost)

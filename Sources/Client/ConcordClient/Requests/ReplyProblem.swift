@@ -18,18 +18,32 @@ package struct ReplyProblem {
         return verdicts.contains(error.code) || error.code.rawValue == "idempotency_conflict"
     }
 
-    package init(_ reply: TransportReply) {
+    /// - Parameter isRead: whether the request changes nothing, so that its outcome is never in doubt.
+    package init(_ reply: TransportReply, isRead: Bool) {
         let document = try? JSONDecoder().decode(Document.self, from: Data(reply.body))
         let code = document?.code ?? "http_\(reply.status)"
         // A status without an error code comes from a proxy, which may have forwarded the request.
-        let isUnknown = document?.outcome == "unknown" || document?.code == nil && reply.status >= 500
+        let isUnknown = document?.outcome == "unknown" || document?.code == nil && reply.status >= 500 && !isRead
         error = ConcordError(
             ConcordError.Code(rawValue: code), status: reply.status,
-            detail: document?.detail ?? document?.title ?? "HTTP status \(reply.status)",
+            detail: document?.detail ?? document?.title ?? ReplyProblem.detail(ofBare: reply.status),
             node: document?.node.map(ConcordNode.init), path: document?.path, offset: document?.offset,
             outcomeUnknown: isUnknown, position: reply.position)
         mayBeRetried = ReplyProblem.mayBeRetried(reply.status, document)
         retryAfter = .milliseconds(min(document?.retryAfterMilliseconds ?? 0, 60_000))
+    }
+
+    private static func detail(ofBare status: Int) -> String {
+        let cause =
+            switch status {
+            case 301, 302, 307, 308: "the endpoint redirects; use the address to which it leads"
+            case 404: "the endpoint is not Concord's; check its path prefix"
+            case 413: "the request is larger than a proxy allows"
+            case 502, 503: "a proxy reaches no member"
+            case 504: "a proxy has stopped waiting for the member"
+            default: "the reply is not from a member"
+            }
+        return "HTTP status \(status): \(cause)"
     }
 
     private struct Document: Decodable {

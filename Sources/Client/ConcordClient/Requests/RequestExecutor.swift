@@ -105,7 +105,7 @@ struct RequestExecutor: Sendable {
             case .closed: throw ConcordError(.closed, detail: "the client was shut down")
             }
         }
-        guard reply.status == 200 else { throw ReplyProblem(reply).error }
+        guard reply.status == 200 else { throw ReplyProblem(reply, isRead: request.method == "GET").error }
         try LeaseScope.requireValid()
         return reply
     }
@@ -191,7 +191,7 @@ struct RequestExecutor: Sendable {
             progress.hasFinalReply = true
             return .answer(reply)
         }
-        let problem = ReplyProblem(reply)
+        let problem = ReplyProblem(reply, isRead: call.request.method == "GET")
         if call.needsNewerBuild, problem.error.code == .notFound {
             progress.lastError = ConcordError(
                 .conflict, status: reply.status,

@@ -108,7 +108,7 @@ struct MessageSource: ElementSource {
         case .success(let reply) where reply.status == 200:
             return ConcordError(.timeout, detail: "a member ended the stream")
         case .success(let reply):
-            let problem = ReplyProblem(reply)
+            let problem = ReplyProblem(reply, isRead: true)
             // A 404 comes from a build without topics, during a rolling upgrade.
             guard problem.mayBeRetried || [.notFound, .otherCluster].contains(problem.error.code) else {
                 throw problem.error

@@ -2,7 +2,7 @@
 public struct TransportRequest: Sendable {
     /// `GET`, `PUT`, `POST`, `PATCH`, `DELETE`.
     public var method: String
-    /// Path and query, percent-encoded.
+    /// Path and query, percent-encoded, without the endpoint's `pathPrefix`.
     public var target: String
     /// Header fields other than `Host` and `Content-Length`, which the transport adds.
     public var headers: [(name: String, value: String)]

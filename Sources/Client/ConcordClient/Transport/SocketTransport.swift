@@ -97,7 +97,8 @@
             guard let method = method(request.method) else { return nil }
             var writer = ByteWriter(capacity: 256 + (request.body?.count ?? 0))
             writer.writeRequestLine(
-                method, target: [UInt8](request.target.utf8), host: [UInt8](endpoint.authority.utf8))
+                method, target: [UInt8]((endpoint.pathPrefix + request.target).utf8),
+                host: [UInt8](endpoint.authority.utf8))
             for (name, value) in request.headers {
                 writer.writeField(name)
                 writer.writeRaw(": ")

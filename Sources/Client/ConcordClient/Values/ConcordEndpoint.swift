@@ -1,6 +1,6 @@
 import ConcordAPI
 
-/// The address of a member: `http://HOST:PORT`.
+/// The address of a member, or of a proxy in front of members: `http://HOST:PORT[/PREFIX]`.
 public struct ConcordEndpoint: Hashable, Sendable {
     /// `http` or `https`.
     public let scheme: String
@@ -8,23 +8,34 @@ public struct ConcordEndpoint: Hashable, Sendable {
     public let host: String
     /// The port, from 1 to 65535.
     public let port: UInt16
+    /// The path under which a proxy serves the API, such as `/concord`; empty if there is none. A transport sends it
+    /// before each request's target.
+    public let pathPrefix: String
     /// Which address of the host name to try first. It does not take part in comparisons.
     private(set) var preferredAddress = 0
 
-    /// Parses `http://HOST[:PORT]`, `https://HOST[:PORT]` or `HOST:PORT` (which implies `http`). The port defaults to
-    /// 7400. Returns `nil` if the text has a path, query, user or fragment.
+    /// Parses `http://HOST[:PORT][/PREFIX]`, the same with `https`, or `HOST:PORT` (which implies `http`). The port
+    /// defaults to 7400, or with a prefix to that of the scheme. Returns `nil` if the text has a query, user or fragment.
     public init?(_ text: String) {
-        var rest = text[...]
-        var scheme = "http"
-        for known in ["http", "https"] where text.lowercased().hasPrefix("\(known)://") {
-            scheme = known
-            rest = rest.dropFirst(known.count + 3)
-        }
+        self.init(text, isURL: false)
+    }
+
+    /// - Parameter isURL: whether the text must have a scheme, whose port is the default.
+    package init?(_ text: String, isURL: Bool) {
+        let named = ["http", "https"].first { text.lowercased().hasPrefix("\($0)://") }
+        var rest = text.dropFirst(named.map { $0.count + 3 } ?? 0)
         if rest.hasSuffix("/") { rest = rest.dropLast() }
-        guard let (host, port) = ConcordEndpoint.hostAndPort(rest) else { return nil }
-        self.scheme = scheme
+        let slash = rest.firstIndex(of: "/") ?? rest.endIndex
+        let prefix = rest[slash...]
+        let needsScheme = isURL || !prefix.isEmpty
+        let defaultPort: UInt16 = !needsScheme ? 7400 : named == "https" ? 443 : 80
+        guard named != nil || !needsScheme, ConcordEndpoint.isPrefix(prefix),
+            let (host, port) = ConcordEndpoint.hostAndPort(rest[..<slash], defaultPort: defaultPort)
+        else { return nil }
+        scheme = named ?? "http"
         self.host = host
         self.port = port
+        pathPrefix = String(prefix)
     }
 
     /// `HOST:PORT`, as sent in the `Host` header.
@@ -32,9 +43,10 @@ public struct ConcordEndpoint: Hashable, Sendable {
         (host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]:" : host + ":") + String(port)
     }
 
-    /// Whether both have the same scheme, host and port.
+    /// Whether both have the same scheme, host, port and prefix.
     public static func == (first: Self, second: Self) -> Bool {
         first.port == second.port && first.host == second.host && first.scheme == second.scheme
+            && first.pathPrefix == second.pathPrefix
     }
 
     /// Hashes the scheme, host and port.
@@ -56,9 +68,19 @@ public struct ConcordEndpoint: Hashable, Sendable {
         return endpoint
     }
 
-    private static func hostAndPort(_ text: Substring) -> (String, UInt16)? {
+    /// A path of the API itself is no prefix: below `/v1/kv`, every request would name a node.
+    private static func isPrefix(_ text: Substring) -> Bool {
+        let segments = text.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
+        return segments.first != "v1"
+            && segments.allSatisfy { segment in
+                !["", ".", ".."].contains(segment)
+                    && segment.utf8.allSatisfy { isHostByte($0) || "~:@".utf8.contains($0) }
+            }
+    }
+
+    private static func hostAndPort(_ text: Substring, defaultPort: UInt16) -> (String, UInt16)? {
         var host = text
-        var port: UInt16 = 7400
+        var port = defaultPort
         let closing = text.lastIndex(of: "]")
         if let colon = text.lastIndex(of: ":"), closing.map({ $0 < colon }) ?? true {
             let digits = text[text.index(after: colon)...]
@@ -95,8 +117,8 @@ public struct ConcordEndpoint: Hashable, Sendable {
 }
 
 extension ConcordEndpoint: CustomStringConvertible {
-    /// `http://HOST:PORT`.
-    public var description: String { "\(scheme)://\(authority)" }
+    /// `http://HOST:PORT`, and the prefix.
+    public var description: String { "\(scheme)://\(authority)\(pathPrefix)" }
 }
 
 extension ConcordEndpoint {
@@ -110,5 +132,6 @@ extension ConcordEndpoint {
         scheme = "https"
         host = other.host
         port = other.port
+        pathPrefix = other.pathPrefix
     }
 }

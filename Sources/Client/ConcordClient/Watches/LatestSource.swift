@@ -89,7 +89,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             known = reply.position.revision
             return element
         }
-        let problem = ReplyProblem(reply)
+        let problem = ReplyProblem(reply, isRead: true)
         if problem.error.code == .notFound, let missing {
             pace.reset()
             known = reply.position.revision

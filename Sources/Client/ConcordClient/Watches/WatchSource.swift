@@ -151,7 +151,7 @@ struct WatchSource: ElementSource {
         case .success(let reply) where reply.status == 200:
             return ConcordError(.timeout, detail: "a member ended the watch")
         case .success(let reply):
-            let problem = ReplyProblem(reply)
+            let problem = ReplyProblem(reply, isRead: true)
             if problem.error.code == .compacted {
                 try restartAfterGap(problem.error)
             } else if problem.error.code == .otherCluster {

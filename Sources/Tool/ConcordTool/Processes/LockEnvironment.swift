@@ -21,7 +21,7 @@ struct LockEnvironment {
                 detail: "\(LockEnvironment.lockName) and \(LockEnvironment.tokenName) are malformed or do not match")
         }
         let around = (environment["CONCORD_ENDPOINTS"] ?? "").split(separator: ",").compactMap {
-            EndpointURL(String($0))
+            ConcordEndpoint(String($0), isURL: true)
         }
         let isElsewhere = !around.isEmpty && !parsed[ToolDeclaration.endpoints].contains(where: around.contains)
         tokens = isElsewhere ? [] : locks.tokens

@@ -112,7 +112,7 @@ struct TopSampler: Sendable {
         } catch {
             throw ConcordError(error == .timedOut ? .timeout : .unreachable, detail: error.reason)
         }
-        guard reply.status == 200 else { throw ReplyProblem(reply).error }
+        guard reply.status == 200 else { throw ReplyProblem(reply, isRead: true).error }
         return reply
     }
 }

@@ -19,7 +19,7 @@ info:
     which have at most 255 bytes.
 
     **Query parameters** that are unknown or repeated are rejected, and the error suggests the closest valid name. A
-    flag is written `?raw`, `?raw=true` or `?raw=false`. A plus sign is not decoded as a space. Durations need a unit:
+    flag is written `?raw`, `?raw=`, `?raw=true` or `?raw=false`. A plus sign is not decoded as a space. Durations need a unit:
     `250ms`, `2s`, `1m30s`. The tree parameter `kind` is reserved, and rejected as `unsupported`.
 
     **Containers and TTL nodes** are removed by the cluster, but never while they have children. A node written with
@@ -33,7 +33,8 @@ info:
 
     **Conditions** use HTTP conditional headers. A node's `ETag` is its revision in quotation marks. On writes,
     `If-Match: "17", "18"` requires the node to be at one of these revisions (at most 64), `If-Match: *` requires it to
-    exist, and `If-None-Match: *` requires it to be absent. Weak tags and listing tags never match on a write. On reads,
+    exist, and `If-None-Match: *` requires it to be absent. Weak tags and listing tags never match on a write, and a
+    write to anything but a node refuses both headers. On reads,
     `If-None-Match: "17"` returns 304 while the node has that tag. If a child was created or deleted after the node's
     last write, the tag of the JSON form also has the child revision, as in `"17-c20"`. `If-Match` accepts both forms
     and compares only the node's revision. Below feature level 3, the tag stays short and does not give 304 there.
@@ -64,10 +65,11 @@ info:
     **Console.** `/` and `/console/` serve the web console (docs/console.md), which is not part of this API.
 
     **HTTP.** Members support HTTP/1.1 with keep-alive and pipelining, and HTTP/1.0 with one request per connection.
+    Streams have `X-Accel-Buffering: no`; in HTTP/1.0 they end with the connection.
     Bodies use `Content-Length` or `chunked` encoding and are limited to 1,114,112 bytes regardless of the settings,
     or 4 MiB for a transaction or an import.
     `Host` must be an IP address, `localhost` or a name configured on the member. A request with an `Origin` other than
-    the member's own is rejected. HEAD works wherever GET does. Invalid or ambiguous request framing returns 400 and
+    the member's own or a configured one is rejected. HEAD works wherever GET does. Invalid or ambiguous request framing returns 400 and
     closes the connection. `/livez` and `/readyz` need no `Host` in HTTP/1.0, and are answered even at the connection
     limit, as are `/metrics` and keep-alives.
   license:
@@ -2279,8 +2281,8 @@ paths:
         three election timeouts includes everything in its log, even writes that may never have been acknowledged.
 
         A member sends at most two snapshots at a time; a third request fails with `overloaded`. A client that reads
-        nothing for ten seconds, or averages less than 256 KiB/s, is disconnected. HTTP/1.0 is rejected because it lacks
-        chunked encoding.
+        nothing for ten seconds, or averages less than 256 KiB/s, is disconnected. In HTTP/1.0, the body ends with the
+        connection, which is reset if the snapshot is incomplete.
       parameters:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/minRevision"

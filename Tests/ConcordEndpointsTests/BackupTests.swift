@@ -38,8 +38,6 @@ import Testing
         #expect(api.answer("GET /v1/snapshot", body: "x")?.status == 400)
         #expect(api.answer("GET /v1/snapshots")?.status == 404)
         #expect(api.answer("POST /v1/snapshot")?.header("allow") == "GET, HEAD")
-        let old = api.answer(raw: "GET /v1/snapshot HTTP/1.0\r\nHost: localhost\r\n\r\n")
-        #expect(old?.status == 400 && old?.problem?.detail.contains("HTTP/1.1") == true)
     }
 
     @Test func `a member at its backup limit responds with 429 immediately`() throws {

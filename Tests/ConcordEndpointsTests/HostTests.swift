@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordEndpoints
 import Testing
 
 @Suite struct HostTests {
@@ -9,7 +10,7 @@ import Testing
             "127.0.0.1", "127.0.0.1:7400", "10.0.0.1", "255.255.255.255", "0.0.0.0:1", "[::1]", "[::1]:7400",
             "[2001:db8::1]",
             "[1:2:3:4:5:6:7:8]", "[::ffff:127.0.0.1]", "[::]", "[1::]", "localhost", "LOCALHOST:80", "concord.example",
-            "Concord.Example:7400", "node-1", "127.0.0.1:",
+            "Concord.Example:7400", "node-1", "127.0.0.1:", "localhost.", "concord.example.:80",
         ] {
             #expect(api.answer("GET /livez", host: host)?.status == 200, "\(host)")
         }
@@ -17,19 +18,55 @@ import Testing
 
     @Test func `all other hosts are refused`() {
         for host in [
-            "evil.example", "localhost.evil.example", "localhost.", "127.0.0.1.evil.example", "127.1", "127.0.0.256",
+            "evil.example", "localhost.evil.example", "127.0.0.1.evil.example", "127.1", "127.0.0.256",
             "127.0.0",
             "127.0.0.01", "0x7f.0.0.1", "2130706433", "1.2.3.4.5", "[::1", "::1", "[1:2:3]", "[1::2::3]", "[12345::]",
             "[::1]x",
             "[g::]", "[fe80::1%25eth0]", "localhost:80:80", "localhost:x", "localhost:123456", "[:::]",
             "[1:2:3:4:5:6:7:8:9]",
-            "[1:2:3:4:5:6:7::8]", "[::1.2.3]", "[]", "concord.example.", "[1:]", "[:1]", "127.0.0.1:7400:1", ":7400",
+            "[1:2:3:4:5:6:7::8]", "[::1.2.3]", "[]", "concord.example..", "[1:]", "[:1]", "127.0.0.1:7400:1", ":7400",
             "1..2.3", "...",
         ] {
             let answer = api.answer("GET /livez", host: host)
             #expect(answer?.status == 403, "\(host)")
             #expect(answer?.problem?.code == .hostNotAllowed, "\(host)")
         }
+    }
+
+    @Test func `names match as people write them, and as certificates do`() {
+        var settings = EndpointSettings(
+            allowedHosts: ["A.example.", "b.example:7400", "HTTPS://c.example/concord/", "*.pods.example"], version: "",
+            build: "")
+        settings.certificateNames = { ["d.example", "*.certified.example"] }
+        var api = api
+        api.endpoints = Endpoints(settings: settings)
+        for host in ["a.example", "b.example:1", "c.example", "X.pods.example.", "d.example", "x.certified.example"] {
+            #expect(api.answer("GET /livez", host: host)?.status == 200, "\(host)")
+        }
+        for host in ["pods.example", ".pods.example", "x.y.pods.example", "xpods.example", "*.pods.example", "example"]
+        {
+            #expect(api.answer("GET /livez", host: host)?.status == 403, "\(host)")
+        }
+        for text in ["*", "*.", "a*.example", "bücher.example", "a b", "a/b", "a:x", "ftp://a", "."] {
+            #expect(HostName(text) == nil, "\(text)")
+        }
+    }
+
+    @Test func `an allowed origin is served whatever Host a proxy sends, and no other is`() {
+        var settings = EndpointSettings(version: "", build: "")
+        settings.allowedOrigins = ["HTTPS://Proxy.example:443/concord/", "http://[::1]:8080"].compactMap(
+            PageOrigin.init)
+        var api = api
+        api.endpoints = Endpoints(settings: settings)
+        for host in ["proxy.example", "10.0.0.1:7400"] {
+            for origin in ["https://proxy.example", "http://[::1]:8080"] {
+                #expect(api.answer("GET /livez", ["Origin: \(origin)"], host: host)?.status == 200, "\(origin)")
+            }
+        }
+        for origin in ["http://proxy.example", "https://proxy.example:444", "https://proxy.example.evil", "null"] {
+            #expect(api.answer("GET /livez", ["Origin: \(origin)"])?.problem?.code == .originNotAllowed, "\(origin)")
+        }
+        #expect(["proxy.example", "https://*.example", "*", "null"].compactMap(PageOrigin.init).isEmpty)
     }
 
     @Test func `an IPv6 host with seven groups and a double colon is allowed`() {

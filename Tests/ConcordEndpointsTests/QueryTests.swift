@@ -1,4 +1,8 @@
 import ConcordAPI
+import ConcordEndpoints
+import ConcordHTTP
+import ConcordModel
+import ConcordReplica
 import Testing
 
 @Suite struct QueryTests {
@@ -47,9 +51,35 @@ import Testing
         #expect(detail("GET /v1/kv/a?raw=%") != nil)
     }
 
+    @Test func `a flag with an empty value is set`() {
+        let answer = api.answer("GET /v1/kv/a?raw=", when: .answer(.node(EndpointFixture.node())))
+        #expect(answer?.header("content-type") == "application/octet-stream")
+    }
+
+    @Test func `a cursor outside the prefix is refused, since its page would reveal foreign names`() {
+        // The cursors are /a, /m-x, /m and /m/x.
+        for list in ["locks?prefix=/m", "topics?prefix=m"] {
+            for next in ["L2E", "L20teA"] { #expect(api.answer("GET /v1/\(list)&next=\(next)")?.status == 400) }
+            for next in ["L20", "L20veA"] { #expect(api.ask("GET /v1/\(list)&next=\(next)") != nil) }
+        }
+    }
+
+    @Test func `no write ignores a condition`() {
+        for (method, template) in api.endpoints.table where method != .get && method != .head {
+            guard !template.hasPrefix("/v1/kv"), template != "/v1/auth/init" else { continue }
+            let path = template.split(separator: "/").map { $0.hasPrefix("{") ? "/1" : "/\($0)" }.joined()
+            for header in ["If-None-Match: *", #"If-Match: "1""#] {
+                let problem = api.answer("\(method.name) \(path)", [header])?.problem
+                #expect(problem?.detail.contains("apply only to single nodes") == true, "\(template)")
+            }
+        }
+    }
+
     @Test func `a flag accepts only true, false or no value`() {
-        for value in ["raw", "raw=true", "raw=false"] { #expect(api.ask("GET /v1/kv/a?\(value)") != nil, "\(value)") }
-        for value in ["raw=", "raw=1", "raw=yes", "raw=TRUE", "raw=true=true"] {
+        for value in ["raw", "raw=", "raw=True", "raw=false"] {
+            #expect(api.ask("GET /v1/kv/a?\(value)") != nil, "\(value)")
+        }
+        for value in ["raw=1", "raw=yes", "raw=true=true"] {
             #expect(detail("GET /v1/kv/a?\(value)") != nil, "\(value)")
         }
     }

@@ -43,7 +43,9 @@ import Testing
         #expect(condition(["If-Match: ,\"5\", ,,\"7\","]) == .modifiedAt([Revision(5), Revision(7)]))
         #expect(condition([#"If-Match: "5-c9", "6-", "7-c", "8-9", "-c9""#]) == .modifiedAt([Revision(5)]))
         #expect(condition(["If-Match: \"c5\""]) == .modifiedAt([]), "the tag of a listing matches no node")
-        #expect(condition(["If-Match: W/\"5\""]) == .modifiedAt([]), "a weak tag never matches a write")
+        #expect(condition([#"If-Match: W/"5", "6""#]) == .modifiedAt([Revision(6)]), "a weak tag never matches a write")
+        let weak = api.answer("PUT /v1/kv/a", [#"If-Match: W/"5-c9""#], body: "v")
+        #expect(weak?.status == 412 && weak?.problem?.detail.hasSuffix(#"send If-Match: "5""#) == true)
         #expect(condition(["If-Match: \"9007199254740992\", \"x\""]) == .modifiedAt([]))
     }
 

@@ -43,7 +43,7 @@ package struct PendingReply: Sendable {
         case cluster
         case leader
         case settings
-        case snapshot
+        case snapshot(isChunked: Bool)
         case changeSettings([SettingValue])
         /// Starts or cancels a membership change.
         case memberChange

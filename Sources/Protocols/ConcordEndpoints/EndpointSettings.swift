@@ -2,8 +2,12 @@ package import ConcordAPI
 
 /// API settings that are fixed at startup.
 package struct EndpointSettings: Sendable {
-    /// Host names (without a port) that are allowed in `Host`, in addition to IP literals and `localhost`.
+    /// What is allowed in `Host` in addition to IP literals and `localhost`; see `HostName`.
     package var allowedHosts: [String]
+    /// Returns the host names in the member's current certificate, which are allowed too.
+    package var certificateNames: @Sendable () -> [String] = { [] }
+    /// The addresses under which a proxy serves the console.
+    package var allowedOrigins: [PageOrigin] = []
     /// The URL schemes that this member serves, and therefore allows in `Origin`.
     package var schemes = ["http"]
     /// Whether requests are refused until access control is on, because other machines can reach this member.

@@ -11,7 +11,7 @@ package struct Endpoints: Sendable {
 
     package init(settings: EndpointSettings) {
         self.settings = settings
-        self.hostRules = HostRules(names: settings.allowedHosts, schemes: settings.schemes)
+        self.hostRules = HostRules(settings)
     }
 
     /// Validates and routes a request.
@@ -59,6 +59,12 @@ package struct Endpoints: Sendable {
     private func unrouted(_ request: HTTPRequest) throws(Problem) -> ImmediateReply {
         if let resource = Resource(request.path) { return notAllowed(request, resource) }
         if let reply = console(request) { return reply }
+        // A client would take 404 for the answer that its node does not exist.
+        if let api = request.path.dropFirst(2).firstRange(of: "/v1/".utf8), !request.path.starts(with: "/v1/") {
+            let prefix = UTF8Text.quoted(request.path[..<api.lowerBound])
+            throw Problem(
+                .invalidRequest, "a member serves no path prefix; the proxy in front of it must remove \(prefix)")
+        }
         throw Problem(.notFound, "there is no such endpoint; the tree is under /v1/kv, the member at /v1/status")
     }
 
@@ -76,7 +82,10 @@ package struct Endpoints: Sendable {
         guard endpoint.action.takesBody || request.body.isEmpty else {
             throw Problem(.invalidRequest, "\(endpoint.method.name) takes no body here; send none")
         }
-        if endpoint.method != .get { try request.checkContentHeaders() }
+        if endpoint.method != .get {
+            try request.checkContentHeaders()
+            if endpoint.resource != .node { try refuseEntityTags(request) }
+        }
         switch endpoint.action {
         case .readNode:
             if parameters.flags.contains(.history) { return try readHistory(request, parameters) }
@@ -112,6 +121,13 @@ package struct Endpoints: Sendable {
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
             .report, .listServices, .watch, .watchMany:
             return try coordinate(endpoint.action, request, parameters)
+        }
+    }
+
+    /// Only nodes have entity tags, and a condition must not be ignored (RFC 9110 §13.1).
+    private func refuseEntityTags(_ request: HTTPRequest) throws(Problem) {
+        guard request.headers.first("if-match") == nil, request.headers.first("if-none-match") == nil else {
+            throw Problem(.invalidRequest, "If-Match and If-None-Match apply only to single nodes; leave them out")
         }
     }
 

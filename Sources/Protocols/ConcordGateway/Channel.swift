@@ -60,6 +60,9 @@ package final class Channel {
     package var held = BufferedBytes()
     /// Exempts a download with limits of its own from being dropped as a slow reader.
     package var isDownloading = false
+    /// Set for output whose only end is that of the connection. Any end but `closing`, even a crash, then resets the
+    /// connection, so that a proxy does not pass on a part as the whole.
+    package var resetsIfCutShort = false
 
     // The gateway sets these.
 

@@ -133,6 +133,13 @@ extension ByteWriter {
         writeRaw("Transfer-Encoding: chunked\r\n\r\n")
     }
 
+    /// Ends the head of a response that is streamed, and tells nginx not to buffer it.
+    /// - Parameter isChunked: false for HTTP/1.0, in which the body ends with the connection (RFC 9112 §6.3).
+    package mutating func beginStream(isChunked: Bool) {
+        writeHeader("X-Accel-Buffering", "no")
+        if isChunked { beginChunkedBody() } else { writeNoBody() }
+    }
+
     /// Writes one chunk. Empty input is skipped, because an empty chunk would end the body.
     package mutating func writeChunk(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }

@@ -164,7 +164,7 @@ int64_t concord_receive(int descriptor, void *bytes, size_t count) {
 
 int concord_shutdown_write(int descriptor) { return answer(shutdown(descriptor, SHUT_WR)); }
 
-int concord_reset_on_close(int descriptor) {
-    struct linger linger = {.l_onoff = 1, .l_linger = 0};
+int concord_reset_on_close(int descriptor, int is_on) {
+    struct linger linger = {.l_onoff = is_on, .l_linger = 0};
     return answer(setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &linger, sizeof linger));
 }

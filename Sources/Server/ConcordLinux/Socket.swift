@@ -161,7 +161,7 @@ package struct StreamSocket: ~Copyable, Sendable {
     }
 
     /// Makes closing the socket reset the connection, which skips TIME_WAIT and discards unsent bytes.
-    package func resetOnClose() { _ = concord_reset_on_close(descriptor.number) }
+    package func resetOnClose(_ isOn: Bool = true) { _ = concord_reset_on_close(descriptor.number, isOn ? 1 : 0) }
 
     func transferred(_ result: Int64, zero: SocketIOResult) -> SocketIOResult {
         if result > 0 { return .moved(Int(result)) }

@@ -34,6 +34,7 @@ package enum Server {
         do throws(StartFailure) {
             let descriptorLimit = ProcessEnvironment.raiseDescriptorLimit()
             checkSecrets(configuration, log: log)
+            checkIgnoredSettings(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             var components = try makeComponents(configuration, lock: lock, log: log)
             checkDescriptorLimit(descriptorLimit, for: components, log: log)
@@ -65,6 +66,25 @@ package enum Server {
                 [
                     ("limit", .number(UInt64(limit))), ("wanted", .number(UInt64(wanted))),
                     ("advice", "raise the limit of open files (ulimit -n, LimitNOFILE=) to serve more connections"),
+                ])
+        }
+    }
+
+    private static func checkIgnoredSettings(_ configuration: ServerConfiguration, log: Logger) {
+        for variable in configuration.unknownVariables {
+            log.warning(
+                "unknown_variable",
+                [
+                    ("name", .text(variable.name)),
+                    ("advice", "it has no effect; the nearest known variable is \(variable.nearest)"),
+                ])
+        }
+        for host in configuration.allowedHosts where HostName(host) == nil {
+            log.warning(
+                "allowed_host_ignored",
+                [
+                    ("host", .text(host)),
+                    ("advice", "no Host can match it; write a name in ASCII, such as example.com or *.example.com"),
                 ])
         }
     }
@@ -124,7 +144,8 @@ package enum Server {
             build: ServerConfiguration.build, clusterID: record.clusterID)
         logListening(record, addresses, directory: configuration.dataDirectory, log: log)
         let ingress = try Ingress(
-            configuration, gateway(configuration, replica, now: now), endpoints: endpoints(configuration, addresses),
+            configuration, gateway(configuration, replica, now: now),
+            endpoints: endpoints(configuration, addresses, tls),
             on: clientListener, tls: tls.clients, log: log)
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
@@ -156,10 +177,14 @@ package enum Server {
         )
     }
 
-    private static func endpoints(_ configuration: ServerConfiguration, _ addresses: Addresses) -> Endpoints {
+    private static func endpoints(_ configuration: ServerConfiguration, _ addresses: Addresses, _ tls: ServerTLS)
+        -> Endpoints
+    {
         var settings = EndpointSettings(
             allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
             build: ServerConfiguration.build)
+        settings.certificateNames = { [source = tls.clients?.source] in source?.current.hostNames ?? [] }
+        settings.allowedOrigins = configuration.allowedOrigins
         settings.schemes = configuration.tls.schemes
         settings.requiresTokens = configuration.requiresTokens
         settings.probeAllowList = configuration.probeAllowList

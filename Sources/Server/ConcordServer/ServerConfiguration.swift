@@ -1,6 +1,7 @@
 package import ConcordAPI
 internal import ConcordDNS
 package import ConcordDrivers
+internal import ConcordEndpoints
 internal import ConcordLinux
 internal import ConcordModel
 package import ConcordRaft
@@ -42,6 +43,8 @@ package struct ServerConfiguration: Sendable {
     /// A cap on the cluster's feature level. If `nil`, the level rises to the highest that all members support.
     package var featureLevelMax: UInt16?
     package var allowedHosts: [String]
+    var allowedOrigins: [PageOrigin] = []
+    var unknownVariables: [UnknownVariable] = []
     package var minimumLogLevel: LogLevel
 
     package struct Address: Equatable, Sendable, CustomStringConvertible {

@@ -20,7 +20,11 @@ let indexHTML: StaticString = #"""
         <button id="account" hidden>Sign in</button>
       </header>
       <div id="outage"></div>
-      <main tabindex="-1"><noscript>The console needs JavaScript. The API is under /v1.</noscript></main>
+      <main tabindex="-1">
+        <noscript>The console needs JavaScript. The API is under /v1.</noscript>
+        <p id="unloaded">The console's scripts did not load. Behind a proxy, start each member with
+          <code>--allowed-origin</code> and the address of this page, and end a path prefix with a slash.</p>
+      </main>
       <div id="toast" role="status"></div>
     </body>
     </html>

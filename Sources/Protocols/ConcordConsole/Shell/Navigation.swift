@@ -123,6 +123,7 @@ let mainJS: StaticString = #"""
       shortcuts[event.key]();
     });
 
+    find('#unloaded').remove();
     const root = document.documentElement;
     root.dataset.theme = localStorage.getItem('theme') ?? '';
     find('#theme').onclick = () => {

@@ -48,6 +48,8 @@ let styleCSS: StaticString = #"""
     #account { max-width: 20vw; overflow: hidden; text-overflow: ellipsis; }
     main, #outage:not(:empty) { max-width: 1360px; margin: auto; padding: 20px 24px; }
     #outage:not(:empty) { padding-bottom: 0; }
+    #unloaded { animation: hidden 2s; }
+    @keyframes hidden { from, to { visibility: hidden; } }
     main:focus-visible { outline: none; }
     main, .stack { display: grid; grid-template-columns: minmax(0, 1fr); gap: 16px; align-content: start; }
     .stack:empty { display: none; }

@@ -41,9 +41,6 @@ extension Endpoints {
     func changeAccess(
         _ resource: Resource, _ request: HTTPRequest, _ parameters: QueryParameters, _ caller: Caller
     ) throws(Problem) -> EndpointDecision {
-        guard try Condition(request.headers) == .none else {
-            throw Problem(.invalidRequest, "tokens and roles have no entity tag; leave out If-Match and If-None-Match")
-        }
         try EndpointLimits.check(
             documentOf: request,
             bytesMax: resource == .role ? EndpointLimits.roleBytesMax : EndpointLimits.documentBytesMax)

@@ -64,13 +64,7 @@ extension Endpoints {
 
     func listLocks(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let prefix = try parameters.prefix.map { bytes throws(Problem) in try Endpoints.key(decoded: bytes) }
-        var after: Key?
-        if let next = parameters.next {
-            guard let bytes = Base64URL.decode(next[...]) else {
-                throw Problem(.invalidRequest, "next is not a cursor of this listing")
-            }
-            after = Key(bytes)
-        }
+        let after = try parameters.cursor(within: prefix ?? .root)
         let query = CoordinationQuery.locks(prefix ?? .root, after: after, limit: try pageLimit(parameters))
         return .submit(
             .read(.coordination(query), .linearizable, minimum: .zero),

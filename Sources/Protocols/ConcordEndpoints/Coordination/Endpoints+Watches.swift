@@ -10,7 +10,6 @@ import ConcordReplica
 extension Endpoints {
     /// `GET /v1/watch`: one watch, described by the query.
     func watch(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        try refuseOldProtocol(request)
         let key = try Endpoints.key(decoded: parameters.path ?? [Key.separator])
         let scope = parameters.scope.map { String(decoding: $0, as: UTF8.self) } ?? WatchScopeName.node.rawValue
         guard let scope = WatchScopeName(rawValue: scope) else {
@@ -24,14 +23,12 @@ extension Endpoints {
         let withValues = !parameters.present.contains(.values) || parameters.flags.contains(.values)
         var watched = WatchedSubject(subject: WatchSubject(key, scope), content: .events(withValues: withValues))
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
-        return .submit(
-            .watch([ConcordReplica.WatchRequest(subject: watched.subject, after: after, isInitial: isInitial)]),
-            timeoutMilliseconds: parameters.timeoutMilliseconds, PendingReply(.watch([watched]), key, request))
+        let watch = ConcordReplica.WatchRequest(subject: watched.subject, after: after, isInitial: isInitial)
+        return stream([watch], as: [watched], key, request, parameters)
     }
 
     /// `POST /v1/watch`: several watches on one stream.
     func watchMany(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        try refuseOldProtocol(request)
         try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.watchesBytesMax)
         let document = try JSONDocument.decodeRequest(ConcordAPI.WatchRequest.self, from: request.body)
         guard (1...EndpointLimits.watchesMax).contains(document.watches.count) else {
@@ -59,9 +56,7 @@ extension Endpoints {
                     subject: subject, content: .events(withValues: watch.values), progressMilliseconds: progress,
                     id: JSONDocument.encode(watch.id)))
         }
-        return .submit(
-            .watch(requests), timeoutMilliseconds: parameters.timeoutMilliseconds,
-            PendingReply(.watch(watched), .root, request))
+        return stream(requests, as: watched, .root, request, parameters)
     }
 
     /// Handles `?watch` on a lock or service, which streams its full state after each change.
@@ -69,7 +64,6 @@ extension Endpoints {
         _ query: Query, _ subject: WatchSubject, _ reply: CoordinationReply, _ key: Key, _ request: HTTPRequest,
         _ parameters: QueryParameters
     ) throws(Problem) -> EndpointDecision {
-        try refuseOldProtocol(request)
         guard parameters.present.intersection([.wait, .after, .consistency, .minRevision]).isEmpty else {
             throw Problem(
                 .invalidRequest,
@@ -77,14 +71,21 @@ extension Endpoints {
         }
         var watched = WatchedSubject(subject: subject, content: .state(query), reply: reply)
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
-        return .submit(
-            .watch([ConcordReplica.WatchRequest(subject: subject, after: nil, isInitial: false)]),
-            timeoutMilliseconds: parameters.timeoutMilliseconds, PendingReply(.watch([watched]), key, request))
+        let watch = ConcordReplica.WatchRequest(subject: subject, after: nil, isInitial: false)
+        return stream([watch], as: [watched], key, request, parameters)
     }
 
-    func refuseOldProtocol(_ request: HTTPRequest) throws(Problem) {
-        guard request.isHTTP10 else { return }
-        throw Problem(.invalidRequest, "a watch is streamed and needs HTTP/1.1; use wait instead")
+    func stream(
+        _ watches: [ConcordReplica.WatchRequest], as watched: [WatchedSubject], _ key: Key, _ request: HTTPRequest,
+        _ parameters: QueryParameters
+    ) -> EndpointDecision {
+        var watched = watched
+        if request.isHTTP10 {
+            for position in watched.indices { watched[position].isChunked = false }
+        }
+        return .submit(
+            .watch(watches), timeoutMilliseconds: parameters.timeoutMilliseconds,
+            PendingReply(.watch(watched), key, request))
     }
 }
 
@@ -101,5 +102,9 @@ extension WatchSubject {
 extension PendingReply {
     package var watched: [WatchedSubject]? {
         if case .watch(let watched) = kind { watched } else { nil }
+    }
+
+    package var isChunked: Bool {
+        if case .snapshot(let isChunked) = kind { isChunked } else { watched?.first?.isChunked ?? false }
     }
 }

@@ -18,6 +18,8 @@ package struct WatchedSubject: WatchEncoder {
     package var id: [UInt8]?
     /// The output format, if `content` is `.state`.
     var reply: CoordinationReply?
+    /// False for HTTP/1.0, which gets the bare lines.
+    var isChunked = true
 
     private var withValues: Bool { content == .events(withValues: true) }
 
@@ -63,7 +65,7 @@ package struct WatchedSubject: WatchEncoder {
     }
 
     private func chunk(_ lines: [UInt8]) -> [UInt8] {
-        guard !lines.isEmpty else { return [] }
+        guard isChunked, !lines.isEmpty else { return lines }
         var writer = ByteWriter(capacity: lines.count + 16)
         writer.writeChunk(lines)
         return writer.bytes

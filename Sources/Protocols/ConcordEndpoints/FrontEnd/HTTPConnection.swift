@@ -29,6 +29,8 @@ final class HTTPConnection {
     var closesAfterResponse = false
     /// Whether the request in flight counts towards the limit of concurrent backups.
     var holdsBackup = false
+    /// Whether the watches or the backup are sent in chunks.
+    var isChunked = true
     /// Whether the watches have ended. Their last lines may still be in the output.
     var hasEndedWatches = false
     /// Whether parsing is paused because the output buffer is full.

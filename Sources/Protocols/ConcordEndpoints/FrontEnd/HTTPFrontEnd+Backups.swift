@@ -49,6 +49,7 @@ extension HTTPFrontEnd {
         let channel = connection.channel
         connection.activity = .backup(BackupTransfer(source, on: channel, keepAlive: keepAlive, now: gateway.now))
         channel.isDownloading = true
+        channel.resetsIfCutShort = !connection.isChunked
         gateway.markDirty(channel)
     }
 
@@ -64,9 +65,9 @@ extension HTTPFrontEnd {
             guard case .backup = connection.activity else { return gateway.discard(rest) }
             transfer.stream = rest
             transfer.bytes += UInt64(bytes.count)
-            connection.channel.output.write { $0.writeChunk(bytes) }
+            connection.channel.output.write { connection.isChunked ? $0.writeChunk(bytes) : $0.writeRaw(bytes) }
             guard rest == nil else { return gateway.markDirty(connection.channel) }
-            connection.channel.output.write { $0.endChunkedBody() }
+            if connection.isChunked { connection.channel.output.write { $0.endChunkedBody() } }
             endBackup(transfer, on: connection, abortReason: nil)
             release(connection, keepAlive: transfer.keepAlive && !isStopping)
         }

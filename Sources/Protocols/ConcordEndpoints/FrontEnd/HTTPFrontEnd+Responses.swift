@@ -76,11 +76,13 @@ extension HTTPFrontEnd {
         switch reply.result {
         case .watch(let starts) where !exchange.pending.isHead:
             connection.activity = .watches
+            connection.isChunked = exchange.pending.isChunked
             gateway.wakeFrontEnds()
             gateway.markDirty(channel)
             watches.begin(exchange.pending.watched ?? [], starts, as: connection.request.principal, on: channel)
             if isStopping { watches.endAll(.stopping) }
         case .backup(let source) where !exchange.pending.isHead:
+            connection.isChunked = exchange.pending.isChunked
             beginBackup(source, on: connection, keepAlive: exchange.pending.keepAlive)
         default:
             releaseBackup(of: connection)

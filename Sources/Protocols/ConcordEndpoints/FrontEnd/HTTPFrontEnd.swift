@@ -232,7 +232,7 @@ extension HTTPFrontEnd: WatchHubDelegate {
         guard let connection = connections[channel.slot] else { return }
         connection.hasEndedWatches = true
         var end = ByteWriter()
-        end.endChunkedBody()
+        if connection.isChunked { end.endChunkedBody() }
         channel.append(end.bytes)
         release(connection, keepAlive: false)
     }

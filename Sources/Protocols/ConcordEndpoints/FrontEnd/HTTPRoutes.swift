@@ -83,6 +83,8 @@ package protocol PendingResponse: Sendable {
     var postponedRequest: HTTPRequest? { get }
     /// The watches to stream after the response head, or `nil` if this is not a watch request.
     var watched: [WatchedSubject]? { get }
+    /// Whether a watch or backup is sent in chunks. Otherwise it ends with the connection.
+    var isChunked: Bool { get }
 
     func auditResult(of reply: ReplicaReply) -> AuditResult
 }

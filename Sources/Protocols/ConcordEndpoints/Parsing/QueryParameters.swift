@@ -179,12 +179,22 @@ struct QueryParameters {
         batch = UInt32(number)
     }
 
+    /// Returns the last path of the previous page. The page after a path outside the prefix would depend on names that
+    /// the caller may not see.
+    func cursor(within prefix: Key) throws(Problem) -> Key? {
+        guard let next else { return nil }
+        guard let key = Base64URL.decode(next[...]).map({ Key($0) }), key == prefix || key.isBelow(prefix) else {
+            throw Problem(.invalidRequest, "next is not a cursor of this listing")
+        }
+        return key
+    }
+
     // MARK: Values
 
     private static func flag(_ value: ArraySlice<UInt8>?, _ parameter: Parameter) throws(Problem) -> Bool {
-        guard let value else { return true }
-        if value.equals("true") { return true }
-        guard value.equals("false") else { throw malformed(parameter, "no value, true or false") }
+        // The libraries of Python and JavaScript write `raw=`, or `raw=True`.
+        guard let word = value?.map(\.asciiLowercased)[...], !word.isEmpty, !word.equals("true") else { return true }
+        guard word.equals("false") else { throw malformed(parameter, "no value, true or false") }
         return false
     }
 

@@ -32,7 +32,16 @@ extension Condition {
         switch (match, noneMatch) {
         case (nil, nil): self = .none
         case (.any, nil): self = .exists
-        case (.tags(let tags), nil): self = .modifiedAt(tags.map { $0.revision })
+        case (.tags(let tags), nil):
+            if tags.isEmpty, case .tags(let weak) = try EntityTags(headers, "if-match", weakly: true),
+                let tag = weak.first
+            {
+                throw Problem(
+                    .revisionMismatch,
+                    "a weak tag never matches a write; a proxy that compresses adds the W/, so send "
+                        + "If-Match: \"\(tag.revision.rawValue)\"")
+            }
+            self = .modifiedAt(tags.map { $0.revision })
         case (nil, .any): self = .absent
         case (nil, .tags):
             throw Problem(

@@ -57,11 +57,11 @@ extension Endpoints {
                 response.begin(200, into: &writer)
                 response.write(json: JSONDocument.encode(ClusterDocument(view)), into: &writer)
             case .backup(let source):
-                response.beginBackup(source, into: &writer)
+                response.beginBackup(source, isChunked: pending.isChunked, into: &writer)
             case .watch:
                 response.begin(200, into: &writer)
                 writer.writeHeader("Content-Type", "application/x-ndjson")
-                writer.beginChunkedBody()
+                writer.beginStream(isChunked: pending.isChunked)
             case .leases(let renewals):
                 response.write(renewals, for: pending, into: &writer)
             case .leader(let view):

@@ -18,9 +18,6 @@ extension Endpoints {
     }
 
     func changeSettings(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        guard request.headers.first("if-match") == nil, request.headers.first("if-none-match") == nil else {
-            throw Problem(.invalidRequest, "settings have no entity tag; leave out If-Match and If-None-Match")
-        }
         try EndpointLimits.check(documentOf: request)
         let document = try JSONDocument.decodeRequest(SettingsRequest.self, from: request.body)
         guard !document.settings.isEmpty else {

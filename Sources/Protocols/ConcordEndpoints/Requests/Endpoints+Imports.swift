@@ -8,7 +8,6 @@ import ConcordReplica
 
 extension Endpoints {
     func importNodes(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        try refuseEntityTags(request)
         let parsed = try ParsedImport(request.body)
         return try write(
             .zooKeeper(.importNodes(parsed.nodes, overwrites: parsed.overwrites)), .nodeImport, .root, request,

@@ -7,9 +7,6 @@ import ConcordReplica
 
 extension Endpoints {
     func moveLeadership(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        guard request.headers.first("if-match") == nil, request.headers.first("if-none-match") == nil else {
-            throw Problem(.invalidRequest, "leadership has no entity tag; leave out If-Match and If-None-Match")
-        }
         try EndpointLimits.check(documentOf: request)
         var target: String?
         if !request.body.isEmpty {

@@ -8,7 +8,6 @@ import ConcordReplica
 
 extension Endpoints {
     func changeMembers(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        try refuseConditions(request)
         try EndpointLimits.check(documentOf: request)
         let document = try JSONDocument.decodeRequest(MemberChangeRequest.self, from: request.body)
         let (add, remove) = (document.add ?? [], document.remove ?? [])
@@ -33,14 +32,7 @@ extension Endpoints {
     func cancelMemberChange(
         _ request: HTTPRequest, _ parameters: QueryParameters
     ) throws(Problem) -> EndpointDecision {
-        try refuseConditions(request)
         return try write(.cancelMemberChange, .memberChange, .root, request, parameters)
-    }
-
-    private func refuseConditions(_ request: HTTPRequest) throws(Problem) {
-        guard request.headers.first("if-match") == nil, request.headers.first("if-none-match") == nil else {
-            throw Problem(.invalidRequest, "members have no entity tag; leave out If-Match and If-None-Match")
-        }
     }
 
     private func member(_ document: NewMemberDocument) throws(Problem) -> MemberAddition {

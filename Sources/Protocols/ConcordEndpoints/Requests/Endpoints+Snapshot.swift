@@ -10,10 +10,6 @@ extension Endpoints {
     func readSnapshot(
         _ request: HTTPRequest, _ parameters: QueryParameters, _ localMember: LocalMember
     ) throws(Problem) -> EndpointDecision {
-        guard !request.isHTTP10 else {
-            throw Problem(
-                .invalidRequest, "a snapshot is sent in chunks, which HTTP/1.0 does not have; ask with HTTP/1.1")
-        }
         guard !localMember.isAtBackupLimit else {
             throw Problem(
                 .overloaded,
@@ -22,14 +18,15 @@ extension Endpoints {
         }
         return .submit(
             .backup(parameters.consistency, minimum: parameters.minRevision),
-            timeoutMilliseconds: parameters.timeoutMilliseconds, PendingReply(.snapshot, .root, request))
+            timeoutMilliseconds: parameters.timeoutMilliseconds,
+            PendingReply(.snapshot(isChunked: !request.isHTTP10), .root, request))
     }
 }
 
 extension ReplyWriter {
-    /// Writes the response head. The length is not known in advance, so clients rely on the final chunk and the file's
-    /// own ending to detect truncation.
-    func beginBackup(_ source: BackupSource, into writer: inout ByteWriter) {
+    /// Writes the response head. The length is not known in advance, so clients rely on the final chunk, or on an
+    /// orderly close, and on the file's own ending to detect truncation.
+    func beginBackup(_ source: BackupSource, isChunked: Bool, into writer: inout ByteWriter) {
         begin(200, into: &writer)
         writer.writeHeader("Content-Type", "application/octet-stream")
         writer.writeHeader(
@@ -37,6 +34,6 @@ extension ReplyWriter {
             [UInt8]("attachment; filename=\"concord-\(revision.rawValue).snapshot\"".utf8))
         writer.writeHeader("Concord-Cluster", [UInt8](source.clusterText.utf8))
         writer.writeHeader("Concord-Index", decimal: source.indexNumber)
-        writer.beginChunkedBody()
+        writer.beginStream(isChunked: isChunked)
     }
 }

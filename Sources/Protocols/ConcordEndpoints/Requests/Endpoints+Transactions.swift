@@ -25,17 +25,9 @@ struct TransactionShape: Sendable {
 
 extension Endpoints {
     func transact(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        try refuseEntityTags(request)
         let parsed = try ParsedTransaction(request.body)
         return try write(
             .transaction(parsed.transaction), .transaction(TransactionShape(parsed)), .root, request, parameters)
-    }
-
-    /// Rejects preconditions on a write that would otherwise ignore them.
-    func refuseEntityTags(_ request: HTTPRequest) throws(Problem) {
-        guard request.headers.first("if-match") == nil, request.headers.first("if-none-match") == nil else {
-            throw Problem(.invalidRequest, "If-Match and If-None-Match apply only to single nodes; leave them out")
-        }
     }
 }
 

@@ -51,12 +51,7 @@ extension Endpoints {
         var name = parameters.prefix ?? []
         if name.last == Key.separator { name.removeLast() }
         let prefix = try Endpoints.key(decoded: [Key.separator] + name)
-        let after = try parameters.next.map { next throws(Problem) in
-            guard let bytes = Base64URL.decode(next[...]) else {
-                throw Problem(.invalidRequest, "next is not a cursor of this listing")
-            }
-            return Key(bytes)
-        }
+        let after = try parameters.cursor(within: prefix)
         let query = TopicQuery.list(prefix, after: after, limit: try pageLimit(parameters))
         return try read(.topic(query), .topic(prefix), parameters, PendingReply(.topic(waits: false), prefix, request))
     }
@@ -64,7 +59,6 @@ extension Endpoints {
     private func follow(_ topic: Key, _ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem)
         -> EndpointDecision
     {
-        try refuseOldProtocol(request)
         guard parameters.present.isDisjoint(with: [.wait, .limit, .consistency, .minRevision]) else {
             throw Problem(
                 .invalidRequest, "follow is an endless stream; leave out wait, limit, consistency and min_revision")
@@ -73,15 +67,12 @@ extension Endpoints {
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
         var watch = ConcordReplica.WatchRequest(subject: watched.subject, after: nil, isInitial: false)
         watch.from = parameters.cursor
-        return .submit(
-            .watch([watch]), timeoutMilliseconds: parameters.timeoutMilliseconds,
-            PendingReply(.watch([watched]), topic, request))
+        return stream([watch], as: [watched], topic, request, parameters)
     }
 
     private func write(_ operation: TopicOperation, _ request: HTTPRequest, _ parameters: QueryParameters)
         throws(Problem) -> EndpointDecision
     {
-        try refuseEntityTags(request)
         return try write(.topic(operation), .topic(waits: false), operation.topic ?? .root, request, parameters)
     }
 

@@ -57,7 +57,7 @@ int concord_set_send_buffer(int descriptor, int bytes);
 int64_t concord_send(int descriptor, const void *bytes, size_t count);
 int64_t concord_receive(int descriptor, void *bytes, size_t count);
 int concord_shutdown_write(int descriptor);
-int concord_reset_on_close(int descriptor);
+int concord_reset_on_close(int descriptor, int is_on);
 
 // Files.
 int concord_close(int descriptor);

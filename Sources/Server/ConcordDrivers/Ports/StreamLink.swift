@@ -13,6 +13,10 @@ final class StreamLink {
     var interest = Interest.readable
     /// Whether reading is paused until the TLS handshake has its turn.
     var isInHandshakeQueue = false
+    /// Whether the socket has followed `Channel.resetsIfCutShort`.
+    var resetsOnClose = false {
+        didSet { socket.resetOnClose(resetsOnClose) }
+    }
     /// The result of a read by an I/O thread, until `receive` returns it.
     private var receivedAhead: Int??
 

@@ -204,6 +204,7 @@ package final class StreamPort: Port {
         if link.lingersSince != nil || channel.isReadPaused && channel.isRunnable && mayWait && !gateway.isOutOfMemory {
             return
         }
+        if channel.resetsIfCutShort, !link.resetsOnClose { link.resetsOnClose = true }
         if channel.stage != .closed, link.send(now: now) {
             gateway.didSend(on: channel)
         } else {
@@ -212,6 +213,7 @@ package final class StreamPort: Port {
         if channel.stage == .closing, channel.output.isEmpty {
             gateway.close(channel)
             link.lingersSince = now
+            if link.resetsOnClose { link.resetsOnClose = false }
             link.socket.shutdownWrite()
         }
         if channel.stage == .closed && link.lingersSince == nil || !updateInterest(of: link) { drop(link) }

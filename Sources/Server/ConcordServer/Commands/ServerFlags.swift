@@ -1,5 +1,6 @@
 package import ConcordCommandLine
 package import ConcordDrivers
+internal import ConcordEndpoints
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
@@ -62,7 +63,13 @@ package enum ServerFlags {
             + "current level")
     static let allowedHosts = OptionalFlag(
         "allowed-host", environment: "CONCORD_ALLOWED_HOSTS", .list(of: .text.named("HOST")),
-        help: "names allowed in Host in addition to IP addresses and localhost, without a port")
+        help: "names allowed in Host in addition to IP addresses, localhost and those of the certificate")
+    static let allowedOrigins = OptionalFlag(
+        "allowed-origin", environment: "CONCORD_ALLOWED_ORIGINS",
+        .list(
+            of: ValueParser(placeholder: "URL", expectation: "a URL such as https://concord.example.com") {
+                PageOrigin($0)
+            }), help: "the addresses under which browsers open the console through a proxy")
     static let logLevel = Flag(
         "log-level", environment: "CONCORD_LOG_LEVEL", .choice(of: ["debug", "info", "warning", "error"]),
         default: "info", help: "the minimum severity to log")
@@ -88,7 +95,8 @@ package enum ServerFlags {
         flags: [
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
-            allowedHosts, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads, adminSocket,
+            allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads,
+            adminSocket,
             auditLog, joinTokenFile, probeAllow,
         ] + tlsFlags + zooKeeperFlags,
         examples: [
@@ -232,6 +240,8 @@ package enum ServerFlags {
             snapshots: SnapshotSettings(logBytes: UInt64(arguments[snapshotAfter])),
             featureLevelMax: arguments[featureLevelMax].map { UInt16($0) },
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
+        configuration.allowedOrigins = arguments[allowedOrigins] ?? []
+        configuration.unknownVariables = UnknownVariable.all(in: environment.keys.sorted())
         try readTraffic(from: arguments, into: &configuration)
         configuration.probeAllowList = try probeAllowList(from: arguments)
         configuration.tls = try tls(from: arguments)

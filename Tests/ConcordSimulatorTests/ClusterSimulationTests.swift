@@ -59,6 +59,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 400_710)).problems.isEmpty)
     }
 
+    @Test func `the first write after healing may wait for a snapshot from a leader with a slow disk`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 414_400)).problems.isEmpty)
+    }
+
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()

@@ -37,6 +37,8 @@ struct Healing {
     var writes = 0
     /// Whether all members that a pending membership change may need were healed. If so, the change must complete.
     var includesAll = false
+    /// When a healed member last got a part of a snapshot from a leader whose disk was left slow.
+    var slowChunkAt: UInt64?
 }
 
 extension ClusterSimulation {
@@ -168,9 +170,21 @@ extension ClusterSimulation {
         }
     }
 
+    func noteSnapshotChunk(at member: SimulatedMember) {
+        guard healing?.quorum.contains(member.position) == true,
+            members.contains(where: { $0.diskDelay.until == .max && $0.isLeader })
+        else { return }
+        traceEvent("\(member.name) gets a part of a snapshot from a slow disk")
+        healing?.slowChunkAt = now
+    }
+
     private func isolateOthers() {
         guard let healing else { return }
         if healing.writes == 0 {
+            // No leader can commit before its follower has the snapshot, so the bound counts from the last part.
+            if let due = healing.slowChunkAt.map({ $0 + ClusterSimulation.promiseMicroseconds }), due > now {
+                return events.schedule(.stage(.restCutOff), at: due)
+            }
             return problem("no write was committed within ten election timeouts of healing a quorum: \(raftStatuses)")
         }
         self.healing?.stage = .restCutOff

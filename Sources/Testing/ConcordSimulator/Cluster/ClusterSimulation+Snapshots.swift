@@ -82,7 +82,8 @@ extension ClusterSimulation {
         case .stateDivergence: member.hasDivergenceMark = member.running?.withReplica { $0.isStateDiverged } == true
         case .unusable(let identity):
             problem("\(member.name) discards an undamaged snapshot: \(identity)")
-        case .read, .gone, .verified, .received, .refused, .unsupported, .unsound, .divergenceCleared: break
+        case .received: noteSnapshotChunk(at: member)
+        case .read, .gone, .verified, .refused, .unsupported, .unsound, .divergenceCleared: break
         }
         step(member, .snapshot(result))
     }

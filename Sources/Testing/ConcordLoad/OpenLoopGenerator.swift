@@ -25,12 +25,15 @@ package final class OpenLoopGenerator {
         var due: [UInt64] = []
         /// The numbers of the requests that wait for `output` to drain.
         var unsent: ArraySlice<Int> = []
+        /// The number of requests in `output`, in `run`.
+        var outputCount = 0
 
         init(_ connection: HTTPConnection) { self.connection = connection }
     }
 
     /// How long `measure` waits for responses after the last request was due.
     private static let drainNanoseconds: UInt64 = 60_000_000_000
+    private static let burstMax = 4
     /// The longest sleep during which responses go unnoticed.
     private static let napNanoseconds: UInt64 = 50_000
 
@@ -53,11 +56,16 @@ package final class OpenLoopGenerator {
     package func run(rate: Double, seconds: Double) throws -> Outcome {
         let start = SystemClock.monotonicNanoseconds()
         var (now, next, ready) = (start, 0, [ReadyDescriptor]())
+        var turn = 0
         while Double(now - start) < seconds * 1e9 {
             let dueCount = Int(Double(now - start) / 1e9 * rate)
-            for number in next..<min(dueCount, next + EventLoop.readyMax) {
-                send(number, due: min(now, start + UInt64(Double(number) / rate * 1e9)))
-                next += 1
+            // One system call for each request would limit the rate, so a generator that lags sends several at once.
+            let burst = min(1 + (dueCount - next) / EventLoop.readyMax, OpenLoopGenerator.burstMax)
+            for _ in 0..<EventLoop.readyMax where next < dueCount {
+                let numbers = next..<min(next + burst, dueCount)
+                send(numbers, to: clients[turn % clients.count]) { min(now, start + UInt64(Double($0) / rate * 1e9)) }
+                next = numbers.upperBound
+                turn += 1
             }
             try loop.wait(until: next < dueCount ? 0 : now / 1_000_000 + 1, into: &ready)
             now = SystemClock.monotonicNanoseconds()
@@ -121,15 +129,17 @@ package final class OpenLoopGenerator {
         }
     }
 
-    /// Skips the request if the kernel has not taken the previous one. The report then shows a lower offered rate.
-    private func send(_ number: Int, due: UInt64) {
-        let client = clients[number % clients.count]
+    /// Skips the requests if the kernel has not taken the previous ones. The report then shows a lower offered rate.
+    private func send(_ numbers: Range<Int>, to client: Client, due: (Int) -> UInt64) {
         if client.output.isEmpty {
-            client.output.append(requests[number % requests.count])
-            client.due.append(due)
+            for number in numbers {
+                client.output.append(requests[number % requests.count])
+                client.due.append(due(number))
+            }
+            client.outputCount = numbers.count
         }
         _ = client.connection.stream.socket.send(from: &client.output)
-        if client.output.isEmpty { outcome.sent += 1 }
+        if client.output.isEmpty { outcome.sent += client.outputCount }
     }
 
     private func receive(_ client: Client, now: UInt64) throws {

@@ -36,6 +36,8 @@ package struct MemberClock: Sendable {
             "LD_PRELOAD": library, "FAKETIME_TIMESTAMP_FILE": path,
             // Reread the control file once a second. Reading it on every call would dominate the member's CPU time.
             "FAKETIME_CACHE_DURATION": "1",
+            // libfaketime allocates under its lock, and would deadlock if mimalloc then read the clock to return memory.
+            "MIMALLOC_ALLOW_DECOMMIT": "0",
         ]
         if case .wall = setting { variables["FAKETIME_DONT_FAKE_MONOTONIC"] = "1" }
         return variables

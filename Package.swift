@@ -151,7 +151,10 @@ let package = Package(
         module("ConcordDNS", ["ConcordAPI"]),
         module(
             "ConcordZooKeeper",
-            ["ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes"]),
+            [
+                "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel",
+                "ConcordBytes",
+            ]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
         module("ConcordProbe", ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),

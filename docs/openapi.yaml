@@ -913,7 +913,7 @@ paths:
         - name: timeout
           in: query
           description: How long the stream may take to begin, from 1ms to 60s.
-          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", default: 5s}
+          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 5s}
           example: 250ms
       responses:
         "200":
@@ -970,7 +970,7 @@ paths:
         - name: timeout
           in: query
           description: How long the stream may take to begin, from 1ms to 60s.
-          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", default: 5s}
+          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 5s}
           example: 250ms
       requestBody:
         required: true
@@ -997,7 +997,7 @@ paths:
                       from: {type: integer, minimum: 1}
                       after: {type: integer, minimum: 0}
                       initial: {type: boolean}
-                      progress: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", default: 10s}
+                      progress: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 10s}
                       values: {type: boolean, default: true}
             example: {watches: [{id: config, path: /config, scope: subtree, after: 71}, {id: me, path: /workers/w1}]}
       responses:
@@ -2523,7 +2523,7 @@ components:
       name: timeout
       in: query
       description: How long the request may take, from 1ms to 60s.
-      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", default: 5s}
+      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 5s}
       example: 250ms
     leaseID:
       name: id
@@ -2574,7 +2574,7 @@ components:
       description: |
         Makes the node a TTL node, with a time from 1 ms to 2^40 - 1 ms. With `container`, the delay of its removal,
         which may be 0. Excludes `lease`.
-      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$"}
+      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
       example: 30s
     container:
       name: container
@@ -2600,7 +2600,7 @@ components:
       name: wait
       in: query
       description: How long to wait for a change before responding; at most 5m.
-      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$"}
+      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
       example: 30s
     after:
       name: after
@@ -2621,7 +2621,7 @@ components:
       description: |
         How long the stream may be idle before a `progress` message is sent, from 100ms to 10s. Treat the connection as
         lost after three intervals of silence.
-      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", default: 10s}
+      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 10s}
       example: 2s
     fencingToken:
       name: Concord-Fencing-Token
@@ -2850,7 +2850,7 @@ components:
         value: {type: [string, "null"]}
         value_base64: {type: string, contentEncoding: base64}
         lease: {type: [string, "null"], pattern: "^([0-9a-f]{16}|none)$"}
-        ttl: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", description: "As the query parameter. Excludes `lease`."}
+        ttl: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", description: "As the query parameter. Excludes `lease`."}
         container: {type: boolean, description: "As the query parameter. Excludes `lease`."}
         parents: {type: boolean}
         sequential: {type: string, description: "For `create`, the prefix of a sequential child of `path`."}
@@ -2898,7 +2898,7 @@ components:
           minimum: 0
           maximum: 4294967295
           description: The number of a ZooKeeper client's next sequential child, which is (cversion + numChildren) / 2.
-        ttl: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", description: As the query parameter of a write.}
+        ttl: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", description: As the query parameter of a write.}
         container: {type: boolean, description: As the query parameter of a write.}
     StepToken:
       type: object
@@ -2981,7 +2981,7 @@ components:
       pattern: "^[0-9a-f]{16}$"
     Duration:
       type: string
-      pattern: "^([0-9]+(ms|s|m|h))+$"
+      pattern: "^([0-9]+(ms|s|m|h|d))+$"
     LeaseRequest:
       type: object
       additionalProperties: false
@@ -3526,7 +3526,7 @@ components:
       additionalProperties: false
       properties:
         roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
-        ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h))+|never)$", description: The lifetime from now on; at most 87600h.}
+        ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h|d))+|never)$", description: The lifetime from now on; at most 87600h.}
         requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
         certificate: {type: string, minLength: 1, maxLength: 256, description: A common name to accept instead of a secret.}
         secret: {$ref: "#/components/schemas/TokenSecret"}
@@ -3536,13 +3536,13 @@ components:
       minProperties: 1
       properties:
         roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
-        ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h))+|never)$", description: The lifetime from now on; at most 87600h.}
+        ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h|d))+|never)$", description: The lifetime from now on; at most 87600h.}
         requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
     RotationRequest:
       type: object
       additionalProperties: false
       properties:
-        overlap: {type: string, pattern: "^([0-9]+(ms|s|m|h))+$", default: 24h, description: How long the old secret works.}
+        overlap: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 24h, description: How long the old secret works.}
         secret: {$ref: "#/components/schemas/TokenSecret"}
     AccessInitRequest:
       type: object

@@ -49,9 +49,9 @@ extension StateMachine {
         guard let record = tree.leases.record(lease) else { return nil }
         var view = leaseView(record)
         if withOwned {
-            view.nodes = tree.leases.paths(of: lease, .node, limit: 1000).map(\.path).filter {
-                $0.bytes.first == Key.separator
-            }
+            let keys = tree.leases.paths(of: lease, .node, limit: 1000).map(\.path)
+            view.nodes = keys.filter { $0.bytes.first == Key.separator }
+            view.instances = keys.compactMap(ServiceInstanceKey.init)
             view.locks = tree.leases.paths(of: lease, .claim, limit: 1000).map(\.path)
         }
         return view

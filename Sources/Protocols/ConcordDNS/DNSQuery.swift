@@ -23,6 +23,7 @@ package enum DNSCode: UInt8, Error, CaseIterable, Sendable {
 
 enum RecordType: UInt16 {
     case a = 1
+    case ns = 2
     case soa = 6
     case aaaa = 28
     case srv = 33
@@ -67,14 +68,23 @@ package struct DNSQuery: Sendable {
 
     private mutating func parse(_ message: [UInt8]) throws(DNSCode) {
         var reader = Reader(rest: message[4...])
-        guard message.count <= DNSLimits.queryBytesMax, try reader.number() == 1 else { throw .formatError }
+        let questionsCount = try reader.number()
         let recordsCount = try Int(reader.number()) + Int(reader.number()) + Int(reader.number())
-        labels = try reader.name(allowsPointer: false)
-        type = RecordType(rawValue: try reader.number())
-        let isInternet = try reader.number() == 1
-        question = Array(message[DNSQuery.headerBytes..<reader.rest.startIndex])
+        var isInternet = false
+        // Even a message that will be refused is read to its end, because the error must repeat its OPT record.
+        for position in 0..<questionsCount {
+            let name = try reader.name(allowsPointer: position > 0)
+            let (number, kind) = try (reader.number(), reader.number())
+            guard questionsCount == 1 else { continue }
+            labels = name
+            type = RecordType(rawValue: number)
+            isInternet = kind == 1
+            question = Array(message[DNSQuery.headerBytes..<reader.rest.startIndex])
+        }
         for _ in 0..<recordsCount { try parseRecord(&reader) }
-        guard reader.rest.isEmpty else { throw .formatError }
+        guard questionsCount == 1, reader.rest.isEmpty, message.count <= DNSLimits.queryBytesMax else {
+            throw .formatError
+        }
         guard isInternet, type != .transfer, type != .incrementalTransfer else { throw .refused }
     }
 

@@ -48,7 +48,7 @@ package struct DNSService: Sendable {
     }
 
     /// - Parameter text: has passed `AddressLiteral.isHost`.
-    private static func parse(_ text: ArraySlice<UInt8>) -> Host {
+    static func parse(_ text: ArraySlice<UInt8>) -> Host {
         let (dot, colon) = (UInt8(ascii: "."), UInt8(ascii: ":"))
         guard text.contains(colon) || AddressLiteral.isVersion4(text) else {
             return .name(text.split(separator: dot).map(\.lowercased))

@@ -2,6 +2,7 @@ import ConcordAPI
 
 /// The authoritative zone of the registered services, without I/O.
 ///
+///     concord                SOA; NS, which names the zone itself; and A or AAAA of this member
 ///     web.concord            A, AAAA and SRV of the service `web`
 ///     _web._tcp.concord      SRV, also under `_udp`
 ///     0a000007.web.concord   A or AAAA of one instance, as the target of an SRV record
@@ -22,6 +23,7 @@ package struct DNSZone: Sendable {
 
     private static let transports = [Array("_tcp".utf8), Array("_udp".utf8)]
     private let domain: [[UInt8]]
+    private var serverAddress: [UInt8]?
 
     /// Returns `nil` if the domain is not a host name, or is too long.
     package init?(domain: String) {
@@ -32,11 +34,24 @@ package struct DNSZone: Sendable {
         self.domain = text.split(separator: UInt8(ascii: ".")).map(\.lowercased)
     }
 
+    /// Sets the address of the zone's name server to the first of `hosts` that is one machine's IP address.
+    package mutating func setServerAddress(among hosts: [String]) {
+        for host in hosts.map({ ArraySlice($0.utf8) }) where serverAddress == nil && AddressLiteral.isHost(host) {
+            guard case .address(let address) = DNSService.parse(host), address.contains(where: { $0 != 0 }) else {
+                continue
+            }
+            serverAddress = address
+        }
+    }
+
     package func decide(_ query: DNSQuery) -> Decision {
         if let failure = query.failure { return .respond(DNSResponse(failure, to: query)) }
         switch name(of: query) {
         case .outside: return .respond(DNSResponse(.refused, to: query))
         case .apex where query.type == .soa || query.type == .any: return .respond(soa(.noError, query, in: .answer))
+        case .apex where query.type == .ns: return .respond(nameServer(query))
+        case .apex where query.type != nil && query.type == serverAddress.map(recordType):
+            return .respond(addresses([serverAddress].compactMap { $0 }, query))
         case .apex, .transport: return .respond(soa(.noError, query))
         case .unknown: return .respond(soa(.nameError, query))
         case .service(let service, _), .target(let service, _):
@@ -87,6 +102,14 @@ package struct DNSZone: Sendable {
                 if !query.isStream { response.markTruncated() }
                 return
             }
+        }
+    }
+
+    /// A stub zone needs the address in the same response.
+    private func nameServer(_ query: DNSQuery) -> DNSResponse {
+        DNSResponse(.noError, to: query) { response in
+            _ = response.add(.ns, (0xC000 | UInt16(DNSQuery.headerBytes)).wire, to: .answer)
+            if let serverAddress { _ = response.add(recordType(of: serverAddress), serverAddress, to: .additional) }
         }
     }
 

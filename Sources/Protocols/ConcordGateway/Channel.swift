@@ -39,6 +39,8 @@ package final class Channel {
 
     /// The name in the client's verified certificate, or anonymous.
     package var certificate = Principal.anonymous
+    /// The whole subject of that certificate, in the form of RFC 2253.
+    package var subject: [UInt8]?
     /// Whether the port requires TLS and the client does not use it.
     package var lacksTLS = false
     /// Whether the client has finished sending.

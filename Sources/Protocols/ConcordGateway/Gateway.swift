@@ -159,6 +159,14 @@ package final class Gateway {
         rates.delay(for: token, isRenewal: isRenewal, now: now)
     }
 
+    /// Returns who a client is that shows no token. Unless a token is bound to its certificate, it counts as having one
+    /// named `port:NAME`, so that a token bound to that name gives one port's anonymous clients rights of their own.
+    package func caller(_ certificate: Principal = .anonymous, onPort name: String) -> Principal {
+        guard member.access.isEnabled, member.access.token(of: certificate) == nil else { return certificate }
+        let port = Principal(certificate: Array("port:\(name)".utf8))
+        return member.access.token(of: port) == nil ? certificate : port
+    }
+
     package func audit(_ entry: AuditEntry) {
         guard isAuditing else { return }
         var entry = entry

@@ -13,8 +13,10 @@ package struct HTTPLimits: Equatable, Sendable {
     /// The maximum total size of a body's chunk extensions and trailers, which bounds the work spent on discarded
     /// input.
     package static let chunkOverheadBytesMax = 16 << 10
-    /// The largest value (1 MiB), plus space for the surrounding JSON.
-    package static let bodyBytesDefault = (1 << 20) + (64 << 10)
+    /// What a body may have beyond the largest value, for the surrounding JSON.
+    package static let bodyOverheadBytes = 64 << 10
+    /// The body limit while values have at most 1 MiB.
+    package static let bodyBytesDefault = (1 << 20) + bodyOverheadBytes
 
     /// A connection keeps the storage of a head or a body up to this size for its next request.
     package static var keptBytesMax: Int { 512 }

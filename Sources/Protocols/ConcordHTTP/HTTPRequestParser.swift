@@ -57,6 +57,9 @@ package struct HTTPRequestParser: Sendable {
     /// The bytes of the unfinished request that have been consumed from the input.
     package private(set) var bufferedBytes = 0
 
+    /// Whether the request that failed was a HEAD, whose response must have no body.
+    package private(set) var hasRefusedHead = false
+
     private mutating func noteProgress() {
         bufferedBytes = (request?.bytesCount ?? 0) + body.count
         phase =
@@ -81,10 +84,12 @@ package struct HTTPRequestParser: Sendable {
     /// Consumes the next request from `input`. Call this again after each request, since more may be buffered.
     package mutating func parse(_ input: inout ByteQueue) -> HTTPRequestProgress {
         defer { noteProgress() }
+        var hasHead = stage != .head
         do throws(HTTPParseFailure) {
             switch stage {
             case .head:
                 guard let headers = try readHead(&input) else { return .needMore }
+                hasHead = true
                 return try readBody(&input, headers)
             case .sized, .chunked:
                 return try continueBody(&input)
@@ -92,6 +97,7 @@ package struct HTTPRequestParser: Sendable {
                 return .needMore
             }
         } catch {
+            hasRefusedHead = hasHead ? line.method == .head : input.storage[input.head...].starts(with: "HEAD ".utf8)
             abandon()
             return .failed(error)
         }

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
+import ConcordRaft
 import ConcordReplica
 import ConcordState
 
@@ -18,6 +19,15 @@ struct FourLetterWord {
 extension ZooKeeperFrontEnd {
     /// Answers in ZooKeeper's layout, which monitoring tools parse, and closes the connection.
     func answer(_ word: FourLetterWord, on connection: ZooKeeperConnection, _ state: StateMachine) -> Bool {
+        guard !connection.isWaiting else { return false }
+        if word.text == "mntr", gateway.member.isLeader, connection.members == nil {
+            let ticket = gateway.submit(
+                .cluster, as: owner(of: connection.channel), timeoutMilliseconds: ZooKeeperLimits.connectMilliseconds,
+                cost: nil, for: self)
+            submissions.insert(.members(connection), at: ticket.slot)
+            connection.isWaiting = true
+            return false
+        }
         connection.channel.output.append(Array(text(for: word.text, on: connection, state).utf8))
         close(connection)
         return true
@@ -31,8 +41,10 @@ extension ZooKeeperFrontEnd {
             return "\(word) is not executed because it is not in the whitelist.\n"
         }
         guard !connection.channel.lacksTLS else { return "\(word) is not executed because this port requires TLS.\n" }
-        let denial = state.denial(of: .settings, to: connection.channel.certificate, clock: gateway.member.access.clock)
+        connection.owner = owner(of: connection.channel)
+        let denial = state.denial(of: .settings, to: connection.owner, clock: gateway.member.access.clock)
         guard word == "isro" || denial == nil && !gateway.member.awaitsFirstToken else {
+            deny(word, [], .noAuth, connection)
             return "\(word) is not executed because it needs the right cluster:read.\n"
         }
         if word == "envi" { return "Environment:\nzookeeper.version=\(version)\n" }
@@ -51,7 +63,7 @@ extension ZooKeeperFrontEnd {
         case "conf":
             return "clientPort=\(settings.port)\nminSessionTimeout=\(settings.sessionMilliseconds.lowerBound)\n"
                 + "maxSessionTimeout=\(settings.sessionMilliseconds.upperBound)\n"
-        default: return monitor(mode, state)
+        default: return monitor(mode, state, members: connection.members ?? [])
         }
     }
 
@@ -86,20 +98,35 @@ extension ZooKeeperFrontEnd {
         """
     }
 
-    private func monitor(_ mode: String, _ state: StateMachine) -> String {
-        let values: [(String, String)] = [
+    private func monitor(_ mode: String, _ state: StateMachine, members: [ClusterView.Member]) -> String {
+        var values: [(String, String)] = [
             ("version", version), ("server_state", mode), ("avg_latency", "\(averageLatency)"),
             ("max_latency", "\(counters.latency.max)"), ("min_latency", "\(counters.latency.min)"),
             ("packets_received", "\(counters.packetsReceived)"), ("packets_sent", "\(counters.packetsSent)"),
             ("num_alive_connections", "\(connections.count)"), ("outstanding_requests", "\(outstandingCount)"),
             ("znode_count", "\(state.nodesCount + 1)"), ("watch_count", "\(watches.count)"),
-            ("approximate_data_size", "\(state.stateBytes)"),
+            ("approximate_data_size", "\(state.stateBytes)"), ("uptime", "\(now - min(startedAt, now))"),
+            ("quorum_size", "\(state.members.members.count { $0.role != .learner })"),
         ]
+        if mode == "leader" { values += followerCounts(among: members).map { ($0, "\($1)") } }
         return values.map { "zk_\($0)\t\($1)\n" }.joined()
     }
 
+    /// ZooKeeper calls every member that is connected to the leader a learner, and before 3.6 a follower.
+    private func followerCounts(among members: [ClusterView.Member]) -> [(String, Int)] {
+        let connected = members.filter {
+            $0.id.rawValue != gateway.member.id && $0.silentMilliseconds ?? .max < ZooKeeperLimits.syncedMilliseconds
+        }
+        let synced = connected.filter { $0.lag ?? .max <= ZooKeeperLimits.syncedLagMax }
+        return [
+            ("learners", connected.count), ("followers", connected.count { $0.role != .learner }),
+            ("synced_followers", synced.count { $0.role != .learner }),
+            ("synced_observers", synced.count { $0.role == .learner }), ("pending_syncs", 0),
+        ]
+    }
+
     private func clients(withSessions: Bool) -> String {
-        connections.values.sorted { $0.channel.key < $1.channel.key }.map { connection in
+        connections.values.sorted { $0.id < $1.id }.map { connection in
             var details = "queued=\(connection.queue.count)"
             if withSessions, let session = connection.attachment?.session {
                 details += ",sid=0x\(String(session.rawValue, radix: 16)),to=\(connection.timeoutMilliseconds)"

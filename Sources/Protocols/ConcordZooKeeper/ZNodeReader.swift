@@ -21,7 +21,9 @@ struct ZNodeReader {
         switch request {
         case .read(.getAllChildrenNumber, _, _): return state.nodesCount > 100 * ZooKeeperLimits.workPerTurn
         case .read(let code, let path, _): return code.listsChildren && work(code, path) > ZooKeeperLimits.workPerTurn
-        case .multiRead(let reads): return reads.reduce(0) { $0 + work($1.code, $1.path) } > ZooKeeperLimits.workPerTurn
+        case .multiRead(let reads):
+            return reads.count > ZooKeeperLimits.workPerTurn
+                || reads.reduce(0) { $0 + work($1.code, $1.path) } > ZooKeeperLimits.workPerTurn
         default: return false
         }
     }
@@ -38,14 +40,22 @@ struct ZNodeReader {
         throws(ZooKeeperError)
     {
         if case .refused(let error, _) = request { throw error }
+        if case .read(.exists, let path, watches: false) = request, case let key = Key(znodePath: path),
+            !state.allows(caller, .read, on: key), state.isOnPath(of: caller, key)
+        {
+            // Clients look for each ancestor of their path before they create it. They learn nothing else about it.
+            guard state.znode(key) != nil else { throw .noNode }
+            return writer.writeStat(ZNodeStat())
+        }
         if case .read(let code, let path, _) = request { return try read(code, path, from: state, into: &writer) }
         guard case .multiRead(let reads) = request else { return }
         let limit = writer.count + ZooKeeperLimits.multiReadBytesMax
+        let workMax = reads.count + ZooKeeperLimits.multiReadWorkMax
         for (code, path) in reads {
             let start = writer.count
             work += 1
             do throws(ZooKeeperError) {
-                guard start < limit, work < ZooKeeperLimits.multiReadWorkMax else { throw .quotaExceeded }
+                guard start < limit, work < workMax else { throw .quotaExceeded }
                 writer.writeMultiHeader(code)
                 try read(code, path, from: state, into: &writer)
             } catch {

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
+import ConcordReplica
 
 /// The ZooKeeper state of a channel.
 final class ZooKeeperConnection {
@@ -11,7 +12,7 @@ final class ZooKeeperConnection {
         let bytesCount: Int
         var call: Call
         /// The read barrier that must complete first; 0 if none.
-        let barrier: UInt64
+        var barrier: UInt64
         /// Whether the token's rate limit has counted the request.
         var isAdmitted = false
         /// What the log made of a write, or of the start or end of a session.
@@ -22,11 +23,19 @@ final class ZooKeeperConnection {
         var reply: (packet: [UInt8], error: ZooKeeperError?)?
     }
 
+    /// Unlike the channel's key, this is unique among all ports.
+    let id: UInt64
     let channel: Channel
     let address: String
-    /// The token that the client has shown in an `auth` request.
+    /// The caller to whom the session belongs: the client's certificate, or that of the port.
+    var owner = Principal.anonymous
+    /// The token that the client has shown as a password.
     var token: Principal?
-    var identities: [ACLIdentity]
+    private(set) var identities: [ACLIdentity]
+    /// The SASL login whose challenge has been sent.
+    var login: DigestMD5?
+    /// The leader's view of the members, once `mntr` has asked for it.
+    var members: [ClusterView.Member]?
     var queue: ArraySlice<Pending> = []
     /// The notifications that wait for the replies to earlier writes, so that a client learns of both in their order.
     private var held: ArraySlice<(revision: Revision, packet: [UInt8])> = []
@@ -59,7 +68,8 @@ final class ZooKeeperConnection {
     var isExpired = false
 
     /// - Parameter randomBytes: 16 bytes from a secure source.
-    init(_ channel: Channel, randomBytes: [UInt8], now: UInt64) {
+    init(id: UInt64, _ channel: Channel, randomBytes: [UInt8], now: UInt64) {
+        self.id = id
         self.channel = channel
         password = randomBytes
         heardAt = now
@@ -70,8 +80,16 @@ final class ZooKeeperConnection {
     }
 
     var isOpen: Bool { channel.stage == .open }
-    var principal: Principal { token ?? channel.certificate }
+    var principal: Principal { token ?? owner }
     var unsentBytes: Int { channel.unsentBytes + channel.held.responses }
+
+    /// - Returns: false if the connection has too many identities.
+    func add(_ identity: ACLIdentity) -> Bool {
+        if identities.contains(identity) { return true }
+        guard identities.count < ZNodeLimits.identitiesMax else { return false }
+        identities.append(identity)
+        return true
+    }
 
     func enqueue(_ pending: Pending) {
         queue.append(pending)

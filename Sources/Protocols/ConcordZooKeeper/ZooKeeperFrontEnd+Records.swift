@@ -9,6 +9,8 @@ struct AuditedStep {
     var entry: AuditEntry
     /// The position of the step's request in the command.
     var request = 0
+    /// The position of the step in its request.
+    var position = 0
     var isCheck = false
 }
 
@@ -32,8 +34,11 @@ extension ZooKeeperFrontEnd {
     }
 
     func deny(_ code: OpCode, _ path: [UInt8], _ error: ZooKeeperError, _ connection: ZooKeeperConnection) {
-        guard gateway.isAuditing else { return }
-        var entry = auditEntry("\(code)", path, connection)
+        if gateway.isAuditing { deny("\(code)", path, error, connection) }
+    }
+
+    func deny(_ operation: String, _ path: [UInt8], _ error: ZooKeeperError, _ connection: ZooKeeperConnection) {
+        var entry = auditEntry(operation, path, connection)
         entry.fail(error)
         gateway.audit(entry)
     }
@@ -53,6 +58,11 @@ extension ZooKeeperFrontEnd {
                 } else if !step.isCheck {
                     if step.request != laterChanges.request { laterChanges = (laterChanges.count + 1, step.request) }
                     entry.revision = Revision(outcome.revision.rawValue + 1 - laterChanges.count)
+                    // The name of a sequential node is known only now.
+                    if case .applied(let results) = outcome.znodeResults[step.request] {
+                        let name = results[step.position].key.text
+                        if name.utf8.count > entry.path.utf8.count { entry.details = [name] }
+                    }
                 }
             // A snapshot has overtaken the command, and it holds no results.
             case .outcome(let outcome) where outcome.first?.status == .sessionWritten: entry.result = "unknown"

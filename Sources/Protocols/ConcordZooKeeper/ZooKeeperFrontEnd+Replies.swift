@@ -24,11 +24,22 @@ extension ZooKeeperFrontEnd {
             deny(.auth, [], error, connection)
             close(connection)
             return error
+        case .sasl(let token):
+            let answer = continueLogin(of: connection, with: token, state)
+            // Java clients read a token even after an error, and connect again for ever if it is missing.
+            connection.channel.output.write {
+                $0.writePacket {
+                    $0.writeReplyHeader(xid: pending.xid, zxid: 0, answer == nil ? .authFailed : nil)
+                    $0.writeBuffer(answer?[...])
+                }
+            }
+            if answer == nil { close(connection) }
+            return answer == nil ? .authFailed : nil
         case .refused(let error, closes: true):
             connection.channel.output.write {
                 $0.writePacket { $0.writeReplyHeader(xid: pending.xid, zxid: -1, error) }
             }
-            refuse(connection, error == .authFailed ? "SASL is not supported" : "a request has an unknown type")
+            refuse(connection, "a request has an unknown type")
             return error
         default:
             return reply(to: pending, on: connection, state) { writer throws(ZooKeeperError) in
@@ -64,7 +75,7 @@ extension ZooKeeperFrontEnd {
             // A read that fails is answered at once.
             let key = Key(znodePath: path)
             guard (try? ZNodeReader.node(key, for: code, as: caller, in: state)) != nil else { return false }
-            if setsWatch, (try? watches.add(.children, on: key, for: connection.channel.key)) == nil {
+            if setsWatch, (try? watches.add(.children, on: key, for: connection.id)) == nil {
                 request = .refused(.quotaExceeded, closes: false)
             }
         }
@@ -106,13 +117,16 @@ extension ZooKeeperFrontEnd {
             for key in keys { writer.writePath(key) }
         case .addWatch(let path, let mode):
             let key = Key(znodePath: path)
-            guard state.allows(caller(connection, state), .read, on: key) else { throw .noAuth }
-            try watches.add(mode, on: key, for: connection.channel.key)
+            guard state.allows(caller(connection, state), .read, on: key) else {
+                deny(.addWatch, path, .noAuth, connection)
+                throw .noAuth
+            }
+            try watches.add(mode, on: key, for: connection.id)
             writer.writeInt(0)
         case .findWatches(let path, let modes, let removes):
             let key = Key(znodePath: path)
-            guard !watches.modes(on: key, of: connection.channel.key).isDisjoint(with: modes) else { throw .noWatcher }
-            if removes { watches.remove(modes, on: key, for: connection.channel.key) }
+            guard !watches.modes(on: key, of: connection.id).isDisjoint(with: modes) else { throw .noWatcher }
+            if removes { watches.remove(modes, on: key, for: connection.id) }
         case .whoAmI:
             writer.writeInt(Int32(connection.identities.count))
             for identity in connection.identities {
@@ -120,7 +134,7 @@ extension ZooKeeperFrontEnd {
                 writer.writeBuffer(identity.scheme == .digest ? DigestCredentials(identity.id).user : identity.id[...])
             }
         case .refused(let error, _): throw error
-        case .ping, .connect, .command, .closeSession, .auth, .setWatches: break
+        case .ping, .connect, .command, .closeSession, .auth, .sasl, .setWatches: break
         }
     }
 
@@ -140,10 +154,10 @@ extension ZooKeeperFrontEnd {
         do {
             try reader.answer(request, from: state, into: &writer)
         } catch {
-            if error == .noNode, code == .exists { try watches.add(mode, on: key, for: connection.channel.key) }
+            if error == .noNode, code == .exists { try watches.add(mode, on: key, for: connection.id) }
             throw error
         }
-        try watches.add(mode, on: key, for: connection.channel.key)
+        try watches.add(mode, on: key, for: connection.id)
     }
 }
 
@@ -160,7 +174,7 @@ extension ByteWriter {
                 try body(&writer)
             } catch {
                 writer.bytes.removeLast(writer.count - end)
-                writer.patchInt(error.rawValue, at: end - 4)
+                writer.patchInt(error.wireCode, at: end - 4)
                 failure = error
             }
         }

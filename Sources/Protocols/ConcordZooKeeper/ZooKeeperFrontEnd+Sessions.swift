@@ -22,6 +22,7 @@ extension ZooKeeperFrontEnd {
             }
             return true
         }
+        identify(connection, state)
         if let reason = refusal(of: request, on: connection, state) {
             refuse(connection, reason)
         } else if request.session == 0 {
@@ -78,7 +79,11 @@ extension ZooKeeperFrontEnd {
 
     /// Closes the connection if its session has ended or moved. A client that connects again then learns which.
     func isAttached(_ connection: ZooKeeperConnection, _ state: StateMachine) -> Bool {
-        if !connection.isExpired, let attachment = connection.attachment, state.refusal(of: attachment) == nil {
+        // Pings alone would keep the session of a client whose token has been revoked.
+        if connection.token != nil, !caller(connection, state).isVerified {
+            deny(.auth, [], .authFailed, connection)
+            report(connection, "the client's token is no longer valid")
+        } else if !connection.isExpired, let attachment = connection.attachment, state.refusal(of: attachment) == nil {
             return true
         }
         connection.deservesRenewal = false
@@ -115,10 +120,10 @@ extension ZooKeeperFrontEnd {
         renewals.append(connection)
     }
 
-    /// Sends one keep-alive for all sessions of a caller. A session belongs to the certificate that started it.
+    /// Sends one keep-alive for all sessions of a caller.
     func requestRenewals() {
         guard !renewals.isEmpty else { return }
-        let groups = Dictionary(grouping: renewals, by: \.channel.certificate)
+        let groups = Dictionary(grouping: renewals, by: \.owner)
         renewals = []
         for (principal, group) in groups {
             for start in stride(from: 0, to: group.count, by: ReplicaLimits.leasesPerKeepAliveMax) {
@@ -151,32 +156,5 @@ extension ZooKeeperFrontEnd {
             }
             if !connection.queue.isEmpty { schedule(connection) }
         }
-    }
-
-    // MARK: Identities
-
-    /// - Returns: false if the credentials are refused.
-    func authenticate(
-        _ connection: ZooKeeperConnection, scheme: [UInt8], _ credentials: [UInt8], _ state: StateMachine
-    ) -> Bool {
-        if ACLIdentity.Scheme(name: scheme) == .ip { return true }
-        guard ACLIdentity.Scheme(name: scheme) == .digest, credentials.count <= ZooKeeperLimits.credentialsBytesMax
-        else {
-            return false
-        }
-        let digest = DigestCredentials(credentials)
-        if let token = digest.token {
-            connection.token = token
-            guard state.caller(token, [], clock: gateway.member.access.clock).isVerified else { return false }
-        }
-        let identity = digest.identity
-        if connection.identities.contains(identity) { return true }
-        guard connection.identities.count < ZNodeLimits.identitiesMax else { return false }
-        connection.identities.append(identity)
-        return true
-    }
-
-    func caller(_ connection: ZooKeeperConnection, _ state: StateMachine) -> ZNodeCaller {
-        state.caller(connection.principal, connection.identities, clock: gateway.member.access.clock)
     }
 }

@@ -54,7 +54,10 @@ extension ZooKeeperFrontEnd {
         while mayWork, connection.isOpen, let (kind, path) = rest.popFirst() {
             workLeft -= 1
             let key = Key(znodePath: path)
-            guard state.allows(caller, .read, on: key) else { continue }
+            guard state.allows(caller, .read, on: key) else {
+                deny(.setWatches, path, .noAuth, connection)
+                continue
+            }
             let stat = state.znode(key)?.stat
             let (mode, missed): (WatchModes, EventType?) =
                 switch kind {
@@ -66,7 +69,7 @@ extension ZooKeeperFrontEnd {
                 }
             if let missed {
                 send(missed, key, at: state.revision, to: connection)
-            } else if (try? watches.add(mode, on: key, for: connection.channel.key)) == nil {
+            } else if (try? watches.add(mode, on: key, for: connection.id)) == nil {
                 // Clients ignore an error in this reply, and would wait for ever.
                 refuse(connection, "this member has too many watches")
             }

@@ -2,33 +2,45 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordState
 
 // Commands for the log. Consecutive writes of a connection share one, so a client that pipelines is not held to one
 // write per round trip.
 
 extension ZooKeeperFrontEnd {
     /// Submits the writes at the front of the queue.
-    func submitWrites(of connection: ZooKeeperConnection) {
+    func submitWrites(of connection: ZooKeeperConnection, _ state: StateMachine) {
         guard let attachment = connection.attachment else { return }
         var write = SessionWrite(attachment: attachment, identities: connection.identities, requests: [])
         var records: [AuditedStep] = []
         var (stepsCount, bytesCount, work) = (0, 0, 0)
         let share = min(ModelLimits.stepsPerCommandMax, ZooKeeperLimits.stepsPerRound / (gateway.queuedCount + 1))
+        let context = WriteStep.Context(
+            identities: connection.identities, containerDelayMilliseconds: settings.containerDelayMilliseconds,
+            hasExtensions: state.featureLevel >= ZNodeLimits.extensionsFeatureLevel)
+        let caller = state.isAccessEnabled ? caller(connection, state) : nil
         for index in connection.queue.indices {
             guard case .write(let sent, _) = connection.queue[index].request, connection.queue[index].result == nil,
                 write.requests.isEmpty || stepsCount + sent.count <= share, work < ModelLimits.extraWorkPerEntry,
                 admitRequest(at: index, of: connection)
             else { break }
-            let delay = settings.containerDelayMilliseconds
-            var steps = sent.map { $0.resolved(for: connection.identities, containerDelayMilliseconds: delay) }
+            var steps = sent.map { $0.resolved(in: context) }
             var size = steps.reduce(0) { $0 + $1.bytesCount }
-            if size > ZooKeeperLimits.stepsBytesMax { (steps, size) = ([.fail(.badArguments)], 0) }
+            let stepsMax = context.hasExtensions ? ZNodeLimits.stepsPerMultiMax : ModelLimits.stepsPerCommandMax
+            if size > ZooKeeperLimits.stepsBytesMax || steps.count > stepsMax {
+                steps = [.fail(.badArguments)]
+                size = 0
+            }
+            if let caller, let result = refusal(of: steps, by: caller, state) {
+                guard write.requests.isEmpty else { break }
+                return refuseFirstWrite(of: connection, sent, result)
+            }
             guard write.requests.isEmpty || bytesCount + size <= ZooKeeperLimits.queuedBytesMax else { break }
             if gateway.isAuditing {
-                records += sent.map {
+                records += sent.enumerated().map { position, step in
                     AuditedStep(
-                        entry: auditEntry("\($0.code)", $0.path, connection), request: write.requests.count,
-                        isCheck: $0.code == .check)
+                        entry: auditEntry("\(step.code)", step.path, connection), request: write.requests.count,
+                        position: position, isCheck: step.code == .check)
                 }
             }
             write.requests.append(steps)
@@ -58,8 +70,7 @@ extension ZooKeeperFrontEnd {
         _ operation: ZooKeeperOperation, of connection: ZooKeeperConnection, count: Int, cost: RequestCost?,
         _ records: [AuditedStep]
     ) {
-        // A session belongs to the certificate that started it.
-        let principal = if case .write = operation { connection.principal } else { connection.channel.certificate }
+        let principal = if case .write = operation { connection.principal } else { connection.owner }
         if cost != nil, gateway.isShedding { gateway.metrics.countRefusal(.queue) }
         let ticket = gateway.submit(
             .write(.zooKeeper(operation), .none), as: principal, timeoutMilliseconds: connection.timeoutMilliseconds,
@@ -77,8 +88,7 @@ extension ZooKeeperFrontEnd {
         let indices = connection.queue.indices.prefix(count)
         switch (result, first.request) {
         case (.failed(.overloaded), _): connection.notBefore = now + ZooKeeperLimits.sweepMilliseconds
-        case (.failed(.noSpace), .write):
-            for index in indices { connection.queue[index].result = .failed(step: 0, .quotaExceeded) }
+        case (.failed(.noSpace), .write): refuseForSpace(count, of: connection)
         case (.failed(.denied), .connect): refuse(connection, "a session needs the right leases:write")
         case (.failed(.denied), _): refuse(connection, "the client's token is no longer valid")
         case (.outcome(let outcome), .connect(let request)):
@@ -95,6 +105,7 @@ extension ZooKeeperFrontEnd {
                 }
                 if steps.contains(where: { $0.code != .check }) { revision -= 1 }
             }
+        // Only a leader of an earlier release refuses a session for this.
         case (.failed(.noSpace), _): refuse(connection, "the disks are full")
         default: refuse(connection, "a write has timed out, or its session has ended or moved")
         }

@@ -13,13 +13,18 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         case renewal([ZooKeeperConnection], requestedAt: UInt64)
         /// The first `count` requests of the connection's queue, or its start or end.
         case command(ZooKeeperConnection, count: Int, requestedAt: UInt64, [AuditedStep])
+        /// The leader's view of the members, for `mntr`.
+        case members(ZooKeeperConnection)
     }
 
     package let settings: ZooKeeperSettings
     package internal(set) var counters = ZooKeeperCounters()
     let gateway: Gateway
+    let startedAt: UInt64
     let metrics = RequestMetrics(routesCount: ZooKeeperFrontEnd.operations.count + 1)
     private(set) var connections: [UInt64: ZooKeeperConnection] = [:]
+    private var connectionsBySlot = SlotTable<ZooKeeperConnection>()
+    private var lastID: UInt64 = 0
     var submissions = SlotTable<Submission>()
     var watches = WatchTable()
     /// No request is served while there are any.
@@ -44,6 +49,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     package init(settings: ZooKeeperSettings, _ gateway: Gateway) {
         self.settings = settings
         self.gateway = gateway
+        startedAt = gateway.now
         changes = ChangeQueue(gateway)
     }
 
@@ -66,22 +72,29 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     // MARK: Channels
 
     package func open(_ channel: Channel) {
+        lastID += 1
         let connection = ZooKeeperConnection(
-            channel, randomBytes: gateway.environment.randomBytes(16), now: gateway.now)
-        connections[channel.key] = connection
+            id: lastID, channel, randomBytes: gateway.environment.randomBytes(16), now: gateway.now)
+        connections[lastID] = connection
+        connectionsBySlot.insert(connection, at: channel.slot)
         // The client tries another member.
         guard let reason = channel.origin.excess else { return }
         gateway.metrics.countRefusal(reason)
         gateway.close(channel, because: "there are too many connections")
     }
 
+    /// The slot of a closed channel may belong to another by now.
+    private func connection(on channel: Channel) -> ZooKeeperConnection? {
+        channel.stage == .closed ? nil : connectionsBySlot[channel.slot]
+    }
+
     package func wake(_ channel: Channel) -> Bool {
-        if let connection = connections[channel.key] { schedule(connection) }
+        if let connection = connection(on: channel) { schedule(connection) }
         return false
     }
 
     package func didSend(on channel: Channel) {
-        guard let connection = connections[channel.key] else { return }
+        guard let connection = connection(on: channel) else { return }
         if connection.hasWaitingRequests, channel.sentBytes != connection.sentBytes { schedule(connection) }
         connection.sentBytes = channel.sentBytes
         // Input that waits for its turn to be parsed is bounded by one read.
@@ -91,11 +104,12 @@ package final class ZooKeeperFrontEnd: FrontEnd {
 
     /// The session lives on.
     package func close(_ channel: Channel) {
-        guard let connection = connections.removeValue(forKey: channel.key) else { return }
+        guard let connection = connectionsBySlot.remove(at: channel.slot) else { return }
+        connections[connection.id] = nil
         if let reason = channel.closeReason { report(connection, reason) }
         renew(connection)
         connection.discardRequests()
-        watches.abandon(by: channel.key)
+        watches.abandon(by: connection.id)
     }
 
     package func stop(_ phase: StopPhase) {
@@ -116,6 +130,10 @@ package final class ZooKeeperFrontEnd: FrontEnd {
             }
             audit(steps, reply.result)
             finishCommand(of: connection, count: count, requestedAt: requestedAt, reply.result)
+            schedule(connection)
+        case .members(let connection):
+            connection.isWaiting = false
+            connection.members = if case .cluster(let view) = reply.result { view.members } else { [] }
             schedule(connection)
         case nil: break
         }
@@ -280,7 +298,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         let first = connection.queue.startIndex
         guard isAttached(connection, state), admitRequest(at: first, of: connection) else { return .waiting }
         if case .write = pending.request, pending.result == nil {
-            submitWrites(of: connection)
+            submitWrites(of: connection, state)
             return .waiting
         }
         guard mayReply(on: connection), !offloadRead(pending, on: connection, state) else { return .waiting }
@@ -321,7 +339,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         connection.heardAt = now
         connection.channel.stage = .closing
         connection.discardRequests()
-        watches.abandon(by: connection.channel.key)
+        watches.abandon(by: connection.id)
         gateway.markDirty(connection.channel)
     }
 
@@ -331,7 +349,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     }
 
     /// Tells the operator why a client was turned away, which the protocol cannot tell the client.
-    private func report(_ connection: ZooKeeperConnection, _ reason: String) {
+    func report(_ connection: ZooKeeperConnection, _ reason: String) {
         gateway.notices.append(
             .clientDropped(event: "zookeeper_client_dropped", address: connection.address, reason: reason))
     }

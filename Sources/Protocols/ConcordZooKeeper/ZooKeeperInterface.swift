@@ -3,6 +3,7 @@ package struct ZooKeeperSettings: Sendable {
     package var sessionMilliseconds: ClosedRange<UInt64> = 4000...40_000
     /// How long a container stays after its last child has gone.
     package var containerDelayMilliseconds: UInt64 = 5000
+    package var saslUsers = SASLUsers()
     /// For the four-letter words.
     package var build = ""
     package var port: UInt16 = 0

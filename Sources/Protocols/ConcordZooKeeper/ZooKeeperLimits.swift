@@ -20,7 +20,7 @@ package enum ZooKeeperLimits {
     static let stepsPerRound = 16_384
     /// The size of the names in a list of children. Java clients accept 1 MiB by default.
     static let listingBytesMax = 32 << 20
-    /// The further reads of a `multiRead` fail once its reply has this size, or it has done this much work.
+    /// The further reads of a `multiRead` fail once its reply has this size, or its listings have done this much work.
     static let multiReadBytesMax = 16 << 20
     static let multiReadWorkMax = 25_000
     /// While the buffers are full, a watcher with this much unsent output is closed instead of notified.
@@ -39,6 +39,12 @@ package enum ZooKeeperLimits {
     static let workPerTurn = 2000
     /// The length of `user:password` in the `digest` scheme. The user accompanies each write in the log.
     static let credentialsBytesMax = 1024
+    /// The size of a DIGEST-MD5 response (RFC 2831 §2.1.2).
+    static let saslResponseBytesMax = 4096
+    /// `mntr` counts a follower as synced if the leader has heard from it within this time, and it trails by at most this
+    /// many entries.
+    static let syncedMilliseconds: UInt64 = 2000
+    static let syncedLagMax: UInt64 = 1000
     /// No node has a longer path, and a client must not fill the audit log with one.
     static let auditedPathBytesMax = 4096
     /// How often timeouts and sessions are checked, and refused writes are tried again.

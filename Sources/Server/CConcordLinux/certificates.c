@@ -72,6 +72,17 @@ int concord_certificate_name(concord_certificates *list, int index, uint8_t *nam
     return count;
 }
 
+int concord_certificate_subject(concord_certificates *list, int index, uint8_t *text, int capacity) {
+    BIO *buffer = BIO_new(BIO_s_mem());
+    if (!buffer) return -1;
+    // Java, whose form ZooKeeper's ACLs hold, does not escape characters beyond ASCII.
+    unsigned long flags = XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB;
+    int count = X509_NAME_print_ex(buffer, X509_get_subject_name(sk_X509_value(list, index)), 0, flags);
+    count = count > 0 && count <= capacity ? BIO_read(buffer, text, count) : -1;
+    BIO_free(buffer);
+    return count;
+}
+
 int concord_certificate_key_digest(concord_certificates *list, int index, uint8_t *digest, int capacity) {
     if (capacity < SHA256_DIGEST_LENGTH) return -1;
     return X509_pubkey_digest(sk_X509_value(list, index), EVP_sha256(), digest, NULL) ? SHA256_DIGEST_LENGTH : -1;

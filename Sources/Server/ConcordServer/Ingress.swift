@@ -1,3 +1,5 @@
+internal import ConcordCommandLine
+internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordEndpoints
 internal import ConcordGateway
@@ -29,11 +31,11 @@ final class Ingress {
         gateway.metrics.slowMilliseconds = configuration.slowRequestMilliseconds
         let threads = try Server.system { () throws(SystemError) in try IOThreads(count: configuration.ioThreads) }
 
-        func serve(_ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int) {
+        func serve(_ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int, isPlain: Bool = false) {
             let limits = StreamPort.Limits(
                 connectionsMax: connectionsMax, connectionsPerAddress: configuration.connectionsPerAddress)
             let port = StreamPort(name, frontEnd, on: listener, limits: limits, gateway, log: log)
-            port.tls = listener.isLocal ? nil : tls
+            port.tls = listener.isLocal || isPlain ? nil : tls
             port.threads = threads
             ports.append(port)
         }
@@ -51,7 +53,12 @@ final class Ingress {
         gateway.add(http)
         serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax)
 
-        let dns = DNSFrontEnd(zone: configuration.dns?.1, gateway)
+        var zone = configuration.dns?.1
+        let advertised = configuration.advertisedClientURL.flatMap { EndpointURL($0) }?.address.host
+        zone?.setServerAddress(
+            among: [configuration.dns?.0.host, advertised, configuration.listen.host, configuration.peerListen.host]
+                .compactMap { $0 })
+        let dns = DNSFrontEnd(zone: zone, gateway)
         if let address = configuration.dns?.0 {
             let (opened, text) = try listen(address, flag: "--dns-listen")
             let limits = StreamPort.Limits(connectionsMax: ServerLimits.dnsConnectionsMax, evictsIdle: true)
@@ -73,6 +80,12 @@ final class Ingress {
             serve("zookeeper", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax)
             gateway.add(zooKeeper)
             log.info("zookeeper_listening", [("address", .text(text))])
+        }
+        if let address = configuration.zooKeeper?.plainAddress {
+            let (opened, text) = try listen(address, flag: "--zookeeper-plain-listen")
+            serve(
+                "zookeeper-plain", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax, isPlain: true)
+            log.info("zookeeper_plain_listening", [("address", .text(text))])
         }
         frontEnds.append(zooKeeper)
 

@@ -34,7 +34,7 @@ package struct ServerConfiguration: Sendable {
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     var dns: (address: Address, zone: DNSZone)?
-    var zooKeeper: (address: Address, settings: ZooKeeperSettings)?
+    var zooKeeper: (address: Address, settings: ZooKeeperSettings, plainAddress: Address?)?
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0

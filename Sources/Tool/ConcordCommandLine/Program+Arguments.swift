@@ -7,11 +7,23 @@
 #endif
 
 extension Program {
-    /// The arguments after the program's name. If they cannot be found, the program exits, because it would
-    /// otherwise run with its defaults.
+    /// The arguments after the program's name. If one is not UTF-8, the program exits, because it would otherwise use
+    /// another name than the user has given.
     package static var arguments: [String] {
+        let arguments = argumentsKeepingBytes
+        guard let binary = arguments.first(where: { !ArgumentBytes.isUTF8($0) }) else { return arguments }
+        StandardStream.error.write(ArgumentBytes.refusal(of: binary) + "\n")
+        exit(ExitCode.usage.rawValue)
+    }
+
+    /// The arguments in the form of `ArgumentBytes`. If they cannot be found, the program exits, because it would
+    /// otherwise run with its defaults.
+    package static var argumentsKeepingBytes: [String] {
         // Swift finds them through `environ`, and finds none if a preloaded library such as libfaketime has moved that.
-        let all = CommandLine.arguments.isEmpty ? argumentsOfKernel() : CommandLine.arguments
+        var all = CommandLine.arguments
+        if all.isEmpty || all.contains(where: { $0.unicodeScalars.contains("\u{FFFD}") || !ArgumentBytes.isUTF8($0) }) {
+            all = argumentsOfKernel()
+        }
         guard !all.isEmpty else {
             StandardStream.error.write("the command line cannot be read; unset LD_PRELOAD, or mount /proc\n")
             exit(ExitCode.usage.rawValue)
@@ -26,6 +38,6 @@ extension Program {
         var bytes: [UInt8] = []
         while let byte = UInt8(exactly: unsafe fgetc(file)) { bytes.append(byte) }
         return bytes.split(separator: 0, omittingEmptySubsequences: false).dropLast()
-            .map { String(decoding: $0, as: UTF8.self) }
+            .map(ArgumentBytes.text)
     }
 }

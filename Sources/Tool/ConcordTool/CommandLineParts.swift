@@ -30,6 +30,21 @@ struct CommandLineParts {
         }
     }
 
+    /// Returns an argument that is not UTF-8, unless it is a value or part of the child command, which may be any bytes.
+    func binaryName(among arguments: [String], _ parsed: ParsedArguments) -> String? {
+        var binary = arguments.filter { !ArgumentBytes.isUTF8($0) }
+        let value: String? =
+            switch parsed.command {
+            case ["put"]: parsed[ToolDeclaration.value]
+            case ["topic", "publish"]: parsed[ToolDeclaration.message]
+            default: nil
+            }
+        for allowed in words + [value].compactMap({ $0?.hasPrefix("@") == true ? nil : $0 }) {
+            if let index = binary.firstIndex(of: allowed) { binary.remove(at: index) }
+        }
+        return binary.first
+    }
+
     private static func runsCommand(_ result: ParseResult) -> Bool {
         switch result {
         case .run(let parsed): runners.contains(parsed.command) && !ToolDeclaration.observesElection(parsed)

@@ -22,9 +22,12 @@ extension Tool {
     private func show(_ value: ConcordValue) -> ExitCode {
         if parsed[ToolDeclaration.raw] || !console.outputIsTerminal {
             console.write(value.bytes)
-        } else if value.string != nil {
-            console.write(value.bytes)
-            if value.bytes.last != UInt8(ascii: "\n") { console.write([UInt8(ascii: "\n")]) }
+        } else if let text = value.string {
+            let lines = text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" }.map { line in
+                line.split(separator: "\t", omittingEmptySubsequences: false).map { Tool.sanitized(String($0)) }
+                    .joined(separator: "\t")
+            }
+            console.print(lines.dropLast(lines.count > 1 && lines.last == "" ? 1 : 0).joined(separator: "\n"))
         } else {
             return fail("the value is \(value.bytes.count) bytes of binary data; use --raw to print it")
         }
@@ -59,7 +62,7 @@ extension Tool {
 
     /// Resolves a VALUE argument: `-`, `@FILE` or the value itself.
     func readValue(_ text: String) throws(FileReadError) -> ConcordValue {
-        guard text == "-" || text.hasPrefix("@") else { return ConcordValue(text) }
+        guard text == "-" || text.hasPrefix("@") else { return ConcordValue(ArgumentBytes.bytes(of: text)) }
         let file = text == "-" ? text : String(text.dropFirst())
         var bytes: [UInt8] = []
         do {
@@ -186,8 +189,18 @@ extension Tool {
     /// Returns a short description of a file error.
     static func reason(_ error: any Error) -> String {
         if let failure = error as? ReadFailure { return failure.reason }
-        let error = error as NSError
-        if let underlying = error.userInfo[NSUnderlyingErrorKey] as? NSError { return underlying.localizedDescription }
-        return error.localizedDescription
+        let outer = error as NSError
+        let error = outer.userInfo[NSUnderlyingErrorKey] as? NSError ?? outer
+        if error.domain == NSPOSIXErrorDomain { return errorText(Int32(clamping: error.code)) }
+        // Foundation's own texts name only the domain and the number.
+        switch CocoaError.Code(rawValue: outer.code) {
+        case .fileNoSuchFile, .fileReadNoSuchFile: return errorText(ENOENT)
+        case .fileReadNoPermission, .fileWriteNoPermission: return errorText(EACCES)
+        case .fileWriteFileExists: return errorText(EEXIST)
+        case .fileWriteOutOfSpace: return errorText(ENOSPC)
+        case .fileWriteVolumeReadOnly: return errorText(EROFS)
+        case .fileReadInvalidFileName, .fileWriteInvalidFileName: return "its name is too long or not valid"
+        default: return "it is not the expected kind of file, or its disk has failed"
+        }
     }
 }

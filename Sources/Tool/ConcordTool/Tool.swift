@@ -58,6 +58,11 @@ package struct Tool: Sendable {
                 console.print(CompletionScript.text(for: parsed[ToolDeclaration.shell]))
                 return ExitCode.success.rawValue
             }
+            if let binary = line.binaryName(among: arguments, parsed) {
+                let command = (["concord"] + parsed.command).joined(separator: " ")
+                console.writeError(UsageError(command: command, .rule(ArgumentBytes.refusal(of: binary))).text)
+                return line.runsCommand ? wrapperFailure : ExitCode.usage.rawValue
+            }
             var usedTransport: ToolTransport?
             do throws(ConcordError) {
                 let tool = try Tool(parsed, environment, console, transport, program: line.words.first)

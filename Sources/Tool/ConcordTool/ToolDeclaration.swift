@@ -87,7 +87,11 @@ package enum ToolDeclaration {
             get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, locks, elect, semaphore,
             guardPath, lease, service, status, top, member, leader, snapshot,
             importFiles, importZooKeeper, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role, completion,
-        ])
+        ],
+        advice: [
+            "set": "put", "create": "put", "write": "put", "del": "rm", "delete": "rm", "remove": "rm", "list": "ls",
+            "cat": "get", "read": "get",
+        ].mapValues { "did you mean '\($0)'?" })
 
     private static let get = CommandDeclaration(
         "get", summary: "Prints the value of a node.",

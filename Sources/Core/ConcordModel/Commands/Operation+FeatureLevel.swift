@@ -14,7 +14,9 @@ extension Operation {
         case .service(.registerWithHealth), .service(.report), .service(.changeHealth),
             .service(.setDraining(_, nil, _)), .service(.deregister(_, nil)):
             HealthLimits.featureLevel
-        case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper: 3
+        case .zooKeeper(let operation):
+            operation.stepsCount > ModelLimits.stepsPerCommandMax ? ZNodeLimits.extensionsFeatureLevel : 3
+        case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3
         }
     }
 

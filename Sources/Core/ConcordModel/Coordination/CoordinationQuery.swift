@@ -44,9 +44,10 @@ package struct LeaseView: Equatable, Sendable {
     package var changeRevision: Revision
     /// The total number of nodes, held locks and queued lock requests that the lease owns.
     package var ownedCount: Int
-    /// The lease's nodes. This list and `locks` are filled in only if the query requests them.
+    /// The lease's nodes. This list and the next two are filled in only if the query requests them.
     package var nodes: [Key]
     package var locks: [Key]
+    package var instances: [ServiceInstanceKey] = []
     /// The remaining TTL reported by the leader; `nil` if the leader was not consulted.
     package var remainingMilliseconds: UInt64?
     /// As given in the grant.

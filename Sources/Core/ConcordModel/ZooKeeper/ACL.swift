@@ -7,7 +7,6 @@ package struct ACLIdentity: Hashable, Sendable {
         case world = 1
         case digest = 2
         case ip = 3
-        /// No client has an identity in this scheme or the next, so their entries grant nothing.
         case x509 = 4
         case sasl = 5
 

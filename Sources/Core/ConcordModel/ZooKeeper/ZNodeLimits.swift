@@ -1,6 +1,11 @@
 package enum ZNodeLimits {
     /// The feature level that introduces sessions, ACLs, containers and TTL nodes.
     package static let featureLevel: UInt16 = 3
+    /// The feature level from which a multi may have more than `ModelLimits.stepsPerCommandMax` steps, clients have
+    /// `x509` and `sasl` identities, a session ends with its token, and the storage quota does not refuse a session.
+    package static let extensionsFeatureLevel: UInt16 = 4
+    /// The steps of one multi. ZooKeeper's default packet of 1 MiB holds at most 55,188.
+    package static let stepsPerMultiMax = 65_536
     /// The encoded size of an ACL, which every version of its node carries. It holds about 80 digest entries.
     package static let aclBytesMax = 4096
     /// This closes an entry at eight changes of an ACL, which copy 8 MiB if all values have the default maximum size.

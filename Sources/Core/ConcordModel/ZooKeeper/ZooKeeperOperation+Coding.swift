@@ -14,7 +14,7 @@ extension ZooKeeperOperation {
     }
 
     func encodeBody(into writer: inout ByteWriter) {
-        precondition(stepsCount <= ModelLimits.stepsPerCommandMax, "too many nodes to encode")
+        precondition(stepsCount <= ZNodeLimits.stepsPerMultiMax, "too many steps to encode")
         writer.write(UInt16(0))
         switch self {
         case .openSession(let ttlMilliseconds, let digest):
@@ -26,6 +26,7 @@ extension ZooKeeperOperation {
         case .closeSession(let attachment): attachment.encode(into: &writer)
         case .write(let write): write.encode(into: &writer)
         case .importNodes(let nodes, let overwrites):
+            precondition(nodes.count <= ModelLimits.stepsPerCommandMax, "too many nodes to encode")
             writer.write(overwrites)
             writer.write(UInt32(nodes.count))
             for node in nodes { node.encode(into: &writer) }
@@ -88,7 +89,7 @@ extension SessionWrite {
         for _ in 0..<(try reader.readCount(limit: ZNodeLimits.identitiesMax, bytesEach: 5)) {
             identities.append(try ACLIdentity(decoding: &reader))
         }
-        var stepsLeft = ModelLimits.stepsPerCommandMax
+        var stepsLeft = ZNodeLimits.stepsPerMultiMax
         for _ in 0..<(try reader.readCount(limit: ModelLimits.stepsPerCommandMax, bytesEach: 4)) {
             var steps: [ZNodeStep] = []
             for _ in 0..<(try reader.readCount(limit: stepsLeft, bytesEach: 5)) {

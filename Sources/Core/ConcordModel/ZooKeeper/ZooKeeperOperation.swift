@@ -26,8 +26,9 @@ package enum ZooKeeperOperation: Equatable, Sendable {
 
     var needsDiskSpace: Bool {
         switch self {
-        case .openSession, .importNodes: true
-        case .resumeSession, .closeSession: false
+        case .importNodes: true
+        // Without a session, a client could not delete anything.
+        case .openSession, .resumeSession, .closeSession: false
         case .write(let write): write.requests.joined().contains(where: \.needsDiskSpace)
         }
     }
@@ -48,8 +49,8 @@ package struct SessionAttachment: Hashable, Sendable {
 package struct SessionWrite: Equatable, Sendable {
     package var attachment: SessionAttachment
     package var identities: [ACLIdentity]
-    /// The steps of each request: one, unless it is a multi. At most `ModelLimits.stepsPerCommandMax` requests, and as
-    /// many steps in total.
+    /// The steps of each request: one, unless it is a multi. At most `ModelLimits.stepsPerCommandMax` requests, and
+    /// `ZNodeLimits.stepsPerMultiMax` steps in total.
     package var requests: [[ZNodeStep]]
 
     package init(attachment: SessionAttachment, identities: [ACLIdentity], requests: [[ZNodeStep]]) {

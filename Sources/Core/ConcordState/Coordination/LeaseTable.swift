@@ -16,6 +16,8 @@ struct LeaseRecord: IndexedRecord {
     /// For a ZooKeeper session, the digest of its password and the number of its latest attachment.
     var passwordDigest: [UInt8] = []
     var attachment: UInt64 = 0
+    /// For a ZooKeeper session, the `Principal` of the latest token that has written in it; empty if none has.
+    var writer: [UInt8] = []
     /// The number of owned nodes, service instances and lock claims. Derived, so neither hashed nor serialized.
     var ownedCount: UInt64 = 0
     var digest: UInt128 = 0
@@ -85,8 +87,8 @@ struct LeaseTable: Sendable {
 
     /// Creates a lease and returns its id, which is the revision of the grant.
     mutating func grant(
-        ttlMilliseconds: UInt64, owner: [UInt8], process: [UInt8] = [], _ settings: ReplicatedSettings,
-        _ change: ChangeContext
+        ttlMilliseconds: UInt64, owner: [UInt8], process: [UInt8] = [], ignoresQuota: Bool = false,
+        _ settings: ReplicatedSettings, _ change: ChangeContext
     ) throws(RefusalError) -> LeaseID {
         let range = settings[.leaseTTLMillisecondsMin]...ModelLimits.leaseTTLMillisecondsMax
         guard range.contains(ttlMilliseconds) else {
@@ -95,7 +97,7 @@ struct LeaseTable: Sendable {
         guard records.count < StateLimits.leasesMax else {
             throw RefusalError(.limitExceeded, number: StateLimits.leasesMax)
         }
-        try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), settings)
+        if !ignoresQuota { try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), settings) }
         let lease = LeaseID(change.revision)
         restore(
             LeaseRecord(

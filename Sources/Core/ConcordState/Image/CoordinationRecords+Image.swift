@@ -10,18 +10,20 @@ extension LeaseRecord {
         writer.write(ttlMilliseconds)
         writer.write(changeRevision)
         let flags: UInt8 = (isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2) | (passwordDigest.isEmpty ? 0 : 4)
-        writer.write(process.isEmpty ? flags : flags | 8)
+        writer.write(flags | (process.isEmpty ? 0 : 8) | (self.writer.isEmpty ? 0 : 16))
         if !owner.isEmpty { writer.writeBytes(owner) }
         if !process.isEmpty { writer.writeBytes(process) }
         guard !passwordDigest.isEmpty else { return }
         writer.write(attachment)
         writer.writeRaw(passwordDigest)
+        if !self.writer.isEmpty { writer.writeBytes(self.writer) }
     }
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         let id = LeaseID(try reader.readNumber())
         let (ttl, revision) = (try reader.readNumber(), try reader.readNumber())
-        let flags = try reader.readFlags(15)
+        let flags = try reader.readFlags(31)
+        guard flags & 16 == 0 || flags & 4 != 0 else { throw .invalid }
         self.init(key: id.recordKey, ttlMilliseconds: ttl, isRenewable: flags & 1 != 0, changeRevision: revision)
         if flags & 2 != 0 {
             owner = try reader.readBytes(limit: AccessLimits.nameBytesMax)
@@ -34,6 +36,9 @@ extension LeaseRecord {
         guard flags & 4 != 0 else { return }
         attachment = try reader.readNumber()
         passwordDigest = try reader.readBytes(count: ZNodeLimits.passwordDigestBytes)
+        guard flags & 16 != 0 else { return }
+        writer = try reader.readBytes(limit: ModelLimits.principalBytesMax)
+        guard !writer.isEmpty else { throw .invalid }
     }
 }
 

@@ -172,6 +172,7 @@ enum StateHash {
         if !lease.passwordDigest.isEmpty {
             stream.add(lease.attachment)
             stream.add(lease.passwordDigest, from: 0, count: lease.passwordDigest.count)
+            if !lease.writer.isEmpty { stream.add(lease.writer, from: 0, count: lease.writer.count) }
         }
         return stream.finish()
     }

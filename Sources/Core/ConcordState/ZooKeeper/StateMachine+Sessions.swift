@@ -7,9 +7,13 @@ extension StateMachine {
     mutating func perform(_ operation: ZooKeeperOperation, of command: Command) throws(RefusalError) -> Outcome {
         switch operation {
         case .openSession(let ttlMilliseconds, let digest):
-            let outcome = try perform(.grant(ttlMilliseconds: ttlMilliseconds), of: command)
-            tree.leases.update(LeaseID(revision.rawValue)) { ($0.passwordDigest, $0.attachment) = (digest, 1) }
-            return outcome
+            // A client needs a session even to delete, so a full store must not refuse one.
+            let session = try tree.leases.grant(
+                ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), ignoresQuota: hasZNodeExtensions,
+                settings, change(.client, wallMilliseconds: command.wallMilliseconds))
+            revision = Revision(session.rawValue)
+            tree.leases.update(session) { ($0.passwordDigest, $0.attachment) = (digest, 1) }
+            return outcome(.leaseGranted, number: ttlMilliseconds)
         case .resumeSession(let session, let digest):
             guard sessionTimeout(of: session, passwordDigest: digest) != nil else { throw RefusalError(.leaseExpired) }
             tree.leases.update(session) { $0.attachment += 1 }
@@ -19,7 +23,9 @@ extension StateMachine {
             return try perform(.revoke(attachment.session), of: command)
         case .write(let write):
             try checkAttached(write.attachment)
-            let caller = self.caller(Principal(bytes: command.principal), write.identities, clock: clock)
+            let principal = Principal(bytes: command.principal)
+            let caller = self.caller(principal, write.identities, clock: clock)
+            if isAccessEnabled, principal.kind == .token { bind(write.attachment.session, to: principal) }
             var results: [ZNodeResult] = []
             for steps in write.requests {
                 results.append(run(steps, in: write.attachment.session, as: caller, at: command.wallMilliseconds))
@@ -33,17 +39,31 @@ extension StateMachine {
 
     /// Returns a session's timeout in milliseconds, or `nil` if it has ended or has another password.
     package func sessionTimeout(of session: LeaseID, passwordDigest: [UInt8]) -> UInt64? {
-        guard let lease = tree.leases.record(session), lease.isRenewable, !lease.passwordDigest.isEmpty,
-            lease.passwordDigest[...].equalsInConstantTime(passwordDigest)
+        guard let lease = liveSession(session), lease.passwordDigest[...].equalsInConstantTime(passwordDigest)
         else { return nil }
         return lease.ttlMilliseconds
     }
 
     /// Returns why a connection may no longer use its session, or `nil` if it may.
     package func refusal(of attachment: SessionAttachment) -> ZooKeeperError? {
-        guard let lease = tree.leases.record(attachment.session), lease.isRenewable, !lease.passwordDigest.isEmpty
-        else { return .sessionExpired }
+        guard let lease = liveSession(attachment.session) else { return .sessionExpired }
         return lease.attachment == attachment.number ? nil : .sessionMoved
+    }
+
+    var hasZNodeExtensions: Bool { featureLevel >= ZNodeLimits.extensionsFeatureLevel }
+
+    /// A session is over once the token that last wrote in it is not valid. Nothing renews it then, and its nodes stay
+    /// until its timeout, so that its client has stopped by the time another takes over.
+    private func liveSession(_ session: LeaseID) -> LeaseRecord? {
+        guard let lease = tree.leases.record(session), lease.isRenewable, !lease.passwordDigest.isEmpty,
+            lease.writer.isEmpty || accessTable.identify(Principal(bytes: lease.writer), clock: clock) != nil
+        else { return nil }
+        return lease
+    }
+
+    private mutating func bind(_ session: LeaseID, to token: Principal) {
+        guard hasZNodeExtensions, tree.leases.record(session)?.writer != token.bytes else { return }
+        tree.leases.update(session) { $0.writer = token.bytes }
     }
 
     private func checkAttached(_ attachment: SessionAttachment) throws(RefusalError) {

@@ -39,6 +39,22 @@ extension StateMachine {
         return accessTable.allows(identity, Right(.kv, level, key))
     }
 
+    /// Returns whether the caller has the right that a step needs. The ACL is checked when the step runs.
+    package func allows(_ caller: ZNodeCaller, _ step: ZNodeStep) -> Bool {
+        switch step {
+        case .create(let node): allows(caller, .write, on: node.isSequential ? node.key.parent ?? .root : node.key)
+        case .delete(let key, _), .setValue(let key, _, _), .setACL(let key, _, _): allows(caller, .write, on: key)
+        case .check(let key, _), .failToCreate(let key): allows(caller, .read, on: key)
+        case .fail: true
+        }
+    }
+
+    /// Returns whether the caller has a right somewhere below `key`, and so may learn whether that node exists.
+    package func isOnPath(of caller: ZNodeCaller, _ key: Key) -> Bool {
+        guard let identity = caller.identity else { return false }
+        return accessTable.rights(of: identity).contains { $0.scope == .kv && (key.isRoot || $0.path.isBelow(key)) }
+    }
+
     /// A token with the admin right on the path takes the place of ZooKeeper's superuser.
     package func grants(_ acl: ACL, _ permissions: ACL.Permissions, on key: Key, to caller: ZNodeCaller) -> Bool {
         acl.grants(anyOf: permissions, to: caller.identities)

@@ -15,7 +15,10 @@ extension StateMachine {
         for (position, step) in steps.enumerated() {
             do throws(ZooKeeperError) {
                 let key = try run(step, in: session, as: caller, change(.client, wallMilliseconds: wallMilliseconds))
-                guard tree.history.next - firstEvent <= settings[.nodesChangedMax] else { throw .badArguments }
+                // Each step names its node, so the size of a packet already bounds the changes.
+                guard hasZNodeExtensions || tree.history.next - firstEvent <= settings[.nodesChangedMax] else {
+                    throw .badArguments
+                }
                 results.append(ZNodeResult.Step(key: key, stat: tree.znode(key)?.stat ?? ZNodeStat()))
             } catch {
                 if let original { tree = original }

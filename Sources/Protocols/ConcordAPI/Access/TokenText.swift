@@ -40,6 +40,33 @@ package enum TokenText {
         return Principal(token: Array(named.dropLast()), digest: SHA256.digest(token))
     }
 
+    /// Returns where the first token in `text` is.
+    package static func range(in text: ArraySlice<UInt8>) -> Range<Int>? {
+        let length = 2 * secretBytes
+        for start in text.indices.dropLast(length) where text[start] == UInt8(ascii: "c") {
+            guard text[start...].starts(with: prefix) else { continue }
+            // The secret follows one of the underscores within the length of a name.
+            for mark in text.indices[start...].dropFirst(prefix.utf8CodeUnitCount).prefix(AccessLimits.nameBytesMax + 1)
+            where text[mark] == UInt8(ascii: "_") && isSecret(text[(mark + 1)...].prefix(length)) {
+                return start..<mark + 1 + length
+            }
+        }
+        return nil
+    }
+
+    package static func occurs(in text: [UInt8]) -> Bool { range(in: text[...]) != nil }
+
+    /// Blanks the secrets of all tokens in a text that is about to be logged.
+    package static func redacted(_ text: String) -> String {
+        guard text.utf8.count > 2 * secretBytes else { return text }
+        var (kept, rest) = ([UInt8](), ArraySlice(text.utf8))
+        while let token = range(in: rest) {
+            kept += rest[..<(token.upperBound - 2 * secretBytes)] + "REDACTED".utf8
+            rest = rest[token.upperBound...]
+        }
+        return String(decoding: kept + rest, as: UTF8.self)
+    }
+
     /// Extracts the token from a file or variable, or returns `nil` if it holds anything else. A token is ASCII, so
     /// dropping zero bytes and byte-order marks also decodes UTF-16.
     package static func token(inFile bytes: [UInt8]) -> String? {

@@ -100,6 +100,16 @@ extension KeepAliveDocument.Result: Codable {
 
 /// The response to `GET /v1/leases/{id}`.
 package struct LeaseStatusDocument: Codable, Equatable, Sendable {
+    package struct Instance: Codable, Equatable, Sendable {
+        package var service: String
+        package var id: String
+
+        package init(service: String, id: String) {
+            self.service = service
+            self.id = id
+        }
+    }
+
     package var lease: String
     package var ttlMilliseconds: UInt64
     package var remainingMilliseconds: UInt64
@@ -108,6 +118,8 @@ package struct LeaseStatusDocument: Codable, Equatable, Sendable {
     package var nodes: [String]
     /// The paths of the locks that the lease holds or is waiting for.
     package var locks: [String]
+    /// The lease's service instances; absent if it has none.
+    package var instances: [Instance]?
     package var process: ProcessDocument?
     /// `true` if the lease cannot be renewed any more; otherwise absent.
     package var ending: Bool?
@@ -125,7 +137,7 @@ package struct LeaseStatusDocument: Codable, Equatable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case lease, revision, nodes, locks, process, ending
+        case lease, revision, nodes, locks, instances, process, ending
         case ttlMilliseconds = "ttl_ms"
         case remainingMilliseconds = "remaining_ms"
     }

@@ -56,7 +56,7 @@ package enum JSONDocument {
         do {
             try StrictJSON.check(bytes)
         } catch {
-            throw Problem(.invalidRequest, error.detail)
+            throw Problem(.invalidRequest, error.detail(in: bytes))
         }
         let decoder = JSONDecoder()
         guard let object = try? decoder.decode(MemberNames.self, from: Data(bytes)) else {
@@ -91,6 +91,17 @@ package enum JSONDocument {
         try? JSONDecoder().decode(type, from: Data(bytes))
     }
 
+    private static let durations: Set = ["ttl", "wait", "overlap", "interval", "timeout", "remove_after", "max_age"]
+
+    private static func form(of type: Any.Type, at path: [any CodingKey]) -> String {
+        if type == String.self {
+            return durations.contains(path.last?.stringValue ?? "") ? #"a string with a unit, such as "10s""# : "a string"
+        }
+        if type == Bool.self { return "true or false" }
+        if type is any BinaryInteger.Type { return "a whole number, without quotation marks" }
+        return type == [Any].self ? "an array" : "an object"
+    }
+
     private static func describe(_ error: DecodingError) -> String {
         let path: [any CodingKey]
         let what: String
@@ -98,7 +109,7 @@ package enum JSONDocument {
         case .keyNotFound(let key, let context): (path, what) = (context.codingPath + [key], "is missing")
         case .valueNotFound(_, let context): (path, what) = (context.codingPath, "is null")
         case .typeMismatch(let type, let context):
-            (path, what) = (context.codingPath, "is of the wrong type" + (type == String.self ? ": send a string" : ""))
+            (path, what) = (context.codingPath, "is of the wrong type: send \(form(of: type, at: context.codingPath))")
         case .dataCorrupted(let context): (path, what) = (context.codingPath, "has an invalid value")
         @unknown default: (path, what) = ([], "does not match this request's schema")
         }

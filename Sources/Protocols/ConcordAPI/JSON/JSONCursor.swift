@@ -5,6 +5,8 @@ import ConcordBytes
 struct JSONCursor {
     private let bytes: [UInt8]
     private var position = 0
+    /// The member whose value is being read, for messages.
+    private var member: String?
 
     init(_ bytes: [UInt8]) throws(Problem) {
         guard !bytes.isEmpty else { throw Problem(JSONError(.empty, at: 0)) }
@@ -13,7 +15,7 @@ struct JSONCursor {
     }
 
     mutating func finish() throws(Problem) {
-        guard peek() == nil else { throw Problem(JSONError(.trailingBytes, at: position)) }
+        guard peek() == nil else { throw problem(JSONError(.trailingBytes, at: position)) }
     }
 
     /// Reads an object, calling `value` to read each member.
@@ -23,14 +25,17 @@ struct JSONCursor {
         _: Name.Type, _ value: (Name, inout JSONCursor) throws(Problem) -> Void
     ) throws(Problem) -> [Name] {
         guard take("{") else { throw expected("an object") }
+        member = nil
         var seen: [Name] = []
         if take("}") { return seen }
         repeat {
             let name = try word(Name.self, "member")
-            guard !seen.contains(name) else { throw Problem(JSONError(.duplicateMember, at: position)) }
+            guard !seen.contains(name) else { throw problem(JSONError(.duplicateMember, at: position)) }
             seen.append(name)
             guard take(":") else { throw expected("a colon") }
+            member = name.rawValue
             try value(name, &self)
+            member = nil
         } while take(",")
         guard take("}") else { throw expected("a comma or }") }
         return seen
@@ -63,7 +68,7 @@ struct JSONCursor {
     }
 
     mutating func string() throws(Problem) -> [UInt8] {
-        guard peek() == UInt8(ascii: "\"") else { throw expected("a string") }
+        guard peek() == UInt8(ascii: "\"") else { throw expected("a string in quotation marks") }
         var scan = JSONStringScan(bytes: bytes, position: position)
         defer { position = scan.position }
         do {
@@ -75,14 +80,14 @@ struct JSONCursor {
             try scan.scan()
             return scan.decoded ?? []
         } catch {
-            throw Problem(error)
+            throw problem(error)
         }
     }
 
     mutating func integer() throws(Problem) -> Int64 {
         guard let first = peek(), first.isASCIIDigit || first == UInt8(ascii: "-") else { throw expected("a number") }
         var scan = JSONNumberScan(bytes: bytes, position: position)
-        do { try scan.check() } catch { throw Problem(error) }
+        do { try scan.check() } catch { throw problem(error) }
         guard let number = Int64(String(decoding: bytes[position..<scan.position], as: UTF8.self)) else {
             throw expected("a whole number")
         }
@@ -120,10 +125,13 @@ struct JSONCursor {
     }
 
     private func expected(_ what: String) -> Problem {
-        position < bytes.count
-            ? Problem(.invalidRequest, "expected \(what) at byte \(position)")
-            : Problem(JSONError(.unexpectedEnd, at: position))
+        guard position < bytes.count else { return problem(JSONError(.unexpectedEnd, at: position)) }
+        let subject = member.map { " for '\($0)'" } ?? ""
+        let line = JSONError.line(at: position, in: bytes)
+        return Problem(.invalidRequest, "expected \(what)\(subject) at byte \(position), in line \(line)")
     }
+
+    private func problem(_ error: JSONError) -> Problem { Problem(.invalidRequest, error.detail(in: bytes)) }
 }
 
 extension Problem {

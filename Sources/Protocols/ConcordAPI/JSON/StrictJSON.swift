@@ -26,6 +26,18 @@ package struct JSONError: Error, Equatable, Sendable {
         self.offset = offset
     }
 
+    /// Adds the line to `detail`, unless it is the first.
+    func detail(in document: [UInt8]) -> String {
+        let line = JSONError.line(at: offset, in: document)
+        return line == 1 ? detail : "\(detail) (line \(line))"
+    }
+
+    /// Lines may end with LF, CR or both.
+    static func line(at offset: Int, in document: [UInt8]) -> Int {
+        let before = document.prefix(offset)
+        return 1 + max(before.count { $0 == 0x0A }, before.count { $0 == 0x0D })
+    }
+
     package var detail: String {
         switch reason {
         case .empty: "the body is empty; send a JSON document"

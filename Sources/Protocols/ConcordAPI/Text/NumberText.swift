@@ -1,6 +1,6 @@
 import ConcordBytes
 
-/// Formats and parses the API's durations: integers with units, such as `250ms`, `2s`, `1h` or `1m30s`.
+/// Formats and parses the API's durations: integers with units, such as `250ms`, `2s`, `90d` or `1m30s`.
 package enum DurationText {
     /// Parses a duration into milliseconds. Returns `nil` if it is malformed or overflows 64 bits.
     package static func milliseconds(_ text: ArraySlice<UInt8>) -> UInt64? {
@@ -31,7 +31,8 @@ package enum DurationText {
         if unit.equals("ms") { return 1 }
         if unit.equals("s") { return 1000 }
         if unit.equals("m") { return 60_000 }
-        return unit.equals("h") ? 3_600_000 : nil
+        if unit.equals("h") { return 3_600_000 }
+        return unit.equals("d") ? 86_400_000 : nil
     }
 }
 

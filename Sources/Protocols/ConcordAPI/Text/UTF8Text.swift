@@ -26,3 +26,21 @@ package enum UTF8Text {
         return text + (bytes.count > max ? "…'" : "'")
     }
 }
+
+extension UTF8Text {
+    /// Returns the text of a file in UTF-8 or UTF-16, with or without a byte-order mark, or `nil` for anything else. The
+    /// text must begin with an ASCII character.
+    package static func decoding(file bytes: [UInt8]) -> [UInt8]? {
+        var text = bytes
+        let isBigEndian = bytes.starts(with: [0xFE, 0xFF]) || bytes.first == 0
+        if bytes.count >= 2, isBigEndian || bytes.starts(with: [0xFF, 0xFE]) || bytes[1] == 0 {
+            let units = stride(from: 0, to: bytes.count - 1, by: 2).map {
+                UInt16(bytes[isBigEndian ? $0 : $0 + 1]) << 8 | UInt16(bytes[isBigEndian ? $0 + 1 : $0])
+            }
+            guard bytes.count % 2 == 0, let decoded = String(validating: units, as: UTF16.self) else { return nil }
+            text = Array(decoded.utf8)
+        }
+        if text.starts(with: [0xEF, 0xBB, 0xBF]) { text.removeFirst(3) }
+        return isValid(text) && !text.contains(0) ? text : nil
+    }
+}

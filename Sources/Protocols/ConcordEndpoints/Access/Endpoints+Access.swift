@@ -58,7 +58,13 @@ extension Endpoints {
             default: preconditionFailure("a route under /v1/auth has no handler")
             }
         let isCreation = resource == .accessInit || resource == .token && request.method == .put
-        let reply = AccessReply.change(id: change.id, token: change.token, status: isCreation ? 201 : 200)
+        let roles: [[UInt8]]? =
+            switch operation {
+            case .createToken(_, _, let settings), .updateToken(_, let settings): settings.roles
+            default: nil
+            }
+        let reply = AccessReply.change(
+            id: change.id, token: change.token, status: isCreation ? 201 : 200, roles: roles ?? [])
         return try write(.access(operation), .access(reply), .root, request, parameters)
     }
 }

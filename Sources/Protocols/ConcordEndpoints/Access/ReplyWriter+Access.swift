@@ -7,14 +7,15 @@ import ConcordReplica
 /// Selects the response format for a request about tokens or roles.
 indirect enum AccessReply: Sendable {
     case read
-    case change(id: [UInt8], token: String?, status: Int)
+    /// `roles` are those that the request gives a token.
+    case change(id: [UInt8], token: String?, status: Int, roles: [[UInt8]])
     /// The request waits for a read barrier before its route's right is checked again.
     case postponed(HTTPRequest)
 }
 
 extension ReplyWriter {
     func write(applied reply: AccessReply, into writer: inout ByteWriter) {
-        guard case .change(let id, let token, let status) = reply else { return writeMismatch(into: &writer) }
+        guard case .change(let id, let token, let status, _) = reply else { return writeMismatch(into: &writer) }
         let document = AccessChangeDocument(
             id: String(decoding: id, as: UTF8.self), token: token, revision: revision.rawValue)
         begin(status, into: &writer)
@@ -59,9 +60,14 @@ extension Problem {
         }
     }
 
-    init(ofAccess refusal: Refusal) {
+    init(ofAccess refusal: Refusal, for pending: PendingReply) {
         if refusal.code == .unauthenticated {
             self.init(AccessDenial.unauthenticated)
+        } else if refusal.number == AccessRule.roleNotFound.rawValue,
+            case .access(.change(_, _, _, let roles)) = pending.kind, !roles.isEmpty
+        {
+            let names = roles.map { UTF8Text.quoted($0[...]) }.joined(separator: " or ")
+            self.init(.notFound, "there is no such role: \(names) in 'roles'; 'concord role list' shows them")
         } else if let rule = refusal.number.flatMap({ AccessRule(rawValue: $0) }) {
             self.init(broken: rule)
         } else {

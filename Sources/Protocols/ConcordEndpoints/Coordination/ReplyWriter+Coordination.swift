@@ -108,8 +108,13 @@ extension ReplyWriter {
         case (.lease(let view), .lease):
             var document = LeaseStatusDocument(
                 lease: view.id.text, ttlMilliseconds: view.ttlMilliseconds,
-                remainingMilliseconds: view.remainingMilliseconds ?? 0, revision: view.changeRevision.rawValue,
-                nodes: view.nodes.map(\.text), locks: view.locks.map(\.text))
+                remainingMilliseconds: min(view.remainingMilliseconds ?? 0, view.ttlMilliseconds),
+                revision: view.changeRevision.rawValue, nodes: view.nodes.map(\.text), locks: view.locks.map(\.text))
+            let instances = view.instances.map {
+                LeaseStatusDocument.Instance(
+                    service: String(decoding: $0.service, as: UTF8.self), id: String(decoding: $0.id, as: UTF8.self))
+            }
+            document.instances = instances.isEmpty ? nil : instances
             document.process = ProcessDocument(header: view.process[...])
             document.ending = view.isRenewable ? nil : true
             write(200, document, into: &writer)

@@ -40,6 +40,11 @@ struct ServiceRegistry {
                 }
                 writer.writeRaw("\"")
             }
+            if let weight = instance.specialWeight {
+                writer.writeRaw(",\"__meta_concord_weight\":\"")
+                writer.writeRaw(weight)
+                writer.writeRaw("\"")
+            }
             if let zone = instance.zone {
                 writer.writeRaw(",\"__meta_concord_zone\":\"")
                 writer.writeRaw(zone)
@@ -84,13 +89,33 @@ struct ServiceRegistry {
                 writer.writeRaw(",")
             } else {
                 if position > 0 { writer.writeRaw("]}},") }
-                writer.writeJSONStringLossy(service)
+                writeForYAML(service, into: &writer)
                 writer.writeRaw(":{\"loadBalancer\":{\"servers\":[")
             }
             writer.writeRaw("{\"url\":\"http://")
             instance.writeAuthority(into: &writer)
-            writer.writeRaw("\"}")
+            writer.writeRaw("\"")
+            if let weight = instance.specialWeight {
+                writer.writeRaw(",\"weight\":")
+                writer.writeRaw(weight)
+            }
+            writer.writeRaw("}")
         }
         writer.writeRaw("]}}}}}")
+    }
+
+    /// Traefik reads the document as YAML, which forbids some characters that JSON allows, and ends a line at others.
+    private func writeForYAML(_ name: [UInt8], into writer: inout ByteWriter) {
+        var json = ByteWriter()
+        json.writeJSONStringLossy(name)
+        for scalar in String(decoding: json.bytes, as: UTF8.self).unicodeScalars {
+            switch scalar.value {
+            case 0x7F...0x9F, 0x2028, 0x2029, 0xFEFF, 0xFFFE, 0xFFFF:
+                writer.writeRaw("\\u")
+                writer.writeHexadecimal(UInt8(scalar.value >> 8))
+                writer.writeHexadecimal(UInt8(scalar.value & 0xFF))
+            default: writer.writeRaw(Array(scalar.utf8))
+            }
+        }
     }
 }

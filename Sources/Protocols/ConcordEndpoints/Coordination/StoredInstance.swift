@@ -14,6 +14,8 @@ struct StoredInstance {
     fileprivate var address: Escaped = []
     fileprivate var port: ArraySlice<UInt8> = []
     fileprivate var weight: ArraySlice<UInt8> = []
+    /// The digits of the weight, unless it is the default.
+    var specialWeight: ArraySlice<UInt8>? { weight.isEmpty || weight.elementsEqual("1".utf8) ? nil : weight }
     private var tagsArray: ArraySlice<UInt8> = []
     private var metadataObject: ArraySlice<UInt8> = []
     private(set) var zone: Escaped?

@@ -138,7 +138,8 @@ extension HTTPFrontEnd {
     /// Responds with an error after which the connection cannot continue.
     func fail(_ call: Call, _ problem: Problem, on connection: HTTPConnection) {
         let offset = connection.channel.output.count
-        routes.write(problem, keepAlive: false, localMember: localMember, into: &connection.channel.output)
+        let isHead = connection.parser.hasRefusedHead
+        routes.write(problem, isHead: isHead, localMember: localMember, into: &connection.channel.output)
         finish(call, on: connection, at: offset, keepAlive: false)
     }
 
@@ -157,12 +158,23 @@ extension HTTPFrontEnd {
         // Taking the status from "HTTP/1.1 200" covers every writer of responses.
         var status = 0
         for position in offset + 9..<offset + 12 { status = status * 10 + Int(channel.output[position] & 0x0F) }
+        if status == 401 { nameInvalidToken(on: connection, at: offset) }
         gateway.finish(call, result: status, in: metrics, on: channel) {
             SlowRequest(
                 method: "\(connection.request.method.name)",
                 path: String(decoding: connection.request.path?.bytes ?? [], as: UTF8.self), status: status)
         }
         connection.request.path = nil
+    }
+
+    /// A challenge names an error only if the request had a token (RFC 6750 §3.1), which the writers do not know.
+    @inline(never) private func nameInvalidToken(on connection: HTTPConnection, at offset: Int) {
+        guard [.token, .invalid].contains(connection.request.principal.kind) else { return }
+        let length = connection.channel.output.count - offset
+        connection.channel.output.write { writer in
+            guard let realm = writer.bytes.suffix(length).firstRange(of: Array("\(ReplyWriter.challenge)".utf8)) else { return }
+            writer.bytes.insert(contentsOf: #", error="invalid_token""#.utf8, at: realm.upperBound)
+        }
     }
 
     /// Lets the connection's next request start, once a response that was not immediate is fully buffered.

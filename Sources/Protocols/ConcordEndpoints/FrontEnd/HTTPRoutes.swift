@@ -34,8 +34,8 @@ package protocol HTTPRoutes: Sendable {
     func write(_ reply: ImmediateReply, localMember: LocalMember, into output: inout ByteQueue)
     /// For backups and watches this writes only the head, and the front end streams the body.
     func write(_ reply: ReplicaReply, for pending: Pending, localMember: LocalMember, into output: inout ByteQueue)
-    /// Writes an error that the front end raises itself.
-    func write(_ problem: Problem, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue)
+    /// Writes an error that the front end raises itself, after which it closes the connection.
+    func write(_ problem: Problem, isHead: Bool, localMember: LocalMember, into output: inout ByteQueue)
     func write(
         _ reason: OverloadReason, isHead: Bool, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue)
 }

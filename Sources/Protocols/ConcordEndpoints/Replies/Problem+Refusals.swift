@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordState
 
 // Maps refusals and failures to error responses that tell the client what to do next.
 
@@ -105,7 +106,9 @@ extension Problem {
 
     /// The error for a write that the state machine refused.
     init(_ refusal: Refusal, for pending: PendingReply) {
-        let path = (refusal.key ?? pending.key).text
+        // Hidden keys, such as those of service instances, mean nothing to a client.
+        let key = refusal.key.flatMap { $0.isRoot || $0.bytes.first == Key.separator ? $0 : nil }
+        let path = (key ?? pending.key).text
         switch refusal.code {
         case .notFound where pending.coordinationReply != nil:
             self.init(.notFound, "there is nothing to change or remove at this path", path: pending.key.text)
@@ -126,6 +129,8 @@ extension Problem {
             self.init(
                 failedCondition: .alreadyExists, "If-None-Match: * was sent, but the node already exists", refusal,
                 path: path)
+        case .limitExceeded where refusal.setting == nil:
+            self.init(.limitExceeded, Problem.fixedLimitDetail(refusal.number ?? 0, pending), path: path)
         case .limitExceeded: self.init(.limitExceeded, Problem.limitDetail(refusal), path: path)
         case .overloaded:
             self.init(
@@ -165,7 +170,7 @@ extension Problem {
             .ownedByNewerLease, .parentIsEphemeral, .serviceRule:
             self.init(ofCoordination: refusal, path: path)
         case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
-        case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal)
+        case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal, for: pending)
         case .sessionMoved: self.init(.conflict, "the session has moved to another connection", path: path)
         case .memberInfoOutdated, .otherTerm:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
@@ -218,6 +223,26 @@ extension Problem {
         guard let setting = refusal.setting else { return "the write exceeds a limit\(limit)" }
         let advice = setting == .nodesChangedMax ? "; delete with ?recursive&batch" : ""
         return "the write exceeds the setting \(setting.name)\(limit)\(advice)"
+    }
+
+    /// The state machine records only the number of a limit that is no setting. The request tells which one it is.
+    private static func fixedLimitDetail(_ number: UInt64, _ pending: PendingReply) -> String {
+        let owned = "a lease owns at most \(number) nodes, locks and service instances"
+        switch pending.kind {
+        case .coordination(.grantedLease): return "a cluster has at most \(number) leases"
+        case .coordination(.lockClaim): return "a lock has at most \(number) waiters, and \(owned)"
+        case .coordination(.pathGuard): return "a cluster has at most \(number) guards"
+        case .coordination where number == StateLimits.instancesMax:
+            return "a cluster has at most \(number) service instances"
+        case .topic: return "a cluster has at most \(number) topics"
+        case .access:
+            return "a cluster has at most \(AccessLimits.tokensMax) tokens and \(AccessLimits.rolesMax) roles"
+        case .memberChange:
+            return "a cluster has at most \(ModelLimits.membersMax) members and \(StateLimits.formerMembersMax) former ones"
+        default:
+            return number == StateLimits.ownedPerLeaseMax
+                ? "\(owned); use another lease" : "the parent's sequence numbers are used up at \(number)"
+        }
     }
 
     private static func conflictDetail(_ refusal: Refusal, _ pending: PendingReply) -> String {

@@ -83,13 +83,13 @@ extension Endpoints {
 
     /// Appends the response to a malformed request. The caller must then close the connection.
     package func write(_ failure: HTTPParseFailure, localMember: LocalMember, into output: inout ByteQueue) {
-        write(Problem(failure), keepAlive: false, localMember: localMember, into: &output)
+        write(Problem(failure), isHead: false, localMember: localMember, into: &output)
     }
 
     /// Appends an error raised by the server itself, such as too many connections or a slow request.
-    package func write(_ problem: Problem, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue) {
+    package func write(_ problem: Problem, isHead: Bool, localMember: LocalMember, into output: inout ByteQueue) {
         output.write { writer in
-            let response = ReplyWriter(localMember: localMember, isHead: false, keepAlive: keepAlive)
+            let response = ReplyWriter(localMember: localMember, isHead: isHead, keepAlive: false)
             response.write(problem, into: &writer)
         }
     }
@@ -97,6 +97,8 @@ extension Endpoints {
 
 /// Writes one response, including the headers common to all responses.
 struct ReplyWriter {
+    static let challenge: StaticString = #"Bearer realm="concord""#
+
     let localMember: LocalMember
     /// Whether the request was HEAD, so the body is omitted.
     let isHead: Bool
@@ -167,7 +169,7 @@ struct ReplyWriter {
         if problem.status == 429, problem.retryable {
             writer.writeHeader("Retry-After", decimal: max(1, ((problem.retryAfterMilliseconds ?? 0) + 999) / 1000))
         }
-        if problem.status == 401 { writer.writeHeader("WWW-Authenticate", "Bearer realm=\"concord\"") }
+        if problem.status == 401 { writer.writeHeader("WWW-Authenticate", ReplyWriter.challenge) }
         if problem.status == 415 { writer.writeHeader("Accept-Encoding", "identity") }
         writer.writeHeader("Content-Type", "application/problem+json")
         finishLine(JSONDocument.encode(problem), into: &writer)

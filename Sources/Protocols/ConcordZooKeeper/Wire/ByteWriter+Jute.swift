@@ -31,7 +31,7 @@ extension ByteWriter {
     mutating func writeReplyHeader(xid: Int32, zxid: Int64, _ error: ZooKeeperError? = nil) {
         writeInt(xid)
         writeLong(zxid)
-        writeInt(error?.rawValue ?? 0)
+        writeInt(error?.wireCode ?? 0)
     }
 
     mutating func writeStat(_ stat: ZNodeStat) {
@@ -53,8 +53,8 @@ extension ByteWriter {
     mutating func writeMultiHeader(_ code: OpCode) { writeMultiHeader(type: code.rawValue, isEnd: false, error: 0) }
 
     mutating func writeMultiError(_ error: ZooKeeperError?) {
-        writeMultiHeader(type: -1, isEnd: false, error: error?.rawValue ?? 0)
-        writeInt(error?.rawValue ?? 0)
+        writeMultiHeader(type: -1, isEnd: false, error: error?.wireCode ?? 0)
+        writeInt(error?.wireCode ?? 0)
     }
 
     mutating func writeMultiEnd() { writeMultiHeader(type: -1, isEnd: true, error: -1) }
@@ -64,4 +64,9 @@ extension ByteWriter {
         write(isEnd)
         writeInt(error)
     }
+}
+
+extension ZooKeeperError {
+    /// Java clients before 3.7 crash on the code for an exceeded quota, so all clients get SystemError in its place.
+    var wireCode: Int32 { self == .quotaExceeded ? -1 : rawValue }
 }

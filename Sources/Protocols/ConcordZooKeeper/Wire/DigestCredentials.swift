@@ -11,14 +11,19 @@ struct DigestCredentials {
 
     var user: ArraySlice<UInt8> { bytes.prefix { $0 != UInt8(ascii: ":") } }
 
-    /// The claim that the password makes if it is one of Concord's tokens.
-    var token: Principal? {
-        let principal = TokenText.principal(of: bytes.dropFirst(user.count + 1))
-        return principal == .invalid ? nil : principal
+    /// The claim of one of Concord's tokens, which belongs in the password but counts anywhere.
+    var token: Principal? { TokenText.range(in: bytes[...]).map { TokenText.principal(of: bytes[$0]) } }
+
+    /// A token adds an identity that survives its rotation. No password has that one, because it is no Base64 of 20
+    /// bytes. Identities enter the log, so a token in place of the user has only this.
+    var identities: [ACLIdentity] {
+        guard let token else { return [identity] }
+        let lasting = ACLIdentity(.digest, Array(token.name) + ":token".utf8)
+        return TokenText.occurs(in: Array(user)) ? [lasting] : [identity, lasting]
     }
 
     /// The user and the Base64 of the SHA-1 of the whole text, as ZooKeeper's ACLs name it.
-    var identity: ACLIdentity {
+    private var identity: ACLIdentity {
         let digest = Base64URL.encode(DigestCredentials.sha1(bytes)).map {
             $0 == UInt8(ascii: "-") ? UInt8(ascii: "+") : $0 == UInt8(ascii: "_") ? UInt8(ascii: "/") : $0
         }

@@ -17,6 +17,7 @@ enum Request: Sendable {
     /// The watches that a client had before it reconnected, and that have yet to be set again.
     case setWatches(after: Int64, ArraySlice<(kind: WatchKind, path: [UInt8])>)
     case auth(scheme: [UInt8], credentials: [UInt8])
+    case sasl(token: [UInt8])
     case whoAmI
     case ping
     case refused(ZooKeeperError, closes: Bool)
@@ -29,7 +30,7 @@ enum Request: Sendable {
     /// Whether the answer depends on the state, so that it must follow a read barrier.
     var readsState: Bool {
         switch self {
-        case .connect, .read, .multiRead, .sync, .getEphemerals, .addWatch, .setWatches: true
+        case .connect, .read, .multiRead, .sync, .getEphemerals, .addWatch, .setWatches, .sasl: true
         case .auth(_, let credentials): DigestCredentials(credentials).token != nil
         case .command, .write, .closeSession, .findWatches, .whoAmI, .ping, .refused: false
         }
@@ -87,7 +88,7 @@ enum Request: Sendable {
             _ = try reader.readInt()
             return .auth(
                 scheme: try reader.readOptionalBytes() ?? [], credentials: try reader.readOptionalBytes() ?? [])
-        case .sasl: return .refused(.authFailed, closes: true)
+        case .sasl: return .sasl(token: try reader.readOptionalBytes() ?? [])
         case .reconfig: return .refused(.reconfigDisabled, closes: false)
         case .closeSession: return .closeSession
         case .whoAmI: return .whoAmI
@@ -99,7 +100,7 @@ enum Request: Sendable {
     private static func nextOperation(_ reader: inout JuteReader, after count: Int) throws(ByteError) -> OpCode? {
         let (type, isEnd, _) = (try reader.readInt(), try reader.readBool(), try reader.readInt())
         guard !isEnd else { return nil }
-        guard count < ModelLimits.stepsPerCommandMax else { throw .tooLong }
+        guard count < ZNodeLimits.stepsPerMultiMax else { throw .tooLong }
         guard let code = OpCode(rawValue: type) else { throw .invalid }
         return code
     }

@@ -1,8 +1,17 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordModel
 
 /// A write or check as the client sent it.
 struct WriteStep {
+    /// What a step's validation depends on besides the step.
+    struct Context {
+        let identities: [ACLIdentity]
+        let containerDelayMilliseconds: UInt64
+        /// Whether the cluster has `ZNodeLimits.extensionsFeatureLevel`.
+        let hasExtensions: Bool
+    }
+
     private struct Entry: Hashable {
         let permissions: Int32
         let scheme: [UInt8]?
@@ -60,15 +69,17 @@ struct WriteStep {
         code == .create || code == .create2 || code == .createContainer || code == .createTTL
     }
 
+    var needsDiskSpace: Bool { code != .delete && code != .check }
+
     // MARK: Validation
 
     /// Returns the step for the state machine, after the checks that do not depend on the state.
-    func resolved(for identities: [ACLIdentity], containerDelayMilliseconds: UInt64) -> ZNodeStep {
+    func resolved(in context: Context) -> ZNodeStep {
         do throws(ZooKeeperError) {
             guard path.count <= ModelLimits.keyBytesMax, value?.count ?? 0 <= ModelLimits.valueBytesMax else {
                 throw .badArguments
             }
-            if isCreation { return try creation(for: identities, containerDelayMilliseconds) }
+            if isCreation { return try creation(in: context) }
             if code == .delete {
                 try checkHasParent()
                 guard path.first == Key.separator else { throw .noNode }
@@ -76,22 +87,23 @@ struct WriteStep {
             }
             guard ZNodePath.isValid(path) else { throw .badArguments }
             let key = Key(znodePath: path)
-            if code == .setACL { return .setACL(key, try acl(for: identities), version: version) }
+            if code == .setACL { return .setACL(key, try acl(in: context), version: version) }
             return code == .setData ? .setValue(key, value, version: version) : .check(key, version: version)
         } catch {
             return .fail(error)
         }
     }
 
-    private func creation(for identities: [ACLIdentity], _ containerDelay: UInt64) throws(ZooKeeperError) -> ZNodeStep {
+    private func creation(in context: Context) throws(ZooKeeperError) -> ZNodeStep {
         guard let mode, mode.hasTTL == (code == .createTTL) else { throw .badArguments }
-        var lifetime = code == .createContainer ? NodeLifetime(.container, milliseconds: containerDelay) : nil
+        let delay = context.containerDelayMilliseconds
+        var lifetime = code == .createContainer ? NodeLifetime(.container, milliseconds: delay) : nil
         if mode.hasTTL {
             lifetime = NodeLifetime(.ttl, milliseconds: UInt64(bitPattern: ttl))
             guard lifetime != nil else { throw .badArguments }
         }
         try checkHasParent()
-        let acl = try acl(for: identities)
+        let acl = try acl(in: context)
         guard path.first == Key.separator else { throw .noNode }
         guard ZNodePath.isValidForNewNode(mode.isSequential ? path + "0000000000".utf8 : path) else {
             return .failToCreate(parent: Key(znodePath: Key(path).parent?.bytes ?? []))
@@ -106,17 +118,19 @@ struct WriteStep {
         guard path.contains(Key.separator), !path.contains(0) else { throw .badArguments }
     }
 
-    /// Removes repeated entries, and replaces each entry of the scheme `auth` with the client's `digest` identities.
-    private func acl(for identities: [ACLIdentity]) throws(ZooKeeperError) -> ACL {
+    /// Removes repeated entries, and replaces each entry of the scheme `auth` with the identities that the client has proved.
+    private func acl(in context: Context) throws(ZooKeeperError) -> ACL {
         var (resolved, seen, idsBytes) = ([ACL.Entry](), Set<Entry>(), 0)
         for entry in entries where entries.count == 1 || seen.insert(entry).inserted {
             let named: [ACLIdentity]
             if entry.scheme?.elementsEqual("auth".utf8) == true {
-                named = identities.filter { $0.scheme == .digest }
-            } else if let scheme = ACLIdentity.Scheme(name: entry.scheme ?? []), scheme != .x509, scheme != .sasl {
+                named = context.identities.filter { $0.scheme != .ip }
+            } else if let scheme = ACLIdentity.Scheme(name: entry.scheme ?? []), !TokenText.occurs(in: entry.id),
+                context.hasExtensions || scheme != .x509 && scheme != .sasl
+            {
                 named = [ACLIdentity(scheme, entry.id)]
             } else {
-                // This includes the two schemes whose entries no client could match.
+                // This includes a token in place of its digest, which anyone could read from the ACL.
                 named = []
             }
             // The expansion could be thousands of times larger than the request.

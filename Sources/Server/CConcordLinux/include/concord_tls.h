@@ -26,6 +26,8 @@ int concord_certificates_count(concord_certificates *list);
 int concord_certificates_match_key(concord_certificates *list, concord_key *key);
 // Fails unless the subject has exactly one common name.
 int concord_certificate_name(concord_certificates *list, int index, uint8_t *name, int capacity);
+// Writes the whole subject in the form of RFC 2253.
+int concord_certificate_subject(concord_certificates *list, int index, uint8_t *text, int capacity);
 // The SHA-256 of the public key.
 int concord_certificate_key_digest(concord_certificates *list, int index, uint8_t *digest, int capacity);
 // In Unix seconds.

@@ -1,3 +1,4 @@
+internal import ConcordAPI
 package import ConcordGateway
 package import ConcordLinux
 internal import ConcordModel
@@ -33,14 +34,15 @@ package final class AuditLog: Sendable {
             fields.append(("claimed", .text(String(decoding: entry.principal.name, as: UTF8.self))))
         }
         if let address = entry.address { fields.append(("address", .text(address))) }
-        fields += [("method", .text(entry.method)), ("path", .text(entry.path)), ("result", .text(entry.result))]
+        fields += [("method", .text(entry.method)), ("path", .text(TokenText.redacted(entry.path)))]
+        fields.append(("result", .text(entry.result)))
         if let revision = entry.revision { fields.append(("revision", .number(revision.rawValue))) }
         let time = SystemClock.wallMilliseconds()
         for detail in entry.details.isEmpty ? [nil] : entry.details.map(Optional.init) {
             append(
                 LogLine.encode(
                     wallMilliseconds: time, level: entry.isDenial ? .warning : .info, event: "audit",
-                    fields: fields + (detail.map { [("detail", .text($0))] } ?? [])))
+                    fields: fields + (detail.map { [("detail", .text(TokenText.redacted($0)))] } ?? [])))
         }
     }
 

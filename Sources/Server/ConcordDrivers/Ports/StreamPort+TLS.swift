@@ -31,6 +31,7 @@ extension StreamPort {
             return true
         }
         link.channel.lacksTLS = tls?.isRequired == true && link.socket.tls?.stage == .plaintext
+        link.channel.subject = link.socket.tls?.peer?.subject
         if let name = link.socket.tls?.peer?.name {
             link.channel.certificate = Principal(certificate: Array(name.utf8))
         }

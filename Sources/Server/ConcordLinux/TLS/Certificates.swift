@@ -6,6 +6,8 @@ internal import CConcordLinux
 package struct Certificate: Equatable, Sendable {
     /// The subject's common name, if it has exactly one.
     package let name: String?
+    /// The whole subject, in the form of RFC 2253.
+    let subject: [UInt8]?
     /// The period of validity, in Unix seconds.
     package let notBefore: Int64
     package let notAfter: Int64
@@ -21,6 +23,7 @@ package struct Certificate: Equatable, Sendable {
             }
             return unsafe Certificate(
                 name: name.flatMap { String(validating: $0, as: UTF8.self) },
+                subject: OpenSSL.bytes(capacity: 1024) { unsafe concord_certificate_subject(list, index, $0, $1) },
                 notBefore: concord_certificate_not_before(list, index),
                 notAfter: concord_certificate_not_after(list, index),
                 keyDigest: OpenSSL.bytes(capacity: 32) { unsafe concord_certificate_key_digest(list, index, $0, $1) })

@@ -87,6 +87,7 @@ internal import CConcordLinux
 package struct TLSPeer: Sendable {
     /// The certificate's common name.
     package let name: String?
+    package let subject: [UInt8]?
     /// When the first certificate of its chain expires, in Unix seconds.
     package let expiry: Int64
     let authority: Certificate
@@ -94,6 +95,7 @@ package struct TLSPeer: Sendable {
     init?(chain: [Certificate]) {
         guard let own = chain.first, let authority = chain.last else { return nil }
         name = own.name
+        subject = own.subject
         expiry = chain.map(\.notAfter).reduce(.max, min)
         self.authority = authority
     }

@@ -1,4 +1,5 @@
 internal import ConcordCommandLine
+internal import ConcordLinux
 internal import ConcordZooKeeper
 
 // The flags of the ZooKeeper port.
@@ -7,6 +8,12 @@ extension ServerFlags {
     private static let zooKeeperListen = OptionalFlag(
         "zookeeper-listen", environment: "CONCORD_ZOOKEEPER_LISTEN", .hostPort(allowsPortZero: true),
         help: "address for ZooKeeper clients, with TLS if the client port has it; off by default")
+    private static let plainListen = OptionalFlag(
+        "zookeeper-plain-listen", environment: "CONCORD_ZOOKEEPER_PLAIN_LISTEN", .hostPort(allowsPortZero: true),
+        help: "a second address for ZooKeeper clients, which never has TLS; off by default")
+    private static let saslFile = OptionalFlag(
+        "zookeeper-sasl-file", environment: "CONCORD_ZOOKEEPER_SASL_FILE", .path(),
+        help: "a JAAS file whose section Server names the users that may log in with DIGEST-MD5")
     private static let sessionMin = Flag(
         "zookeeper-session-min", environment: "CONCORD_ZOOKEEPER_SESSION_MIN",
         .duration(in: .milliseconds(100)...(.seconds(86_400))), default: "4s",
@@ -21,14 +28,22 @@ extension ServerFlags {
         help: "how long a ZooKeeper client's container stays after its last child has gone")
     static let devZooKeeper = Switch("zookeeper", help: "also serve ZooKeeper clients, on each member's port + 2")
 
-    static var zooKeeperFlags: [any FlagProtocol] { [zooKeeperListen, sessionMin, sessionMax, containerDelay] }
+    static var zooKeeperFlags: [any FlagProtocol] {
+        [zooKeeperListen, plainListen, saslFile, sessionMin, sessionMax, containerDelay]
+    }
 
     static func readZooKeeper(
         from arguments: ParsedArguments, into configuration: inout ServerConfiguration
     ) throws(UsageError) {
-        guard let listen = arguments[zooKeeperListen] else { return }
-        let address = try address(
-            listen, of: "--zookeeper-listen", usualPort: 2181, exposing: "read and write everything", configuration)
+        guard let listen = arguments[zooKeeperListen] else {
+            guard arguments[plainListen] == nil, arguments[saslFile] == nil else {
+                throw usageError("--zookeeper-plain-listen and --zookeeper-sasl-file need --zookeeper-listen")
+            }
+            return
+        }
+        func address(_ listen: HostPort, of flag: String) throws(UsageError) -> ServerConfiguration.Address {
+            try self.address(listen, of: flag, usualPort: 2181, exposing: "read and write everything", configuration)
+        }
         let (shortest, longest) = (arguments[sessionMin].wholeMilliseconds, arguments[sessionMax].wholeMilliseconds)
         guard shortest <= longest else {
             throw usageError("--zookeeper-session-min is longer than --zookeeper-session-max: change one of them")
@@ -36,6 +51,25 @@ extension ServerFlags {
         var settings = ZooKeeperSettings()
         settings.sessionMilliseconds = UInt64(shortest)...UInt64(longest)
         settings.containerDelayMilliseconds = UInt64(arguments[containerDelay].wholeMilliseconds)
-        configuration.zooKeeper = (address, settings)
+        if let path = arguments[saslFile] { settings.saslUsers = try saslUsers(inFile: path) }
+        let plain = try arguments[plainListen].map { listen throws(UsageError) in
+            try address(listen, of: "--zookeeper-plain-listen")
+        }
+        let main = try address(listen, of: "--zookeeper-listen")
+        configuration.zooKeeper = (main, settings, plain)
+    }
+
+    private static func saslUsers(inFile path: String) throws(UsageError) -> SASLUsers {
+        let bytes: [UInt8]
+        do throws(SystemError) {
+            bytes = try Descriptor.reading(path).read(count: SASLUsers.fileBytesMax + 1)
+        } catch {
+            throw usageError("--zookeeper-sasl-file cannot be read: \(error)")
+        }
+        do {
+            return try SASLUsers(jaas: bytes)
+        } catch {
+            throw usageError("--zookeeper-sasl-file '\(path)' \(error.reason)")
+        }
     }
 }

@@ -81,12 +81,13 @@ final class DNSFrontEnd: FrontEnd {
 
     // MARK: Reads
 
-    /// The reads carry no credentials, so they have the rights of the anonymous caller. They need no admission, because
+    /// The reads carry no credentials, so they have the rights of the port's anonymous caller. They need no admission, because
     /// there is at most one for each service, and few queries may wait.
     func prepare(_ state: StateMachine) {
         for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
             let ticket = gateway.submit(
                 .read(.coordination(.instances(service: name)), .linearizable, minimum: .zero),
+                as: gateway.caller(onPort: "dns"),
                 timeoutMilliseconds: ServerLimits.dnsReadMilliseconds, cost: nil, for: self)
             labels.insert(label, at: ticket.slot)
         }

@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordDrivers
 internal import ConcordGateway
 internal import ConcordLinux
@@ -23,7 +24,7 @@ extension ServerLoop {
             log.warning(
                 "slow_request",
                 [
-                    ("method", .text(request.method)), ("path", .text(request.path)), result,
+                    ("method", .text(request.method)), ("path", .text(TokenText.redacted(request.path))), result,
                     ("milliseconds", .number(request.milliseconds)), ("queued_ms", .number(request.queuedMilliseconds)),
                     ("client", .text(request.address ?? "")), ("repeated", .number(request.repeatedCount)),
                 ])

@@ -80,7 +80,7 @@ package func readOnce(from descriptor: Int32, count: Int) throws(ReadFailure) ->
     }
 }
 
-func errorText(_ code: Int32) -> String {
+package func errorText(_ code: Int32) -> String {
     // Safe: the message is valid until this thread's next call to `strerror`, and is copied here.
     unsafe strerror(code).map { unsafe String(cString: $0) } ?? "error \(code)"
 }

@@ -67,6 +67,9 @@ extension Tool {
         if let process = lease.process { console.print("process \(Tool.sanitized(process.text))") }
         for path in lease.locks { console.print("lock  \(Tool.sanitized(path))") }
         for path in lease.nodes { console.print("node  \(Tool.sanitized(path))") }
+        for instance in lease.instances ?? [] {
+            console.print(Tool.sanitized("instance \(instance.id) of the service \(instance.service)"))
+        }
     }
 
     private func endLease() async throws(ConcordError) {

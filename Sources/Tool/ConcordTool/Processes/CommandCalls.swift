@@ -1,15 +1,21 @@
 import CConcordProcess
+import ConcordCommandLine
 import Foundation
 
 /// Safe wrappers for the `CConcordProcess` functions that take pointers.
 enum CommandCalls {
     static func add(argument word: String) {
         // Safe here and below: each string outlives the call, which copies it.
-        unsafe concord_command_add_argument(word)
+        unsafe concord_command_add_argument((ArgumentBytes.bytes(of: word) + [0]).map { CChar(truncatingIfNeeded: $0) })
     }
 
     static func add(variable name: String, _ value: String) {
-        unsafe concord_command_add_variable("\(name)=\(value)")
+        var bytes = Array(value.utf8)
+        // An inherited value that is not UTF-8 has lost bytes on its way into a `String`.
+        if let own = unsafe getenv(name), unsafe String(cString: own) == value {
+            bytes = unsafe UnsafeBufferPointer(start: own, count: strlen(own)).map { UInt8(truncatingIfNeeded: $0) }
+        }
+        unsafe concord_command_add_variable((Array("\(name)=".utf8) + bytes + [0]).map { CChar(truncatingIfNeeded: $0) })
     }
 
     /// Returns the child's exit status, or `nil` while it is running.

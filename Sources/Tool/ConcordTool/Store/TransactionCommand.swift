@@ -27,10 +27,11 @@ extension Tool {
         guard argument == "-" || argument.hasPrefix("@") || argument.contains("{") else {
             return failUsage("JSON must be a transaction, '-' or '@FILE'; put '@' before the name of a file")
         }
-        var input: [UInt8]
-        do throws(FileReadError) { input = try readValue(argument).bytes } catch { return fail(error.message) }
-        if input.starts(with: [0xEF, 0xBB, 0xBF]) { input.removeFirst(3) }
-        guard !input.prefix(4).contains(0) else { return fail("the input looks like UTF-16; save it as UTF-8") }
+        let file: [UInt8]
+        do throws(FileReadError) { file = try readValue(argument).bytes } catch { return fail(error.message) }
+        guard let input = UTF8Text.decoding(file: file) else {
+            return fail("the input is neither UTF-8 nor UTF-16; save it as UTF-8")
+        }
         let (result, json) = try await client.transaction(json: input)
         if isJSON {
             console.write(json)

@@ -12,8 +12,8 @@ extension ToolDeclaration {
     static let top = CommandDeclaration(
         "top", summary: "Shows members, request rates, latencies and locks, live.",
         discussion: """
-            Redraws the screen until Ctrl-C. In a pipe it prints one report after another, and with --json one per \
-            line. It keeps running while members are down or have no leader.
+            Redraws the screen until q or Ctrl-C. In a pipe it prints one report after another, and with --json one \
+            per line. It keeps running while members are down or have no leader.
 
             READ/S and WRITE/S count requests by HTTP method, so keep-alives are writes. FAIL/S counts statuses 408, \
             429 and 5xx. P50 and P99 are request latencies without waits, and FSYNC is the log's p99; all are in \
@@ -32,7 +32,12 @@ extension Tool {
         let redraws = console.outputIsTerminal && !isJSON && parsed[ToolDeclaration.topCount] != 1
         if redraws { show(first, redraws: true) }
         for _ in 0..<(parsed[ToolDeclaration.topCount] ?? .max) {
-            try? await Task.sleep(for: parsed[ToolDeclaration.topInterval])
+            let interval = parsed[ToolDeclaration.topInterval]
+            if redraws, StandardStream.output.isTerminal, TerminalKeys.areAvailable {
+                if TerminalKeys.waitForQuit(atMost: interval) { break }
+            } else {
+                try? await Task.sleep(for: interval)
+            }
             if Task.isCancelled || console.hasOutputFailed() { break }
             show(await sampler.sample(), redraws: redraws)
         }

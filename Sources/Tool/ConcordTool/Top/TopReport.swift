@@ -72,14 +72,15 @@ struct TopReport: Encodable {
         var heading = [leader.map { "leader " + Tool.sanitized($0) } ?? style.red("no leader")]
         if let revision { heading.append("revision \(revision)") }
         heading += totals.sorted { $0.key < $1.key }.map { "\($0.key) \(Self.cell($0.value))" }
-        let figures = ["LAG", "READ/S", "WRITE/S", "FAIL/S", "P50", "P99", "FSYNC", "CONN", "MIB"]
+        let figures = ["LAG", "READ/S", "WRITE/S", "FAIL/S", "P50", "P99", "FSYNC", "CONN", "MEMORY"]
         var table = TextTable([("NAME", .left), ("ROLE", .left)] + figures.map { ($0, .right) } + [("STATE", .left)])
         for member in members {
             var cells = [member.name, member.role ?? "-", member.lag.map { "\($0)" } ?? "-"]
             cells += [member.reads, member.writes, member.failures].map { Self.cell($0) }
-            cells += [member.p50, member.p99, member.fsync].map { Self.cell($0, scale: 10) }
+            cells += [member.p50, member.p99, member.fsync].map { Self.cell($0, scale: 10, unit: "ms") }
             cells += [
-                Self.cell(member.connections), Self.cell(member.memoryBytes.map { $0 / 1_048_576 }), member.state,
+                Self.cell(member.connections), Self.cell(member.memoryBytes.map { $0 / 1_048_576 }, unit: "MiB"),
+                member.state,
             ]
             table.append(cells.map(Tool.sanitized), lastCell: member.state == "ready" ? .green : .red)
         }
@@ -104,9 +105,9 @@ struct TopReport: Encodable {
     }
 
     /// Rounds to a multiple of 1 / `scale`.
-    private static func cell(_ value: Double?, scale: Double = 1) -> String {
+    private static func cell(_ value: Double?, scale: Double = 1, unit: String = "") -> String {
         guard let value, let units = Int(exactly: (value * scale).rounded()) else { return "-" }
-        return scale == 1 ? "\(units)" : "\(Double(units) / scale)"
+        return (scale == 1 ? "\(units)" : "\(Double(units) / scale)") + unit
     }
 }
 

@@ -3007,6 +3007,15 @@ components:
         revision: {type: integer, description: The revision of the last change to anything the lease owns.}
         nodes: {type: array, items: {type: string}, description: The paths of the lease's ephemeral nodes.}
         locks: {type: array, items: {type: string}, description: The locks that the lease holds or waits for.}
+        instances:
+          type: array
+          description: The lease's service instances. Absent if it has none.
+          items:
+            type: object
+            required: [service, id]
+            properties:
+              service: {type: string}
+              id: {type: string}
         process: {$ref: "#/components/schemas/Process"}
         ending: {$ref: "#/components/schemas/Ending"}
     Process:

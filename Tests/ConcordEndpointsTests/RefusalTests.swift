@@ -12,6 +12,22 @@ import Testing
     ]
     private let reads = ["GET /v1/kv/a", "GET /v1/kv/a?children", "GET /v1/cluster", "GET /v1/cluster/settings"]
 
+    @Test func `a limit that is no setting is named, and a hidden key is not`() throws {
+        let registration = #"{"lease":"0000000000000001","address":"10.0.0.1","port":80}"#
+        let cases: [(String, String, UInt64, String)] = [
+            ("PUT /v1/kv/a?lease=0000000000000001", "v", 10_000, "a lease owns at most 10000"),
+            ("PUT /v1/services/s/i", registration, 10_000, "a lease owns at most 10000"),
+            ("PUT /v1/services/s/i", registration, 20_000, "at most 20000 service instances"),
+            ("POST /v1/leases", #"{"ttl":"10s"}"#, 100_000, "at most 100000 leases"),
+            ("POST /v1/topics/t", "m", 10_000, "at most 10000 topics"),
+        ]
+        for (line, body, limit, detail) in cases {
+            let refusal = Refusal(.limitExceeded, key: key("services/s/i"), number: limit)
+            let problem = try #require(api.answer(line, body: body, when: EndpointFixture.refused(refusal))?.problem)
+            #expect(problem.detail.contains(detail) && problem.path != "services/s/i", "\(line)")
+        }
+    }
+
     private let table: [(RefusalCode, Int, ErrorCode)] = [
         (.unauthenticated, 401, .unauthenticated), (.forbidden, 403, .forbidden), (.accessRule, 403, .forbidden),
         (.notFound, 404, .notFound), (.parentNotFound, 404, .parentNotFound), (.notEmpty, 409, .notEmpty),

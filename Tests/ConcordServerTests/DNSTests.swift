@@ -30,6 +30,26 @@ import Testing
         }
     }
 
+    @Test func `the zone names itself as its server, with an address`() throws {
+        var zone = zone
+        zone.setServerAddress(among: ["0.0.0.0", "::", "a.example", "10.0.0.9", "10.0.0.8"])
+        for (type, expected): (UInt8, String) in [(2, "NOERROR 1 0 1"), (1, "NOERROR 1 0 0")] {
+            let query = try #require(DNSQuery(message("concord", type), isStream: false))
+            guard case .respond(let response) = zone.decide(query) else { throw DNSCode.serverFailure }
+            #expect(summary(response) == expected && response.bytes.suffix(4) == [10, 0, 0, 9])
+        }
+    }
+
+    @Test func `an error repeats the OPT record, whatever the number of questions`() throws {
+        let question = Array(message("web.concord", 1)[12...])
+        for count in [0, 2] {
+            let header: [UInt8] = [0, 7, 1, 0, 0, UInt8(count), 0, 0, 0, 0, 0, 1]
+            let opt: [UInt8] = [0, 0, 41, 4, 0, 0, 0, 0, 0, 0, 0]
+            let query = header + repeatElement(question, count: count).joined() + opt
+            #expect(try summary(respond(query, [])) == "FORMERR 0 0 1")
+        }
+    }
+
     @Test func `records have the standard layout and the question keeps its case`() throws {
         let zeros = [UInt8](repeating: 0, count: 10)
         let cases: [(String, UInt8, [UInt8])] = [

@@ -31,7 +31,9 @@ final class Ingress {
         gateway.metrics.slowMilliseconds = configuration.slowRequestMilliseconds
         let threads = try Server.system { () throws(SystemError) in try IOThreads(count: configuration.ioThreads) }
 
-        func serve(_ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int, isPlain: Bool = false) {
+        func serve(
+            _ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int, isPlain: Bool = false
+        ) {
             let limits = StreamPort.Limits(
                 connectionsMax: connectionsMax, connectionsPerAddress: configuration.connectionsPerAddress)
             let port = StreamPort(name, frontEnd, on: listener, limits: limits, gateway, log: log)

@@ -13,7 +13,8 @@ extension Tool {
         } catch {
             throw ConcordError(.invalidPath, detail: error.detail, path: root)
         }
-        if FileManager.default.fileExists(atPath: directory), !FileManager.default.fileExists(atPath: directory + "/.") {
+        if FileManager.default.fileExists(atPath: directory), !FileManager.default.fileExists(atPath: directory + "/.")
+        {
             return fail("\(directory) is not a directory; for one file, use: concord put PATH @\(directory)")
         }
         let walk: FileWalk

@@ -189,6 +189,7 @@ extension Tool {
     /// Returns a short description of a file error.
     static func reason(_ error: any Error) -> String {
         if let failure = error as? ReadFailure { return failure.reason }
+        if let failure = error as? FileReadError { return failure.message }
         let outer = error as NSError
         let error = outer.userInfo[NSUnderlyingErrorKey] as? NSError ?? outer
         if error.domain == NSPOSIXErrorDomain { return errorText(Int32(clamping: error.code)) }

@@ -15,8 +15,9 @@ final class ZooKeeperHarness {
     private let queues = (0..<3).map { _ in ChannelQueues() }
     private var connectionsCount: UInt64 = 0
 
-    init() {
+    init(saslUsers: SASLUsers = SASLUsers()) {
         var settings = ZooKeeperSettings()
+        settings.saslUsers = saslUsers
         settings.sessionMilliseconds = 1000...40_000
         settings.containerDelayMilliseconds = 200
         let environment = Gateway.Environment(

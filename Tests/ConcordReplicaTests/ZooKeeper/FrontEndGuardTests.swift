@@ -24,7 +24,7 @@ import Testing
     private func word(_ text: String) -> String {
         let client = harness.open(at: harness.leader)
         client.send(bytes: Array(text.utf8))
-        harness.pass(1)
+        harness.pass(5)
         return client.isOpen ? "still open" : String(decoding: client.takeOutput(), as: UTF8.self)
     }
 

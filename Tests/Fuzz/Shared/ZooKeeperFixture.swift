@@ -10,7 +10,7 @@ import ConcordZooKeeper
 struct ZooKeeperFixture {
     private static let initialState = {
         var state = StateMachine()
-        _ = state.apply(Command(operation: .raiseFeatureLevel(3)))
+        _ = state.apply(Command(operation: .raiseFeatureLevel(ModelLimits.featureLevel)))
         _ = state.apply(
             Command(operation: .put(PutOperation(key: Key(text: "/a/b"), value: [1], createsParents: true))))
         return state
@@ -26,7 +26,7 @@ struct ZooKeeperFixture {
     private let frontEnd: ZooKeeperFrontEnd
     private let queues = ChannelQueues()
 
-    init() {
+    init(_ settings: ZooKeeperSettings = ZooKeeperSettings()) {
         let status = StatusView(
             id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1),
             raftStatus: RaftStatus(role: .leader, term: Term(1), leader: MemberID(1)), leaderClientURL: nil,
@@ -36,7 +36,7 @@ struct ZooKeeperFixture {
             nanoseconds: { [clock] in clock.milliseconds * 1_000_000 },
             randomBytes: { [UInt8](repeating: 7, count: $0) })
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: clock.milliseconds)
-        frontEnd = ZooKeeperFrontEnd(settings: ZooKeeperSettings(), gateway)
+        frontEnd = ZooKeeperFrontEnd(settings: settings, gateway)
         gateway.add(frontEnd)
     }
 

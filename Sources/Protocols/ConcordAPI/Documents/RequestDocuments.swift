@@ -95,7 +95,8 @@ package enum JSONDocument {
 
     private static func form(of type: Any.Type, at path: [any CodingKey]) -> String {
         if type == String.self {
-            return durations.contains(path.last?.stringValue ?? "") ? #"a string with a unit, such as "10s""# : "a string"
+            return durations.contains(path.last?.stringValue ?? "")
+                ? #"a string with a unit, such as "10s""# : "a string"
         }
         if type == Bool.self { return "true or false" }
         if type is any BinaryInteger.Type { return "a whole number, without quotation marks" }

@@ -172,7 +172,9 @@ extension HTTPFrontEnd {
         guard [.token, .invalid].contains(connection.request.principal.kind) else { return }
         let length = connection.channel.output.count - offset
         connection.channel.output.write { writer in
-            guard let realm = writer.bytes.suffix(length).firstRange(of: Array("\(ReplyWriter.challenge)".utf8)) else { return }
+            guard let realm = writer.bytes.suffix(length).firstRange(of: Array("\(ReplyWriter.challenge)".utf8)) else {
+                return
+            }
             writer.bytes.insert(contentsOf: #", error="invalid_token""#.utf8, at: realm.upperBound)
         }
     }

@@ -238,7 +238,8 @@ extension Problem {
         case .access:
             return "a cluster has at most \(AccessLimits.tokensMax) tokens and \(AccessLimits.rolesMax) roles"
         case .memberChange:
-            return "a cluster has at most \(ModelLimits.membersMax) members and \(StateLimits.formerMembersMax) former ones"
+            return
+                "a cluster has at most \(ModelLimits.membersMax) members and \(StateLimits.formerMembersMax) former ones"
         default:
             return number == StateLimits.ownedPerLeaseMax
                 ? "\(owned); use another lease" : "the parent's sequence numbers are used up at \(number)"

@@ -15,7 +15,8 @@ enum CommandCalls {
         if let own = unsafe getenv(name), unsafe String(cString: own) == value {
             bytes = unsafe UnsafeBufferPointer(start: own, count: strlen(own)).map { UInt8(truncatingIfNeeded: $0) }
         }
-        unsafe concord_command_add_variable((Array("\(name)=".utf8) + bytes + [0]).map { CChar(truncatingIfNeeded: $0) })
+        unsafe concord_command_add_variable(
+            (Array("\(name)=".utf8) + bytes + [0]).map { CChar(truncatingIfNeeded: $0) })
     }
 
     /// Returns the child's exit status, or `nil` while it is running.

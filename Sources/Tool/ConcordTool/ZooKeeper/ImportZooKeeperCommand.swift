@@ -100,13 +100,15 @@ extension Tool {
                     bytes = []
                     try console.read(file) { chunk in
                         bytes += chunk
-                        if bytes.count > ImportLimits.credentialsBytesMax { throw CocoaError(.fileReadTooLarge) }
+                        if bytes.count > ImportLimits.credentialsBytesMax {
+                            throw FileReadError(message: "it is too large")
+                        }
                     }
                 } catch {
                     throw ConcordError(.invalidArgument, detail: "\(file) cannot be read: \(Tool.reason(error))")
                 }
             }
-            if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { bytes.removeFirst(3) }
+            bytes = UTF8Text.decoding(file: bytes) ?? bytes
             let lines = bytes.split { $0 == 0x0A || $0 == 0x0D }.map { Array($0) }
             guard file == nil || !lines.isEmpty, lines.count <= ZNodeLimits.identitiesMax,
                 lines.allSatisfy({ $0.contains(UInt8(ascii: ":")) })

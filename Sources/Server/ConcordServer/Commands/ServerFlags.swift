@@ -93,6 +93,7 @@ package enum ServerFlags {
             it has answered the requests in flight. SIGHUP reloads its certificates.
             """,
         flags: [
+            configurationFile, checkOnly,
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads,
@@ -101,6 +102,7 @@ package enum ServerFlags {
         ] + tlsFlags + zooKeeperFlags,
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
+            .init("serve --config /etc/concord/concord.env --check", "check a configuration file without starting"),
             .init(
                 "serve --name a --data /var/lib/concord --cluster a=10.0.0.1:7401,b=10.0.0.2:7401,c=10.0.0.3:7401 "
                     + "--listen 10.0.0.1:7400 --peer-listen 10.0.0.1:7401 --cluster-secret-file /etc/concord/secret "
@@ -210,8 +212,9 @@ package enum ServerFlags {
     // MARK: Configuration
 
     package static func configuration(
-        from arguments: ParsedArguments
+        from arguments: ParsedArguments, environment: [String: String] = [:]
     ) throws(UsageError) -> ServerConfiguration {
+        try checkQuotes(aroundData: arguments)
         let (heartbeat, timeout) = (
             UInt64(arguments[heartbeat].wholeMilliseconds), UInt64(arguments[electionTimeout].wholeMilliseconds)
         )
@@ -235,7 +238,8 @@ package enum ServerFlags {
             clusterID: arguments[clusterID],
             advertisedClientURL: arguments[advertiseClient].map { "\($0)" },
             advertisedPeerAddress: arguments[advertisePeer].map { "\($0)" },
-            secret: try secret(from: arguments), allowsUnauthenticated: arguments[allowUnauthenticated],
+            secret: try secret(from: arguments, environment: environment),
+            allowsUnauthenticated: arguments[allowUnauthenticated],
             raft: RaftSettings(heartbeatMilliseconds: heartbeat, electionTimeoutMilliseconds: timeout),
             snapshots: SnapshotSettings(logBytes: UInt64(arguments[snapshotAfter])),
             featureLevelMax: arguments[featureLevelMax].map { UInt16($0) },
@@ -267,10 +271,12 @@ package enum ServerFlags {
 
     private static let secretBytes = 16...4096
 
-    private static func secret(from arguments: ParsedArguments) throws(UsageError) -> [UInt8] {
+    private static func secret(from arguments: ParsedArguments, environment: [String: String]) throws(UsageError)
+        -> [UInt8]
+    {
         if let path = arguments[secretFile] { return try secret(inFile: path) }
-        guard let variable = ProcessEnvironment.variables(prefix: "CONCORD_CLUSTER_SECRET=").first else { return [] }
-        return try secret(Array(variable.value.utf8), source: "the secret in CONCORD_CLUSTER_SECRET")
+        guard let text = environment["CONCORD_CLUSTER_SECRET"] else { return [] }
+        return try secret(Array(text.utf8), source: "the secret in CONCORD_CLUSTER_SECRET")
     }
 
     private static func secret(inFile path: String) throws(UsageError) -> [UInt8] {
@@ -302,12 +308,16 @@ extension ServerFlags {
     }
 
     /// Runs the selected subcommand.
-    package static func run(_ arguments: ParsedArguments) throws(UsageError) -> ServerExit {
+    package static func run(_ arguments: ParsedArguments, environment: [String: String]) throws(UsageError)
+        -> ServerExit
+    {
         switch arguments.command.first {
         case "dev": return DevCluster.run(try devOptions(from: arguments))
         case "restore": return RestoreCommand.run(try restoreOptions(from: arguments))
         case "verify": return VerifyCommand.run(verifyOptions(from: arguments))
-        default: return Server.run(try configuration(from: arguments))
+        default:
+            let configuration = try configuration(from: arguments, environment: environment)
+            return arguments[checkOnly] ? check(configuration) : Server.run(configuration)
         }
     }
 

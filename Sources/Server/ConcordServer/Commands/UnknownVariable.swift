@@ -6,14 +6,15 @@ struct UnknownVariable: Equatable, Sendable {
     let nearest: String
 
     /// The variables of the `concord` tool and of the backup timer, which share the server's environment file.
-    private static let others = [
+    static let others = [
         "ENDPOINTS", "TIMEOUT", "TOKEN", "TOKEN_FILE", "CA_FILE", "CERT_FILE", "KEY_FILE", "LOCK", "LOCK_CLUSTER",
         "FENCING_TOKEN", "ZOOKEEPER_DIGEST", "ZOOKEEPER_DIGEST_FILE", "BACKUP_COPY", "BACKUP_DIRECTORY", "BACKUP_KEEP",
     ].map { "CONCORD_" + $0 }
 
+    static let own = ServerFlags.serve.flags.compactMap(\.environment) + ["CONCORD_CLUSTER_SECRET"]
+
     static func all(in names: [String]) -> [UnknownVariable] {
-        let own = ServerFlags.serve.flags.compactMap(\.environment) + ["CONCORD_CLUSTER_SECRET"]
-        return names.compactMap { name in
+        names.compactMap { name in
             let upper = name.uppercased()
             guard upper.hasPrefix("CONCORD_"), !own.contains(name), !others.contains(name), !isOfKubernetes(name)
             else { return nil }

@@ -1,0 +1,99 @@
+package import ConcordCommandLine
+internal import ConcordDrivers
+internal import ConcordLinux
+
+// The configuration file, and the check of a configuration without a start.
+
+extension ServerFlags {
+    static let configurationFile = OptionalFlag(
+        "config", .path(),
+        help: "a file of NAME=VALUE lines with the variables below; it overrides the environment, and flags override it"
+    )
+    static let checkOnly = Switch(
+        "check", help: "check the settings, secrets and certificates, and exit without opening a port or --data")
+
+    /// Returns `environment` with the variables of the file that `--config` names, if any.
+    package static func environment(
+        _ environment: [String: String], withFileOf arguments: [String]
+    ) throws(UsageError) -> [String: String] {
+        // The environment is left out, because the file may replace a variable that is invalid there.
+        guard case .run(let parsed) = program.parse(arguments, environment: [:]), let path = parsed[configurationFile]
+        else { return environment }
+        let file = try readFile(path)
+        let variables = file.variables
+        for assignment in file.assignments where variables[assignment.name] == assignment.value {
+            if let problem = problem(with: assignment) {
+                throw usageError("\(path), line \(assignment.line): \(problem)")
+            }
+        }
+        // The defaults would form a new cluster in the working directory.
+        guard !variables.isEmpty else { throw usageError("\(path) contains no settings") }
+        return environment.merging(variables) { $1 }
+    }
+
+    private static func readFile(_ path: String) throws(UsageError) -> EnvironmentFile {
+        var bytes: [UInt8] = []
+        do throws(SystemError) {
+            let file = try Descriptor.reading(path)
+            while bytes.count <= EnvironmentFile.bytesMax {
+                let part = try file.read(count: 1 << 16)
+                if part.isEmpty { break }
+                bytes += part
+            }
+        } catch {
+            throw usageError("--config cannot be read: \(error)")
+        }
+        guard bytes.count <= EnvironmentFile.bytesMax else { throw usageError("\(path) is larger than 1 MiB") }
+        do throws(EnvironmentFile.Failure) {
+            return try EnvironmentFile(bytes)
+        } catch {
+            throw usageError("\(path), line \(error.line): \(error.reason)")
+        }
+    }
+
+    private static func problem(with assignment: EnvironmentFile.Assignment) -> String? {
+        let name = assignment.name
+        if let flag = serve.flags.first(where: { $0.environment == name }) {
+            guard case .invalid(let expectation) = flag.read(assignment.value) else { return nil }
+            let reason = UsageError.Reason.invalidValue(assignment.value, of: name, expectation: expectation)
+            return UsageError(command: "", reason).message
+        }
+        if UnknownVariable.own.contains(name) || UnknownVariable.others.contains(name) { return nil }
+        let prefixed = name.hasPrefix("CONCORD_") ? name : "CONCORD_\(name)"
+        let nearest = NearestName.of(prefixed, among: UnknownVariable.own)
+        return "\(name) is not a setting" + (nearest.map { "; did you mean \($0)?" } ?? "")
+    }
+
+    /// Refuses to create a directory whose name begins with a quotation mark that `docker run --env-file` has kept.
+    static func checkQuotes(aroundData arguments: ParsedArguments) throws(UsageError) {
+        let path = arguments[data]
+        guard arguments.source(of: data) == .environment, path.hasPrefix("\"") || path.hasPrefix("'") else { return }
+        do throws(SystemError) {
+            _ = try Descriptor.reading(path)
+        } catch {
+            throw usageError("the value of CONCORD_DATA includes its quotation marks: remove them, or use --config")
+        }
+    }
+
+    /// Loads the certificates as a start would, and reports the member that the settings describe.
+    static func check(_ configuration: ServerConfiguration) -> ServerExit {
+        let tls = configuration.tls
+        do throws(SystemError) {
+            if let port = tls.clients { _ = try TLSContextSource(.server, files: port.files) }
+            if let port = tls.peers { _ = try TLSContextSource(.peer(name: configuration.name), files: port.files) }
+            if !tls.joinTargets.isEmpty {
+                _ = try TLSContextSource(.client, files: TLSFiles(authorities: tls.joinAuthorities))
+            }
+        } catch {
+            StandardStream.error.write("concordd serve: \(error)\n")
+            return .configuration
+        }
+        for variable in configuration.unknownVariables {
+            StandardStream.error.write("\(variable.name) has no effect; did you mean \(variable.nearest)?\n")
+        }
+        StandardStream.output.write(
+            "valid: member \(configuration.name), clients on \(configuration.listen), peers on "
+                + "\(configuration.peerListen), data in \(configuration.dataDirectory)\n")
+        return .success
+    }
+}

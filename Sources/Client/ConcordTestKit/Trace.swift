@@ -1,3 +1,5 @@
+public import Foundation
+
 /// Something that happened in a run: a request, an answer, a fault, an election or a note of the test.
 public struct TraceEvent: Hashable, Sendable, CustomStringConvertible {
     /// The virtual time since the cluster was created.
@@ -29,4 +31,9 @@ public struct TimeLimitExceeded: Error, CustomStringConvertible {
         \(trace.suffix(20).map(\.description).joined(separator: "\n"))
         """
     }
+}
+
+extension TimeLimitExceeded: LocalizedError {
+    /// The same text as `description`.
+    public var errorDescription: String? { description }
 }

@@ -15,7 +15,7 @@ public struct ConcordError: Error, Sendable {
     public let code: Code
     /// The HTTP status; `nil` when no member answered.
     public let status: Int?
-    /// A human-readable explanation.
+    /// The explanation in the member's words. Show `description` instead, whose advice uses this library's names.
     public let detail: String
     /// The current node, if a condition failed (`revisionMismatch`, `alreadyExists`).
     public let node: ConcordNode?
@@ -59,7 +59,7 @@ extension ConcordError: CustomStringConvertible {
     /// Text such as `not_found: /a does not exist`, followed by a warning if the outcome is unknown.
     public var description: String {
         let warning = outcomeUnknown ? " (the write may have taken effect)" : ""
-        return "\(code.rawValue): \(detail)\(warning)"
+        return "\(code.rawValue): \(detailForSwift)\(warning)"
     }
 }
 

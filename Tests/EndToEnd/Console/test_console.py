@@ -153,6 +153,12 @@ class ConsoleTests(BrowserTest):
         self.submit('Revoke')
         self.assertIsNone(self.call('GET', '/v1/locks/billing/run')['holder'])
 
+    def test_a_lease_shows_its_service_instances(self):
+        lease = self.member.call('POST', '/v1/leases', {'ttl': '30s'})['lease']
+        self.call('PUT', '/v1/services/owned/first', {'lease': lease, 'address': '192.0.2.1', 'port': 80})
+        self.open(f'leases/{lease}', 'Service instances', 'owned', 'first')
+        self.call('DELETE', f'/v1/leases/{lease}')
+
     def test_an_evicted_holder_is_named_and_keeps_its_lock_until_it_has_stopped(self):
         process = {'Concord-Process': 'host=db1&pid=42&user=root&program=%3Cb%3Ebackup.sh'}
         lease = self.member.call('POST', '/v1/leases', {'ttl': '10m'}, headers=process)['lease']

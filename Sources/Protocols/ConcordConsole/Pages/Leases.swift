@@ -47,7 +47,10 @@ let leasesJS: StaticString = #"""
     function leasePage(view, id) {
       async function load() {
         const lease = await view.get(`v1/leases/${segment(id)}`);
-        const meter = h('meter', { value: lease.remaining_ms, max: lease.ttl_ms, 'aria-hidden': 'true' });
+        // A member adds a grace period to the deadline, on which no holder can count.
+        const remaining = Math.min(lease.remaining_ms, lease.ttl_ms);
+        const instances = (lease.instances ?? []).map((one) => [link('services', one.service), text(one.id)]);
+        const meter = h('meter', { value: remaining, max: lease.ttl_ms, 'aria-hidden': 'true' });
         const paths = (page, list) => table(['Path'], list.map((path) => [link(page, path)]), 'None.');
         return [
           card(null,
@@ -56,8 +59,9 @@ let leasesJS: StaticString = #"""
               action('Revoke', ['leases', 'write'], () => revoke(lease.lease), { class: 'bad' })),
             facts({
               Process: owner(lease), TTL: duration(lease.ttl_ms), 'Granted at revision': grantRevision(lease.lease),
-              'Expires in': [meter, ' ', duration(lease.remaining_ms)],
+              'Expires in': [meter, ' ', duration(remaining)],
             })),
+          card('Service instances', table(['Service', 'Instance'], instances, 'None.')),
           card('Ephemeral nodes', paths('tree', lease.nodes)),
           card('Locks held or awaited', paths('locks', lease.locks)),
         ];

@@ -1,0 +1,180 @@
+"""Follows docs/guide/kubernetes.md under load, and checks that every acknowledged write survives. See `run`."""
+import itertools
+import json
+import os
+import secrets
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+from node import DOMAIN, NAMESPACE, Node, Pod, get, run
+
+CHECKOUT = Path(__file__).resolve().parents[3]
+STARTED = time.monotonic()
+acknowledged = []
+
+
+def check(claim, holds, seconds=90):
+    deadline = time.monotonic() + seconds
+    while not holds():
+        if time.monotonic() > deadline:
+            sys.exit(f'kubernetes: not true: {claim}; the logs are in {Path.cwd()}')
+        time.sleep(0.3)
+    print(f'{time.monotonic() - STARTED:4.0f} s {claim}', flush=True)
+
+
+def succeeds(*command):
+    return subprocess.run(command, capture_output=True).returncode == 0
+
+
+def kubectl(*arguments):
+    return run('kubectl', '-n', NAMESPACE, *arguments)
+
+
+def install_programs():
+    """Copies the image's programs, and adds a kubectl whose `exec` enters a pod without a kubelet."""
+    os.mkdir('bin')
+    for name in 'concord', 'concordd':
+        shutil.copy(Path(os.environ['CONCORD_BIN'], name), 'bin')
+    shutil.copy(CHECKOUT / 'docker/backup', 'bin/concord-backup')
+    Path('bin/kubectl').write_text(f'''#!/bin/sh
+        [ "$3" = exec ] || exec {shutil.which('kubectl')} --cache-dir {Path.cwd()}/cache "$@"
+        while [ "$1" != -- ]; do pod=$1; shift; done
+        shift
+        exec sh "{Path.cwd()}/$pod.exec" "$@"''')
+    run('chmod', '-R', '755', 'bin')
+    os.environ['PATH'] = f"{Path.cwd()}/bin:{os.environ['PATH']}"
+
+
+def start_api_server():
+    token = secrets.token_hex(16)
+    run(*'openssl req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=trial -addext subjectAltName=IP:127.0.0.1 '
+        '-keyout key.pem -out cert.pem'.split(), stderr=subprocess.DEVNULL)
+    Path('tokens.csv').write_text(f'{token},admin,admin,system:masters\n')
+    Path('kubeconfig').write_text(json.dumps({
+        'apiVersion': 'v1', 'kind': 'Config', 'current-context': 'trial',
+        'clusters': [dict(name='trial', cluster={
+            'server': 'https://127.0.0.1:6443', 'certificate-authority': 'cert.pem'})],
+        'users': [dict(name='trial', user=dict(token=token))],
+        'contexts': [dict(name='trial', context=dict(cluster='trial', user='trial'))]}))
+    os.environ['KUBECONFIG'] = str(Path('kubeconfig').absolute())
+    with open('control-plane.log', 'w') as log:
+        for command in ('etcd --data-dir etcd', '''kube-apiserver --etcd-servers=http://127.0.0.1:2379
+                --bind-address=127.0.0.1 --advertise-address=10.9.0.1 --endpoint-reconciler-type=none
+                --service-cluster-ip-range=10.96.0.0/24 --tls-cert-file=cert.pem --tls-private-key-file=key.pem
+                --token-auth-file=tokens.csv --service-account-key-file=key.pem
+                --service-account-signing-key-file=key.pem --service-account-issuer=https://127.0.0.1:6443'''):
+            subprocess.Popen(command.split(), stdout=log, stderr=log)
+    check('the API server is ready', lambda: succeeds('kubectl', 'get', '--raw', '/readyz'), 180)
+    print(run('kube-apiserver', '--version'), end='')
+    run('kubectl', 'create', 'namespace', NAMESPACE)
+    kubectl('create', 'serviceaccount', 'default')
+    run('kubectl', 'label', 'namespace', NAMESPACE, 'pod-security.kubernetes.io/enforce=restricted')
+
+
+def admit(template):
+    """Admission applies the restricted security profile to pods only, not to their templates."""
+    spec = template['spec']
+    volumes = spec['volumes'] + [dict(name='data', persistentVolumeClaim=dict(claimName='data'))]
+    pod = dict(apiVersion='v1', kind='Pod', metadata=dict(name='probe'), spec={**spec, 'volumes': volumes})
+    run('kubectl', '-n', NAMESPACE, 'create', '--dry-run=server', '-f', '-', input=json.dumps(pod))
+
+
+def write(stop):
+    for number in itertools.count():
+        if stop.wait(0.02):
+            return
+        if succeeds('concord', 'put', '--parents', '--timeout', '2s', f'/load/{number}', 'x'):
+            acknowledged.append(str(number))
+
+
+def cluster():
+    reply = subprocess.run(['concord', 'member', 'list', '--json', '--timeout', '2s'], capture_output=True)
+    return json.loads(reply.stdout) if reply.returncode == 0 else {'members': []}
+
+
+def member_ids():
+    return {member['id'] for member in cluster()['members']}
+
+
+def settle(claim, node, count, without=()):
+    def holds():
+        now = cluster()
+        ids = {member['id'] for member in now['members']}
+        return len(node.ready) == len(node.pods) == len(ids) == count and not now.get('change') and not ids & {*without}
+    check(claim, holds)
+    before = len(acknowledged)
+    check('  and writes are acknowledged', lambda: len(acknowledged) >= before + 10)
+
+
+def lose_volume(node, name, count):
+    old = [member['id'] for member in cluster()['members'] if member['name'] == name]
+    assert len(old) == 1
+    node.kill(name, loses_volume=True)
+    settle(f'{name} is replaced after losing its volume', node, count, without=old)
+
+
+def resize_and_break(node):
+    settle('three members have formed a cluster', node, 3)
+    kubectl('scale', 'statefulset', 'concord', '--replicas=5')
+    settle('it has grown to five', node, 5)
+    lose_volume(node, 'concord-0', 5)
+    ids = member_ids()
+    node.kill(*node.pods)
+    settle('all pods have come back at new addresses', node, 5)
+    assert member_ids() == ids
+    for name in 'concord-4', 'concord-3':
+        run('concord', 'member', 'remove', name, '--wait')
+    kubectl('scale', 'statefulset', 'concord', '--replicas=3')
+    settle('it has shrunk to three', node, 3)
+    lose_volume(node, 'concord-1', 3)
+
+
+def main():
+    os.umask(0o022)
+    os.chdir(tempfile.mkdtemp(prefix='concord-kubernetes-'))
+    os.chmod('.', 0o755)
+    install_programs()
+    node = Node()
+    start_api_server()
+    threading.Thread(target=node.run_forever, daemon=True).start()
+    install = [CHECKOUT / 'docker/kubernetes/install', NAMESPACE, 'registry.example/concord:1']
+    print(run(*install, 'private', timeout=180), end='')
+    job = get('cronjob', 'concord-backup')['spec']['jobTemplate']['spec']['template']
+    admit(job)
+    admit(get('statefulset', 'concord')['spec']['template'])
+    os.environ.update(CONCORD_CA_FILE='private/pki/ca.crt', CONCORD_TOKEN_FILE='private/admin.token',
+                      CONCORD_ENDPOINTS=','.join(f'https://concord-{number}.{DOMAIN}:7400' for number in range(3)))
+    stop = threading.Event()
+    writer = threading.Thread(target=write, args=(stop,), daemon=True)
+    writer.start()
+    resize_and_break(node)
+    stop.set()
+    writer.join()
+    stored = {line.rsplit('/')[-1] for line in run('concord', 'ls', '/load').split()}
+    check(f'all {len(acknowledged)} acknowledged writes are there', lambda: stored >= set(acknowledged), 0)
+    check('the pods pass their other probes',
+          lambda: all(pod.passes(probe) for pod in node.ready for probe in ('startupProbe', 'livenessProbe')))
+
+    backup = Pod('backup', job['spec'])
+    backup.start()
+    check('the backup job succeeds', lambda: backup.process.poll() == 0, 30)
+    run('concord', 'snapshot', 'inspect', *Path('claims/concord-backups').glob('*.snapshot'))
+
+    pinned = get('secret', 'concord-cluster')['data']
+    check('an installation with other keys is refused', lambda: not succeeds(*install, 'other'), 0)
+    run(*install, 'private')
+    check('a second installation keeps the cluster', lambda: get('secret', 'concord-cluster')['data'] == pinned, 0)
+
+    node.kill(*node.pods, loses_volume=True)
+    time.sleep(4 * Node.DNS_DELAY)
+    check('without any volume, no second cluster forms',
+          lambda: len(node.pods) == 3 and not node.ready and not list(Path('claims').glob('*-[012]/data/member')), 0)
+    shutil.rmtree(Path.cwd(), ignore_errors=True)
+
+
+main()

@@ -5,7 +5,7 @@ package enum Jepsen {
     /// - Parameter trial: runs the `trial` command. It is injected because trials use Concord's client library, which
     ///   the harness must not import.
     package static func run(
-        _ arguments: [String], environment: [String: String],
+        _ arguments: [String], environment: [String: String], connect: @escaping RemoteCluster.Connect,
         trial: @Sendable (ParsedArguments) async -> CheckCommand.Outcome
     ) async -> ExitCode {
         switch Program.start(JepsenDeclaration.program, arguments: arguments, environment: environment) {
@@ -13,7 +13,7 @@ package enum Jepsen {
         case .run(let parsed):
             let outcome =
                 switch parsed.command.first {
-                case "run": RunCommand(parsed).run()
+                case "run": RunCommand(parsed, connect: connect).run()
                 case "suite": SuiteCommand(parsed).run()
                 case "list": ListCommand(parsed).run()
                 case "serve": ServeCommand.run(parsed)

@@ -9,7 +9,8 @@ if let holder = LockHolder(arguments) { exit(holder.run()) }
 if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
 if let job = LibraryJob(arguments) { exit(await job.run()) }
 if let worker = QueueWorker(arguments) { exit(await worker.run()) }
-let code = await Jepsen.run(arguments, environment: ProcessInfo.processInfo.environment) {
+let environment = ProcessInfo.processInfo.environment
+let code = await Jepsen.run(arguments, environment: environment, connect: RemoteConnections.connect) {
     await TrialCommand($0).run()
 }
 exit(Program.finish("concord-jepsen", code: code.rawValue))

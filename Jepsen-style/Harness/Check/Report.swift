@@ -10,6 +10,7 @@ enum Report {
         let what = "\(history.operations.count) operations of \(processes) processes, \(history.format.rawValue)"
         let time = String(format: "%.3f s", result.seconds)
         var head = "\(file.printable): \(result.verdict.label) as \(result.subject) (\(what), \(time))\n"
+        head += "Checked: \(result.properties).\n"
         if let summary = result.summary { head += "Covered: \(summary).\n" }
         switch result.verdict {
         case .valid where history.operations.allSatisfy({ $0.outcome != .ok }):

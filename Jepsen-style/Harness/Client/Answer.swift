@@ -7,6 +7,12 @@ package struct Answer: Equatable, Sendable {
     package var headers: [String: String]
     package var body: [UInt8]
 
+    package init(status: Int, headers: [String: String], body: [UInt8]) {
+        self.status = status
+        self.headers = headers
+        self.body = body
+    }
+
     package var isSuccess: Bool { (200..<300).contains(status) }
 
     /// The revision of the state that produced the response.

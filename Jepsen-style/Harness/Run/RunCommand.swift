@@ -5,12 +5,17 @@ import Foundation
 /// Implements `concord-jepsen run`.
 package struct RunCommand {
     let arguments: ParsedArguments
+    private let connect: RemoteCluster.Connect?
 
-    package init(_ arguments: ParsedArguments) { self.arguments = arguments }
+    package init(_ arguments: ParsedArguments, connect: RemoteCluster.Connect? = nil) {
+        self.arguments = arguments
+        self.connect = connect
+    }
 
     package func run() -> CheckCommand.Outcome {
         do {
             var options = try options()
+            if let remote = try RemoteOptions(arguments) { return try run(options, on: remote) }
             let adapter = try Self.adapter(arguments)
             let workload = try Workloads.named(options.workload, on: adapter)
             let target: any Target = try adapter ?? Self.concord(options)
@@ -23,16 +28,32 @@ package struct RunCommand {
             for line in skipped { StandardStream.error.write("skipped     \(line.printable)\n") }
             var report = try TrialRun(options, target: target, workload: workload, directory: directory).run()
             report.skipped = skipped + report.skipped
-            do {
-                try report.write()
-                try RunPage.write(directory: directory)
-            } catch {
-                report.failures.append("the report could not be written: \(error)")
-            }
-            return CheckCommand.Outcome(code: report.code, output: report.text)
+            return Self.publish(report)
         } catch {
             return CheckCommand.Outcome(code: .usage, error: "concord-jepsen run: \("\(error)".printable)\n")
         }
+    }
+
+    private func run(_ options: RunOptions, on remote: RemoteOptions) throws -> CheckCommand.Outcome {
+        guard let connect else { throw RunError("this program cannot connect to --endpoints") }
+        var options = options
+        options.remote = remote
+        options.nemeses = remote.fault == nil ? [] : [RemoteRun.faultName]
+        options.membersCount = remote.endpoints.count
+        let cluster = try RemoteCluster(remote, connect: connect)
+        let directory = try Self.store(arguments, name: options.name)
+        return Self.publish(try RemoteRun(options, remote, cluster: cluster, directory: directory).run())
+    }
+
+    private static func publish(_ report: RunReport) -> CheckCommand.Outcome {
+        var report = report
+        do {
+            try report.write()
+            try RunPage.write(directory: report.directory)
+        } catch {
+            report.failures.append("the report could not be written: \(error)")
+        }
+        return CheckCommand.Outcome(code: report.code, output: report.text)
     }
 
     private static func concord(_ options: RunOptions) throws -> ConcordTarget {

@@ -39,6 +39,30 @@ enum RunDeclaration {
         "operations-min", .integer(in: 0...Int.max), default: "0",
         help: "A run goes on, for up to four times --time, until it has completed this many operations.")
 
+    static let endpoints = OptionalFlag(
+        "endpoints", .list(of: .url),
+        help: "Tests this running cluster instead of starting one; one URL for each member.")
+    static let prefix = Flag(
+        "prefix", nodePath, default: "/", help: "With --endpoints: the existing node in which the run creates its own.")
+    static let tokenFile = OptionalFlag(
+        "token-file", .path(), help: "With --endpoints: a token with the right kv:write below --prefix.")
+    static let caFile = OptionalFlag("ca-file", .path(), help: "With --endpoints: the authorities that verify https.")
+    static let fault = OptionalFlag(
+        "fault", .path("COMMAND"),
+        help: "With --endpoints: a shell command that harms the member in $MEMBER_INDEX, $MEMBER_HOST and $MEMBER_URL.")
+    static let heal = OptionalFlag("heal", .path("COMMAND"), help: "A shell command that undoes --fault.")
+
+    static let localFlags: [any FlagProtocol] = [nemesis, target, members, program, oldProgram, tool, shapes]
+    static let remoteFlags: [any FlagProtocol] = [endpoints, prefix, tokenFile, caFile, fault, heal]
+
+    /// Workloads put paths into URLs without encoding them.
+    private static let nodePath = ValueParser<String>(
+        placeholder: "PATH", expectation: "a path of ASCII letters, digits, '-' and '_', such as /tests"
+    ) { text in
+        let isPlain = text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-_".contains($0)) }
+        return isPlain && text.hasPrefix("/") ? "/" + text.split(separator: "/").joined(separator: "/") : nil
+    }
+
     static let command = CommandDeclaration(
         "run", summary: "Runs a cluster, injects faults and checks what clients saw.",
         discussion: """
@@ -52,9 +76,10 @@ enum RunDeclaration {
             workload, nemesis, time, seed, store, target, members, program, oldProgram, tool, shapes, clients, rate,
             operationsMin,
             JepsenDeclaration.seconds,
-        ],
+        ] + remoteFlags,
         examples: [
             .init("run --store /tmp/run1", "Registers for a minute, without faults"),
+            .init("run --endpoints http://10.0.0.1:7400,http://10.0.0.2:7400", "The same on a cluster that is running"),
             .init(
                 "run --nemesis kill,partition --time 5m --seed 7 --store /tmp/run2",
                 "Members die while the network fails"),

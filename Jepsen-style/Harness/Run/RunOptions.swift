@@ -19,6 +19,7 @@ struct RunOptions: Sendable {
     /// The values of `--concord` and `--shapes`, for the workload `jobs`.
     var tool: String?
     var shapes: [String]?
+    var remote: RemoteOptions?
 
     static func defaultClients(of workload: String) -> Int {
         workload == "jobs" ? JobLock.seats.count : max(10, Workloads.clientsMin(workload) * 3 / 2)
@@ -32,12 +33,12 @@ struct RunOptions: Sendable {
         let flags: KeyValuePairs<String, String?> = [
             "target": target == "concord" ? nil : target,
             "workload": workload,
-            "nemesis": nemeses.isEmpty ? nil : nemeses.joined(separator: ","),
+            "nemesis": nemeses.isEmpty || remote != nil ? nil : nemeses.joined(separator: ","),
             "time": DecimalText.text(time),
             "rate": "\(rate)",
             "operations-min": operationsMin == 0 ? nil : "\(operationsMin)",
             "seed": "\(seed)",
-            "members": membersCount == 3 ? nil : "\(membersCount)",
+            "members": membersCount == 3 || remote != nil ? nil : "\(membersCount)",
             "clients": clientsCount == Self.defaultClients(of: workload) ? nil : "\(clientsCount)",
             "seconds": checkSeconds == 60 ? nil : "\(checkSeconds)",
             "concordd": program,
@@ -45,7 +46,8 @@ struct RunOptions: Sendable {
             "concord": workload == "jobs" ? tool : nil,
             "shapes": shapes?.joined(separator: ","),
         ]
-        return ["run"] + flags.flatMap { flag, value in value.map { ["--\(flag)", $0] } ?? [] }
+        return ["run"] + (remote?.arguments ?? [])
+            + flags.flatMap { flag, value in value.map { ["--\(flag)", $0] } ?? [] }
     }
 
     /// The same, quoted for a shell.

@@ -27,6 +27,7 @@ extension RunReport {
             "began": .int(began), "ended": .int(ended), "verdict": .text(label.lowercased()), "operations": operations,
             "faults": .list(faults.map(Self.document)), "skipped": Self.list(skipped), "problems": Self.list(problems),
             "failures": Self.list(reasons), "violation": violation, "summary": summary.map(HistoryValue.text),
+            "checked": history == nil ? nil : .text(CheckedProperties.of(workload: options.workload)),
         ])
         try Data((document.json + "\n").utf8).write(to: URL(fileURLWithPath: directory + "/run.json"), options: .atomic)
     }

@@ -50,11 +50,12 @@ struct RunReport {
         }
         for problem in problems { text += "problem     \(problem.printable)\n" }
         for failure in failures { text += "run         \(failure.printable)\n" }
+        let logs = options.remote == nil ? "logs        \(directory)/m1.log and so on\n" : ""
+        if history != nil { text += "checked     \(CheckedProperties.of(workload: options.workload))\n" }
         text += """
             command     \(options.command)
             history     \(directory)/history.jsonl
-            logs        \(directory)/m1.log and so on
-            report      \(directory)/report.html
+            \(logs)report      \(directory)/report.html
             verdict     \(label)
 
             """

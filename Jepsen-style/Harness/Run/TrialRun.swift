@@ -47,7 +47,7 @@ struct TrialRun {
             exercise(&report)
             cluster.end()
             report.problems = cluster.unexpectedEnds + report.problems
-            check(&report)
+            report.check(recorder, with: workload)
         } catch {
             jobs?.end()
             cluster.end()
@@ -90,7 +90,8 @@ struct TrialRun {
         let stepsEnd = RunSignal()
         let recovered = RunSignal()
         report.began = recorder.time
-        let clients = startClients(until: stepsEnd, recovered: recovered)
+        let clients = RunThreads()
+        clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { client($0) }
         for (name, error) in runNemeses() {
             if let failure = error as? RecoveryFailure {
                 report.problems.append(failure.message)
@@ -129,27 +130,6 @@ struct TrialRun {
             zooKeeperPorts: cluster.addresses.map(\.zooKeeperPort))
     }
 
-    private func startClients(until end: RunSignal, recovered: RunSignal) -> RunThreads {
-        let threads = RunThreads()
-        let idle = RunSignal()
-        let working = Mutex(options.clientsCount)
-        for index in 0..<options.clientsCount {
-            threads.start("client \(index)") {
-                let client = client(index)
-                let actor = workload.actor(index)
-                while !end.isSet { actor.step(client) }
-                working.withLock { count in
-                    count -= 1
-                    if count == 0 { idle.set() }
-                }
-                // Final reads begin after every client's last write.
-                idle.wait()
-                if recovered.isSet { actor.finish(client) }
-            }
-        }
-        return threads
-    }
-
     /// Injects faults for the duration of the run, then heals them.
     /// - Returns: the nemeses that failed.
     private func runNemeses() -> [(name: String, error: any Error)] {
@@ -172,27 +152,54 @@ struct TrialRun {
         threads.join()
         return errors.withLock { $0 }
     }
+}
 
-    private func check(_ report: inout RunReport) {
-        report.counts = recorder.counts
-        report.faults = recorder.faults
-        for name in options.nemeses where !report.faults.contains(where: { $0.name == name && $0.effect != nil }) {
-            let what = report.counts.faults[name] == nil ? "never struck" : "showed no effect"
-            report.failures.append("the nemesis '\(name)' \(what)")
+extension RunThreads {
+    /// Starts a thread for each client. They work until `end`, and then read everything if `recovered` is set.
+    func startClients(
+        _ count: Int, of workload: any Workload, until end: RunSignal, recovered: RunSignal,
+        make: @escaping @Sendable (Int) -> WorkloadClient
+    ) {
+        let idle = RunSignal()
+        let working = Mutex(count)
+        for index in 0..<count {
+            start("client \(index)") {
+                let client = make(index)
+                let actor = workload.actor(index)
+                while !end.isSet { actor.step(client) }
+                working.withLock { count in
+                    count -= 1
+                    if count == 0 { idle.set() }
+                }
+                // Final reads begin after every client's last write.
+                idle.wait()
+                if recovered.isSet { actor.finish(client) }
+            }
         }
-        if report.counts.ok < options.operationsMin {
-            report.failures.append("fewer than \(options.operationsMin) operations were completed")
+    }
+}
+
+extension RunReport {
+    mutating func check(_ recorder: HistoryRecorder, with workload: any Workload) {
+        counts = recorder.counts
+        faults = recorder.faults
+        for name in options.nemeses where !faults.contains(where: { $0.name == name && $0.effect != nil }) {
+            let what = counts.faults[name] == nil ? "never struck" : "showed no effect"
+            failures.append("the nemesis '\(name)' \(what)")
         }
-        if !recorder.finish() { report.failures.append("the history could not be written") }
+        if counts.ok < options.operationsMin {
+            failures.append("fewer than \(options.operationsMin) operations were completed")
+        }
+        if !recorder.finish() { failures.append("the history could not be written") }
         do throws(CheckError) {
             let result = try CheckResult(
                 file: directory + "/history.jsonl", workload: workload, name: options.workload,
                 seconds: options.checkSeconds)
-            report.verdict = result.verdict
-            report.history = result.history
-            report.summary = result.summary
+            verdict = result.verdict
+            history = result.history
+            summary = result.summary
         } catch {
-            report.failures.append("the history could not be read: \(error.message)")
+            failures.append("the history could not be read: \(error.message)")
         }
     }
 }

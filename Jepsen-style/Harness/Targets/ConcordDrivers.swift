@@ -1,16 +1,16 @@
 import ConcordChecker
 
-// Counters, sets, queues and lists on Concord's tree. Each object is a child of the root.
+// Counters, sets, queues and lists on Concord's tree. Each object is a child of the client's root.
 
 struct CounterDriver: Driver {
     func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "read" else {
             let body = HistoryValue.object(["increment": call.argument])
             // A key would hide the duplicates that members can cause when they forward a write again.
-            if client.random.oneIn(2) { return client.send("PATCH", call.node, body: body).unconditional }
-            return client.sendIdempotent("PATCH", call.node, json: body).unconditional
+            if client.random.oneIn(2) { return client.send("PATCH", client.node(call), body: body).unconditional }
+            return client.sendIdempotent("PATCH", client.node(call), json: body).unconditional
         }
-        return client.send("GET", call.node).reading(missing: .int(0)) { number($0["value"]?.text) }
+        return client.send("GET", client.node(call)).reading(missing: .int(0)) { number($0["value"]?.text) }
     }
 }
 
@@ -18,9 +18,9 @@ struct CounterDriver: Driver {
 struct SetDriver: Driver {
     func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "read" else {
-            return client.put("\(call.node)/\(call.argument.json)?parents", call.argument.json).unconditional
+            return client.put("\(client.node(call))/\(call.argument.json)?parents", call.argument.json).unconditional
         }
-        return client.send("GET", call.node + "?children&values").reading(missing: .list([])) { page in
+        return client.send("GET", client.node(call) + "?children&values").reading(missing: .list([])) { page in
             .list((page["nodes"]?.list ?? []).map { number($0["value"]?.text) })
         }
     }
@@ -30,10 +30,10 @@ struct SetDriver: Driver {
 struct QueueDriver: Driver {
     func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "dequeue" else {
-            return client.sendIdempotent("POST", call.node + "?sequential=&parents", text: call.argument.json)
+            return client.sendIdempotent("POST", client.node(call) + "?sequential=&parents", text: call.argument.json)
                 .unconditional
         }
-        let listed = client.send("GET", call.node + "?children&values&limit=1").reading(missing: .null) {
+        let listed = client.send("GET", client.node(call) + "?children&values&limit=1").reading(missing: .null) {
             $0["nodes"]?.list?.first ?? .null
         }
         guard let head = listed.value, let path = head["path"]?.text else { return listed }
@@ -52,7 +52,7 @@ struct AppendDriver: Driver {
         let steps = (call.argument.list ?? []).compactMap(\.list)
         var (tests, actions): ([HistoryValue], [HistoryValue]) = ([], [])
         for step in steps {
-            let path = "/\(step[1].text ?? "")"
+            let path = "\(client.root)/\(step[1].text ?? "")"
             guard step[0] == .text("append") else {
                 actions.append(.object(["op": .text("get"), "path": .text(path)]))
                 continue
@@ -77,8 +77,8 @@ struct AppendDriver: Driver {
     }
 }
 
-extension Call {
-    fileprivate var node: String { "/v1/kv/\(key ?? "")" }
+extension WorkloadClient {
+    fileprivate func node(_ call: Call) -> String { "/v1/kv\(root)/\(call.key ?? "")" }
 }
 
 /// Clients write only numbers, so anything else is recorded verbatim for the checker to flag.

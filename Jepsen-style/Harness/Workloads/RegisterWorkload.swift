@@ -93,7 +93,7 @@ private final class RegisterActor: WorkloadActor {
     ) -> Bool {
         known = nil
         let completion = client.perform("read", key: key) {
-            switch client.send("GET", target(key), port: port, within: time) {
+            switch client.send("GET", target(key, client), port: port, within: time) {
             case .done(let answer):
                 let text = answer.document["value"]?.text ?? ""
                 // No client writes non-numeric values, so record one verbatim for the checker to flag.
@@ -115,7 +115,7 @@ private final class RegisterActor: WorkloadActor {
     private func write(_ key: String, _ client: WorkloadClient) {
         let value = workload.nextValue()
         client.perform("write", key: key, .int(value)) {
-            switch client.put(target(key) + "?parents", "\(value)") {
+            switch client.put(target(key, client) + "?parents", "\(value)") {
             case .done(let answer): .ok(.int(value), revision: answer.revision)
             // An unconditional write should never be refused, so treat the outcome as unknown.
             case .refused(let code, _): .info("refused: \(code)")
@@ -129,7 +129,7 @@ private final class RegisterActor: WorkloadActor {
         let value = workload.nextValue()
         client.perform("cas", key: key, .list([known.value, .int(value)])) {
             let condition = known.etag.map { (name: "If-Match", value: $0) } ?? (name: "If-None-Match", value: "*")
-            switch client.put(target(key) + "?parents", "\(value)", headers: [condition]) {
+            switch client.put(target(key, client) + "?parents", "\(value)", headers: [condition]) {
             case .done(let answer): return .ok(.bool(true), revision: answer.revision)
             case .refused("revision_mismatch", let answer), .refused("already_exists", let answer):
                 return .ok(.bool(false), revision: answer.revision)
@@ -140,5 +140,7 @@ private final class RegisterActor: WorkloadActor {
         }
     }
 
-    private func target(_ key: String) -> String { "/v1/kv\(RegisterWorkload.root)/\(key)" }
+    private func target(_ key: String, _ client: WorkloadClient) -> String {
+        "/v1/kv\(client.root)\(RegisterWorkload.root)/\(key)"
+    }
 }

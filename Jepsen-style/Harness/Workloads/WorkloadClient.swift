@@ -27,6 +27,7 @@ package final class WorkloadClient {
     /// Includes the client that sets up the run.
     package let clientsCount: Int
     private let http = HTTPClient()
+    private let remote: RemoteCluster?
     /// The time at which each member last failed to respond, by port.
     private var silentSince: [UInt16: ContinuousClock.Instant] = [:]
     /// How long to avoid an unresponsive member. It equals the longest pause, since each retry costs a full timeout.
@@ -47,8 +48,9 @@ package final class WorkloadClient {
     /// - Parameter zooKeeperPorts: in the same order as `ports`.
     package init(
         _ index: Int, of clientsCount: Int, ports: [UInt16], recorder: HistoryRecorder, seed: UInt64, pause: Duration,
-        zooKeeperPorts: [UInt16] = []
+        zooKeeperPorts: [UInt16] = [], remote: RemoteCluster? = nil
     ) {
+        self.remote = remote
         self.index = index
         self.clientsCount = clientsCount
         self.ports = ports
@@ -77,6 +79,9 @@ package final class WorkloadClient {
         }
         return found.1
     }
+
+    /// The path below which the workloads of `RemoteCluster` keep their nodes. It is empty on a local cluster.
+    var root: String { remote?.root ?? "" }
 
     package var membersCount: Int { ports.count }
 
@@ -121,7 +126,7 @@ package final class WorkloadClient {
     func note(_ port: UInt16, hasAnswered: Bool) { silentSince[port] = hasAnswered ? nil : .now }
 
     private func send(_ request: HTTPClient.Request, to port: UInt16, within time: Duration) -> Effect {
-        let reply = http.send(request, to: port, within: time)
+        let reply = remote?.send(request, to: Int(port), within: time) ?? http.send(request, to: port, within: time)
         if case .answered = reply { silentSince[port] = nil } else { silentSince[port] = .now }
         return reply.effect
     }

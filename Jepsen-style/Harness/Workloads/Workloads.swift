@@ -18,7 +18,7 @@ enum Workloads {
     ]
 
     static let names = summaries.map(\.key)
-    private static let mixed = names.filter { !["tree", "zookeeper", "mix", "jobs"].contains($0) }
+    static let mixed = names.filter { !["tree", "zookeeper", "mix", "jobs"].contains($0) }
 
     /// Watches and topics need a reader and a writer.
     static func clientsMin(_ name: String) -> Int {

@@ -1,0 +1,148 @@
+import ConcordChecker
+import ConcordCommandLine
+import Foundation
+import Synchronization
+
+/// One run on the user's cluster, with the user's commands as faults.
+final class RemoteRun: Sendable {
+    static let faultName = "command"
+
+    private let options: RunOptions
+    private let remote: RemoteOptions
+    private let cluster: RemoteCluster
+    private let workload: any Workload
+    private let directory: String
+    private let recorder: HistoryRecorder
+    private let stepsEnd = RunSignal()
+    private let clients = RunThreads()
+    private let isInterrupted = RunSignal()
+    /// The member whose fault is not healed yet. The lock is held while one of the user's commands runs.
+    private let faulty = Mutex<Int?>(nil)
+
+    init(_ options: RunOptions, _ remote: RemoteOptions, cluster: RemoteCluster, directory: String) throws {
+        self.options = options
+        self.remote = remote
+        self.cluster = cluster
+        self.directory = directory
+        workload = Workloads.named(options.workload)
+        recorder = try HistoryRecorder(path: directory + "/history.jsonl")
+    }
+
+    func run() -> RunReport {
+        Interruption.install { [self] in interrupt() }
+        var report = RunReport(options: options, directory: directory, target: "concord")
+        do {
+            try cluster.prepare()
+            StandardStream.error.write("working     below \(cluster.root)\n")
+            exercise(&report)
+            // The thread that handles the interruption ends the process.
+            while isInterrupted.isSet { Thread.sleep(forTimeInterval: 1) }
+            if !cluster.cleanUp(within: FaultContext.recoveryTime) { report.failures.append(leftover) }
+            report.check(recorder, with: workload)
+        } catch {
+            report.failures.append("\(error)")
+            _ = cluster.cleanUp(within: .zero)
+        }
+        return report
+    }
+
+    private var leftover: String { "\(cluster.root) could not be deleted; remove it with 'concord rm --recursive'" }
+
+    private func interrupt() {
+        isInterrupted.set()
+        stepsEnd.set()
+        do { try heal() } catch { StandardStream.error.write("\(error)\n") }
+        clients.join()
+        if !cluster.cleanUp(within: .seconds(10)) { StandardStream.error.write(leftover + "\n") }
+        _ = recorder.finish()
+        StandardStream.error.write("interrupted; the history so far is in \(directory)/history.jsonl\n")
+    }
+
+    private func exercise(_ report: inout RunReport) {
+        let recovered = RunSignal()
+        report.began = recorder.time
+        clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { [self] in
+            WorkloadClient(
+                $0, of: options.clientsCount + 1, ports: cluster.endpoints.indices.map { UInt16($0) },
+                recorder: recorder, seed: options.seed,
+                pause: .seconds(Double(options.clientsCount) / Double(options.rate)), remote: cluster)
+        }
+        do {
+            try injectFaults()
+            let silent = isInterrupted.isSet ? [] : cluster.waitUntilServing()
+            if silent.isEmpty, !isInterrupted.isSet { recovered.set() }
+            report.problems += silent.map { "\($0) accepted no write within \(FaultContext.recoveryTime) at the end" }
+        } catch {
+            report.failures.append("\(error)")
+        }
+        stepsEnd.set()
+        report.ended = recorder.time
+        clients.join()
+        report.problems += workload.problems
+    }
+
+    private func injectFaults() throws {
+        let end = ContinuousClock.now + options.time
+        var random = RunRandom(seed: options.seed)
+        stepsEnd.wait(for: options.time / 10)
+        while let command = remote.fault, .now < end, !stepsEnd.isSet {
+            try strike(command, member: random.below(cluster.endpoints.count), for: random.duration(2...5))
+            // The next fault must not meet a member that is still down, or together they could cost the quorum.
+            guard !stepsEnd.isSet, cluster.waitUntilServing().isEmpty else { return }
+            stepsEnd.wait(for: min(random.duration(2...5), end - .now))
+        }
+        stepsEnd.wait(for: end - .now)
+        eventually(within: options.time * 3) { stepsEnd.isSet || recorder.counts.ok >= options.operationsMin }
+    }
+
+    private func strike(_ command: String, member: Int, for duration: Duration) throws {
+        let before = recorder.counts
+        var record = FaultRecord(
+            name: Self.faultName, start: recorder.time, end: 0, members: ["m\(member + 1)"],
+            description: "--fault for \(cluster.endpoints[member])")
+        recorder.record(fault: record.name, .text(record.description), isCounted: true)
+        let injection = Result {
+            try faulty.withLock { faulty in
+                guard !isInterrupted.isSet else { return }
+                // A command that fails may have done half of its work, so it is healed too.
+                faulty = member
+                try run(command, flag: "--fault", member: member)
+            }
+            stepsEnd.wait(for: duration)
+        }
+        try heal()
+        try injection.get()
+        let after = recorder.counts
+        record.end = recorder.time
+        record.effect = evidence(
+            "operations without a result", after.failed + after.unknown - before.failed - before.unknown)
+        recorder.record(healed: record)
+    }
+
+    private func heal() throws {
+        try faulty.withLock { faulty in
+            guard let member = faulty.take(), let command = remote.heal else { return }
+            try run(command, flag: "--heal", member: member)
+        }
+    }
+
+    private func run(_ command: String, flag: String, member: Int) throws {
+        let process = Process()
+        let endpoint = cluster.endpoints[member]
+        process.executableURL = URL(fileURLWithPath: "/bin/sh")
+        process.arguments = ["-c", "exec >>\"$0\" 2>&1\n\(command)", directory + "/faults.log"]
+        process.environment = ProcessInfo.processInfo.environment.merging([
+            "MEMBER_INDEX": "\(member)", "MEMBER_HOST": endpoint.address.host, "MEMBER_URL": "\(endpoint)",
+        ]) { $1 }
+        process.standardInput = FileHandle.nullDevice
+        try process.run()
+        guard eventually(within: .seconds(300), { !process.isRunning }) else {
+            kill(process.processIdentifier, SIGKILL)
+            throw RunError("the command of \(flag) did not end within five minutes")
+        }
+        guard process.terminationStatus == 0 else {
+            throw RunError(
+                "the command of \(flag) ended with \(process.terminationStatus); see \(directory)/faults.log")
+        }
+    }
+}

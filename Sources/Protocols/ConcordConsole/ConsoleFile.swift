@@ -33,6 +33,8 @@ package struct ConsoleFile: Sendable {
         script("/console/leases.js", leasesJS),
         script("/console/services.js", servicesJS),
         script("/console/topics.js", topicsJS),
+        script("/console/guards.js", guardsJS),
+        script("/console/access.js", accessJS),
     ]
 
     private static func script(_ path: StaticString, _ content: StaticString) -> ConsoleFile {

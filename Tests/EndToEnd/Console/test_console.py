@@ -159,6 +159,16 @@ class ConsoleTests(BrowserTest):
         self.open(f'leases/{lease}', 'Service instances', 'owned', 'first')
         self.call('DELETE', f'/v1/leases/{lease}')
 
+    def test_a_lease_never_shows_more_time_than_its_ttl(self):
+        self.open('leases', 'Leases')
+        lease = {'lease': '01', 'ttl_ms': 10000, 'remaining_ms': 12000, 'nodes': [], 'locks': [],
+                 'instances': [{'service': 'shop', 'id': 'till-1'}]}
+        self.script("""const [real, lease] = [fetch, arguments[0]];
+            window.fetch = async (url, options) => url === 'v1/leases/01' ? Response.json(lease) : real(url, options);
+            location.hash = '#/leases/01'""", lease)
+        self.see('Expires in', 'shop', 'till-1')
+        self.assertEqual(self.text('main').count('10 s'), 2)
+
     def test_an_evicted_holder_is_named_and_keeps_its_lock_until_it_has_stopped(self):
         process = {'Concord-Process': 'host=db1&pid=42&user=root&program=%3Cb%3Ebackup.sh'}
         lease = self.member.call('POST', '/v1/leases', {'ttl': '10m'}, headers=process)['lease']

@@ -1,9 +1,11 @@
 /// The entry point: routing, the connection indicator and keyboard shortcuts.
 let mainJS: StaticString = #"""
+    import { accessPage } from './access.js';
     import { invalid, request, sleep } from './api.js';
     import { clusterPage } from './cluster.js';
     import { dialog, explain } from './dialogs.js';
     import { address, badge, card, h, notice, table, text, update } from './dom.js';
+    import { guardsPage } from './guards.js';
     import { leasesPage } from './leases.js';
     import { locksPage } from './locks.js';
     import { servicesPage } from './services.js';
@@ -19,6 +21,8 @@ let mainJS: StaticString = #"""
       { name: 'leases', title: 'Leases', scope: 'leases', show: leasesPage },
       { name: 'services', title: 'Services', scope: 'services', show: servicesPage },
       { name: 'topics', title: 'Topics', scope: 'topics', show: topicsPage },
+      { name: 'guards', title: 'Guards', scope: 'kv', show: guardsPage },
+      { name: 'access', title: 'Access', scope: 'auth', show: accessPage },
     ];
     const find = (selector) => document.querySelector(selector);
     const main = find('main');
@@ -91,7 +95,7 @@ let mainJS: StaticString = #"""
 
     function showShortcuts() {
       const keys = [
-        ['1 … 6', 'Go to a page'], ['/', 'Search'], ['j k', 'Next and previous row'], ['Enter', 'Open the row'],
+        ['1 … 8', 'Go to a page'], ['/', 'Search'], ['j k', 'Next and previous row'], ['Enter', 'Open the row'],
         ['u', 'Up one level'], ['e', 'Edit the node'], ['n', 'New node or message'], ['Ctrl+Enter', 'Submit a form'],
         ['Esc', 'Close a form'],
       ];

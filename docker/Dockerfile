@@ -5,10 +5,6 @@
 #
 # The second command runs a local three-member cluster for experiments. docker/compose.yaml runs three containers.
 
-ARG BASE=debian:bookworm-slim
-# docker/release names a directory of finished programs here, and the first stage is skipped.
-ARG PROGRAMS=build
-
 FROM swift:6.3-bookworm AS build
 
 RUN apt-get update -q \
@@ -53,9 +49,8 @@ COPY docker/stamp ./
 RUN bash stamp /programs/concordd "$COMMIT"
 
 
-FROM $PROGRAMS AS programs
-
-FROM $BASE
+# docker/release uses this stage too, with its own files in place of those from the first.
+FROM debian:bookworm-slim
 
 # UID 7400 is part of the image's interface: mounted files, such as the secret, should be owned by it.
 RUN groupadd --gid 7400 concord \
@@ -63,10 +58,10 @@ RUN groupadd --gid 7400 concord \
         --shell /usr/sbin/nologin concord \
     && install -d -o concord -g concord -m 0700 /var/lib/concord
 
-COPY --from=programs /programs/ /usr/local/bin/
-COPY --from=programs /lib*.so.* /usr/lib/
+COPY --from=build /programs/ /usr/local/bin/
+COPY --from=build /lib*.so.* /usr/lib/
 # The base image has no authorities. OpenSSL reads this file unless --ca-file or --tls-ca is given.
-COPY --from=programs /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
 COPY --chmod=0755 docker/health /usr/local/bin/concord-health
 COPY --chmod=0755 docker/backup /usr/local/bin/concord-backup
 

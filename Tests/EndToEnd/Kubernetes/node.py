@@ -79,7 +79,7 @@ class Pod:
         request = self.container[probe]['httpGet']
         port = next(one['containerPort'] for one in self.container['ports'] if one['name'] == request['port'])
         url = f"http://{self.address}:{port}{request['path']}"
-        return subprocess.run(['curl', '-fsm1', '--noproxy', '*', '-o', '/dev/null', url]).returncode == 0
+        return subprocess.run(['curl', '-fsm1', '--noproxy', '*', '-o', '/dev/null', url], check=False).returncode == 0
 
     def delete(self, signal):
         if self.process.poll() is None:
@@ -125,8 +125,8 @@ class Node:
             self.publish(self.ready)
         if stateful:
             count = len(wanted)
-            status = dict(observedGeneration=stateful['metadata']['generation'], replicas=count, updatedReplicas=count,
-                          readyReplicas=len(self.ready))
+            status = {'observedGeneration': stateful['metadata']['generation'], 'replicas': count,
+                      'updatedReplicas': count, 'readyReplicas': len(self.ready)}
             if any(stateful['status'].get(key, 0) != value for key, value in status.items()):
                 run('kubectl', '-n', NAMESPACE, 'patch', 'statefulset', 'concord', '--subresource=status',
                     '--type=merge', '-p', json.dumps({'status': status}))

@@ -28,7 +28,7 @@ def check(claim, holds, seconds=90):
 
 
 def succeeds(*command):
-    return subprocess.run(command, capture_output=True).returncode == 0
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
 def kubectl(*arguments):
@@ -52,15 +52,15 @@ def install_programs():
 
 def start_api_server():
     token = secrets.token_hex(16)
-    run(*'openssl req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=trial -addext subjectAltName=IP:127.0.0.1 '
-        '-keyout key.pem -out cert.pem'.split(), stderr=subprocess.DEVNULL)
+    run('openssl', 'req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '1', '-subj', '/CN=trial', '-addext',
+        'subjectAltName=IP:127.0.0.1', '-keyout', 'key.pem', '-out', 'cert.pem', stderr=subprocess.DEVNULL)
     Path('tokens.csv').write_text(f'{token},admin,admin,system:masters\n')
     Path('kubeconfig').write_text(json.dumps({
         'apiVersion': 'v1', 'kind': 'Config', 'current-context': 'trial',
-        'clusters': [dict(name='trial', cluster={
-            'server': 'https://127.0.0.1:6443', 'certificate-authority': 'cert.pem'})],
-        'users': [dict(name='trial', user=dict(token=token))],
-        'contexts': [dict(name='trial', context=dict(cluster='trial', user='trial'))]}))
+        'clusters': [{'name': 'trial', 'cluster': {
+            'server': 'https://127.0.0.1:6443', 'certificate-authority': 'cert.pem'}}],
+        'users': [{'name': 'trial', 'user': {'token': token}}],
+        'contexts': [{'name': 'trial', 'context': {'cluster': 'trial', 'user': 'trial'}}]}))
     os.environ['KUBECONFIG'] = str(Path('kubeconfig').absolute())
     with open('control-plane.log', 'w') as log:
         for command in ('etcd --data-dir etcd', '''kube-apiserver --etcd-servers=http://127.0.0.1:2379
@@ -79,8 +79,8 @@ def start_api_server():
 def admit(template):
     """Admission applies the restricted security profile to pods only, not to their templates."""
     spec = template['spec']
-    volumes = spec['volumes'] + [dict(name='data', persistentVolumeClaim=dict(claimName='data'))]
-    pod = dict(apiVersion='v1', kind='Pod', metadata=dict(name='probe'), spec={**spec, 'volumes': volumes})
+    volumes = spec['volumes'] + [{'name': 'data', 'persistentVolumeClaim': {'claimName': 'data'}}]
+    pod = {'apiVersion': 'v1', 'kind': 'Pod', 'metadata': {'name': 'probe'}, 'spec': {**spec, 'volumes': volumes}}
     run('kubectl', '-n', NAMESPACE, 'create', '--dry-run=server', '-f', '-', input=json.dumps(pod))
 
 
@@ -93,7 +93,7 @@ def write(stop):
 
 
 def cluster():
-    reply = subprocess.run(['concord', 'member', 'list', '--json', '--timeout', '2s'], capture_output=True)
+    reply = subprocess.run(['concord', 'member', 'list', '--json', '--timeout', '2s'], capture_output=True, check=False)
     return json.loads(reply.stdout) if reply.returncode == 0 else {'members': []}
 
 

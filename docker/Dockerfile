@@ -49,6 +49,7 @@ COPY docker/stamp ./
 RUN bash stamp /programs/concordd "$COMMIT"
 
 
+# docker/release uses this stage too, with its own files in place of those from the first.
 FROM debian:bookworm-slim
 
 # UID 7400 is part of the image's interface: mounted files, such as the secret, should be owned by it.
@@ -58,10 +59,11 @@ RUN groupadd --gid 7400 concord \
     && install -d -o concord -g concord -m 0700 /var/lib/concord
 
 COPY --from=build /programs/ /usr/local/bin/
-COPY --from=build /libmimalloc.so.2 /usr/lib/
+COPY --from=build /lib*.so.* /usr/lib/
 # The base image has no authorities. OpenSSL reads this file unless --ca-file or --tls-ca is given.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
 COPY --chmod=0755 docker/health /usr/local/bin/concord-health
+COPY --chmod=0755 docker/backup /usr/local/bin/concord-backup
 
 # Check that both programs run with only the base image's libraries.
 RUN concordd --version && concord --version

@@ -44,7 +44,7 @@ let folders = [
     ],
     "Server": [
         "ConcordServer", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux", "CConcordAllocator",
-        "concordd",
+        "CConcordOpenAPI", "concordd",
     ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
@@ -130,6 +130,7 @@ let package = Package(
         cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
         cModule("CConcordHTTP2", libraries: ["nghttp2"]),
         cModule("CConcordAllocator", libraries: ["mimalloc"]),
+        cModule("CConcordOpenAPI"),
         cModule("CConcordProcess"),
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
@@ -177,6 +178,7 @@ let package = Package(
                 "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
+                "CConcordOpenAPI",
             ]),
         module(
             "ConcordClient",

@@ -34,6 +34,7 @@ RUN set -eu; \
     mkdir Jepsen-style/concord-jepsen; : >Jepsen-style/concord-jepsen/main.swift
 
 COPY Sources Sources
+COPY docs/openapi.yaml docs/
 # Leave out the URLSessionTransport trait: it depends on libcurl, which cannot be linked statically.
 RUN set -eu; \
     options='-c release --traits SocketTransport --static-swift-stdlib -Xlinker -L/static'; \

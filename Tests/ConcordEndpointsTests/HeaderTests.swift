@@ -73,7 +73,7 @@ import Testing
         let api = EndpointFixture()
         var output = ByteQueue()
         api.endpoints.write(
-            Problem(.overloaded, "too many connections"), keepAlive: false, localMember: api.localMember, into: &output
+            Problem(.overloaded, "too many connections"), isHead: false, localMember: api.localMember, into: &output
         )
         let answer = EndpointFixture.read(output)
         check(answer)

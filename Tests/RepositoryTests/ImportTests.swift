@@ -20,6 +20,7 @@ import Testing
         "ConcordProbe": ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"],
         "ConcordDNS": ["ConcordAPI"],
         "ConcordZooKeeper": [
+            "ConcordRaft",
             "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes",
         ],
         "ConcordLinux": ["CConcordLinux", "ConcordBytes"],
@@ -37,7 +38,7 @@ import Testing
             "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica",
             "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
+            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe", "CConcordOpenAPI",
         ],
         // HTTP, Linux and Bytes are used only with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],

@@ -20,6 +20,7 @@ package struct StateSummary: Equatable, Sendable {
     /// The sum of the digests of all replicated records.
     package var hash: UInt128 { tablesDigest &+ globalsDigest }
 
+    package var valueBytesMax: UInt64 { settings[.valueBytesMax] }
     package var bytesMax: UInt64 { settings[.stateBytesMax] }
     package var nodesMax: UInt64 { settings[.stateNodesMax] }
 

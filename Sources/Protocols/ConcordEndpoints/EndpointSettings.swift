@@ -14,6 +14,8 @@ package struct EndpointSettings: Sendable {
     package var requiresTokens = false
     /// A registration is refused if one of its checks names an IP address that this list refuses.
     package var probeAllowList = ProbeAllowList.none
+    /// The document at `/openapi.yaml`. Without one, that path is unknown.
+    package var openAPI: [UInt8] = []
     /// The version reported by `GET /v1/version`.
     package var version: String
     package var build: String

@@ -184,6 +184,7 @@ package enum Server {
             allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
             build: ServerConfiguration.build)
         settings.certificateNames = { [source = tls.clients?.source] in source?.current.hostNames ?? [] }
+        settings.openAPI = OpenAPIDocument.bytes
         settings.allowedOrigins = configuration.allowedOrigins
         settings.schemes = configuration.tls.schemes
         settings.requiresTokens = configuration.requiresTokens

@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordCommandLine
 import Foundation
 
@@ -13,7 +14,7 @@ package enum MemberConfiguration {
         guard environment[endpointsVariable, default: ""].isEmpty,
             let contents = FileManager.default.contents(atPath: file)
         else { return environment }
-        let variables = variables(in: String(decoding: contents, as: UTF8.self)).filter { !$0.value.isEmpty }
+        let variables = variables(in: UTF8Text.decoding(file: [UInt8](contents)) ?? [UInt8](contents))
         guard let endpoints = endpoints(in: variables) else { return environment }
         var added = [endpointsVariable: endpoints]
         if environment["CONCORD_CA_FILE", default: ""].isEmpty {
@@ -32,16 +33,10 @@ package enum MemberConfiguration {
         return EndpointURL(scheme: scheme, address: HostPort(host: host, port: listen.port)).description
     }
 
-    /// Parses as much of `EnvironmentFile=` in systemd.exec(5) as addresses need. The last assignment wins, and one
-    /// that is commented out keeps the `#` in its name.
-    private static func variables(in text: String) -> [String: String] {
-        let padding = CharacterSet(charactersIn: " \t\"'\u{FEFF}")
-        var variables: [String: String] = [:]
-        for line in text.replacingOccurrences(of: "\\\n", with: "").split(whereSeparator: \.isNewline) {
-            let parts = line.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-                .map { $0.trimmingCharacters(in: padding) }
-            if parts.count == 2 { variables[parts[0]] = parts[1] }
-        }
-        return variables
+    /// Like systemd, this skips a line that it cannot read.
+    private static func variables(in file: [UInt8]) -> [String: String] {
+        let lines = String(decoding: file, as: UTF8.self).replacingOccurrences(of: "\\\n", with: "")
+            .split(whereSeparator: \.isNewline).filter { (try? EnvironmentFile(Array($0.utf8))) != nil }
+        return (try? EnvironmentFile(Array(lines.joined(separator: "\n").utf8)))?.variables ?? [:]
     }
 }

@@ -109,6 +109,9 @@ package struct StatusView: Equatable, Sendable {
     package var stateBytesMax: UInt64
     package var stateNodesMax: UInt64
 
+    /// The setting `value_bytes_max`; 0 until the state is known.
+    package private(set) var valueBytesMax: UInt64 = 0
+
     /// Few readers of a status need the hash, which takes longer than all other fields together.
     private enum Hash: Equatable, Sendable {
         case known(UInt128)
@@ -140,6 +143,7 @@ package struct StatusView: Equatable, Sendable {
         stateBytes = state.bytes
         stateBytesMax = state.bytesMax
         stateNodesMax = state.nodesMax
+        valueBytesMax = state.valueBytesMax
         hash = .of(state)
     }
 

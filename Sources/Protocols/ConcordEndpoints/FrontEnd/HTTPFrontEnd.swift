@@ -40,8 +40,6 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     private var lastMember: LocalMember
     /// The `MemberView.version` that `lastMember` shows. Most turns serve no request, and do not refresh it.
     private var memberVersion = UInt64.max
-    /// The setting as of the latest turn. A request may carry a value of this size.
-    private var valueBytesMax: UInt64 = 0
 
     package init(_ routes: Routes, _ gateway: Gateway) {
         self.routes = routes
@@ -168,7 +166,6 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
 
     @specialized(where Routes == Endpoints)
     package func advance(_ state: StateMachine) {
-        valueBytesMax = state.setting(.valueBytesMax)
         if !reads.isEmpty { answerReads(state) }
         if !watches.isIdle { watches.serve(state) }
     }
@@ -191,8 +188,9 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         while case .open = channel.stage, !connection.hasRequestInFlight {
             if channel.isFull { return connection.isBackpressured = true }
             if answered == ConnectionLimits.requestsPerTurn { return gateway.markRunnable(channel) }
-            if valueBytesMax > 1 << 20 {
-                connection.parser.limits.bodyBytesMax = Int(valueBytesMax) + HTTPLimits.bodyOverheadBytes
+            if gateway.member.status.valueBytesMax > 1 << 20 {
+                connection.parser.limits.bodyBytesMax =
+                    Int(gateway.member.status.valueBytesMax) + HTTPLimits.bodyOverheadBytes
             }
             switch connection.parser.parse(&channel.input) {
             case .needMore: return connection.updatePhase(now: gateway.now)

@@ -4,11 +4,16 @@ import ConcordConsole
 import ConcordHTTP
 
 extension Endpoints {
-    /// Serves a file of the console, or returns `nil` if the path names none. The files hold no data of the cluster, so
-    /// they need no token.
+    /// Serves a file of the console or the API's description, or returns `nil` if the path names none. The files hold no
+    /// data of the cluster, so they need no token.
     func console(_ request: HTTPRequest) -> ImmediateReply? {
         // An absolute-form target may omit the root's slash (RFC 9110 §4.2.3).
         let path = request.path.isEmpty ? [UInt8(ascii: "/")] : request.path
+        if path.equals("/openapi.yaml"), !settings.openAPI.isEmpty, request.method == .get || request.method == .head {
+            return ImmediateReply(
+                status: 200, content: .console(settings.openAPI, type: "application/yaml"), allow: nil,
+                isHead: request.method == .head, keepAlive: request.keepAlive)
+        }
         guard let file = ConsoleFile.all.first(where: { path.equals($0.path) }) else { return nil }
         guard request.method == .get || request.method == .head else {
             let problem = Problem(.methodNotAllowed, "this is the web console; the tree is under /v1/kv")
@@ -40,6 +45,7 @@ extension Endpoints {
               list members    curl \(url)/v1/cluster
 
             More: /v1/status, /v1/locks, /v1/leases, /v1/services, /v1/topics, /metrics, /readyz, and 'concord --help'.
+            \(url)/openapi.yaml describes every endpoint.
             If the cluster requires a token, add -H "Authorization: Bearer $CONCORD_TOKEN".
 
             """

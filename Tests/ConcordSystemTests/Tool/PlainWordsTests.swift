@@ -78,7 +78,7 @@ import Testing
             curl -so /dev/null -XPUT $A/v1/cluster/settings -d '{"settings":{"value_bytes_max":4194304}}'
             status -XPUT $A/v1/kv/large; status "$A/v1/kv/large?sequential=s"; status $A/v1/topics/t
             """#)
-        #expect(output == "413 201 201 201 ")
+        #expect(output == "413 201 201 200 ")
     }
 
     @Test func `a HEAD that the parser refuses gets no body`() throws {

@@ -10,11 +10,12 @@ import Testing
         #expect(milliseconds("2s") == 2000)
         #expect(milliseconds("5m") == 300_000)
         #expect(milliseconds("1h") == 3_600_000)
+        #expect(milliseconds("90d") == 7_776_000_000)
         #expect(milliseconds("0s") == 0)
         #expect(milliseconds("007s") == 7000)
         #expect(milliseconds("1h1m30s5ms") == 3_690_005)
         for text in [
-            "", "s", "5", "5 s", " 5s", "5s ", "-5s", "+5s", "1.5s", "5S", "5d", "5sec", "5mss", "1m30", "1e3ms", "٥s",
+            "", "s", "5", "5 s", " 5s", "5s ", "-5s", "+5s", "1.5s", "5S", "5w", "5sec", "5mss", "1m30", "1e3ms", "٥s",
         ] {
             #expect(milliseconds(text) == nil, "\(text)")
         }

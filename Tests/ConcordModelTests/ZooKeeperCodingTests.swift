@@ -21,7 +21,7 @@ import Testing
         Wrong(name: "scheme 6", bytes: "34 0000 \(attachment) 01000000 06 00000000 00000000", error: .invalid),
         Wrong(name: "an id of 4097 bytes", bytes: "34 0000 \(attachment) 01000000 02 01100000", error: .tooLong),
         Wrong(name: "1001 requests", bytes: "34 0000 \(attachment) 00000000 e9030000", error: .tooLong),
-        Wrong(name: "1001 steps", bytes: "34 0000 \(attachment) 00000000 01000000 e9030000", error: .tooLong),
+        Wrong(name: "65537 steps", bytes: "34 0000 \(attachment) 00000000 01000000 01000100", error: .tooLong),
         Wrong(name: "step 0", bytes: "\(step) 00 00000000", error: .invalid),
         Wrong(name: "step 8", bytes: "\(step) 08 00000000", error: .invalid),
         Wrong(name: "error 0", bytes: "\(step) 06 00000000", error: .invalid),
@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test func `the most steps are read, and one more in another request is refused`() throws {
-        let most = write([Array(repeating: .fail(.noNode), count: ModelLimits.stepsPerCommandMax), []])
+        let most = write([Array(repeating: .fail(.noNode), count: ZNodeLimits.stepsPerMultiMax), []])
         #expect(try decodedOperation(encoded(most)) == most)
         let body = hexadecimal(Array(encoded(most).dropFirst(5).dropLast(4)))
         #expect(throws: ByteError.tooLong) { try decode("34 \(body) 01000000 07 00000000") }

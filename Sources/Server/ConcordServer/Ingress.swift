@@ -31,15 +31,15 @@ final class Ingress {
         gateway.metrics.slowMilliseconds = configuration.slowRequestMilliseconds
         let threads = try Server.system { () throws(SystemError) in try IOThreads(count: configuration.ioThreads) }
 
-        func serve(
-            _ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int, isPlain: Bool = false
-        ) {
+        @discardableResult
+        func serve(_ name: String, _ frontEnd: any FrontEnd, on listener: Listener, connectionsMax: Int) -> StreamPort {
             let limits = StreamPort.Limits(
                 connectionsMax: connectionsMax, connectionsPerAddress: configuration.connectionsPerAddress)
             let port = StreamPort(name, frontEnd, on: listener, limits: limits, gateway, log: log)
-            port.tls = listener.isLocal || isPlain ? nil : tls
+            port.tls = listener.isLocal ? nil : tls
             port.threads = threads
             ports.append(port)
+            return port
         }
 
         /// Returns the address with the port that the kernel has chosen.
@@ -55,12 +55,7 @@ final class Ingress {
         gateway.add(http)
         serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax)
 
-        var zone = configuration.dns?.1
-        let advertised = configuration.advertisedClientURL.flatMap { EndpointURL($0) }?.address.host
-        zone?.setServerAddress(
-            among: [configuration.dns?.0.host, advertised, configuration.listen.host, configuration.peerListen.host]
-                .compactMap { $0 })
-        let dns = DNSFrontEnd(zone: zone, gateway)
+        let dns = DNSFrontEnd(zone: Ingress.zone(of: configuration), gateway)
         if let address = configuration.dns?.0 {
             let (opened, text) = try listen(address, flag: "--dns-listen")
             let limits = StreamPort.Limits(connectionsMax: ServerLimits.dnsConnectionsMax, evictsIdle: true)
@@ -85,14 +80,21 @@ final class Ingress {
         }
         if let address = configuration.zooKeeper?.plainAddress {
             let (opened, text) = try listen(address, flag: "--zookeeper-plain-listen")
-            serve(
-                "zookeeper-plain", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax, isPlain: true)
+            serve("zookeeper-plain", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax).tls = nil
             log.info("zookeeper_plain_listening", [("address", .text(text))])
         }
         frontEnds.append(zooKeeper)
 
         adminListener = try Server.openAdminSocket(configuration.access, kind: .port(ports.count), listener.poller)
         if let adminListener { serve("admin", http, on: adminListener, connectionsMax: .max) }
+    }
+
+    private static func zone(of configuration: ServerConfiguration) -> DNSZone? {
+        guard let address = configuration.dns?.0, var zone = configuration.dns?.1 else { return nil }
+        let advertised = configuration.advertisedClientURL.flatMap { EndpointURL($0) }?.address.host
+        let hosts = [address.host, advertised, configuration.listen.host, configuration.peerListen.host]
+        zone.setServerAddress(among: hosts.compactMap { $0 })
+        return zone
     }
 
     var streamPorts: [StreamPort] { ports.compactMap { $0 as? StreamPort } }

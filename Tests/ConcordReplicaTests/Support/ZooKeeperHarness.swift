@@ -7,7 +7,7 @@ import ConcordZooKeeper
 
 /// Three replicas in virtual time, each with a ZooKeeper front end.
 final class ZooKeeperHarness {
-    var cluster = LeaseHarness()
+    var cluster: LeaseHarness
     private(set) var gateways: [Gateway] = []
     private(set) var frontEnds: [ZooKeeperFrontEnd] = []
     /// While this is set, the workers' jobs wait.
@@ -15,7 +15,8 @@ final class ZooKeeperHarness {
     private let queues = (0..<3).map { _ in ChannelQueues() }
     private var connectionsCount: UInt64 = 0
 
-    init(saslUsers: SASLUsers = SASLUsers()) {
+    init(level: UInt16 = 3, saslUsers: SASLUsers = SASLUsers()) {
+        cluster = LeaseHarness(level: level)
         var settings = ZooKeeperSettings()
         settings.saslUsers = saslUsers
         settings.sessionMilliseconds = 1000...40_000

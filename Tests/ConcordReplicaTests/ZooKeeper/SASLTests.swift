@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test func `a failed login gets AuthFailed with a null token, and the log says why`() throws {
-        let harness = ZooKeeperHarness(saslUsers: try SASLUsers(jaas: Array(Self.file.utf8)))
+        let harness = ZooKeeperHarness(level: 4, saslUsers: try SASLUsers(jaas: Array(Self.file.utf8)))
         let (kerberos, guesser) = (harness.connect(at: 0), harness.connect(at: 0))
         let challenge = try #require(harness.call(guesser, sasl([]))).text
         let response = challenge + ",username=\"b\",cnonce=\"c\",nc=00000001,digest-uri=\"u\",response=0"

@@ -7,7 +7,7 @@ import Testing
 
 /// Large requests, and clusters without space.
 @Suite struct ZooKeeperCapacityTests {
-    let harness = ZooKeeperHarness()
+    let harness = ZooKeeperHarness(level: 4)
 
     private func multi(_ requests: [ZooKeeperClient.Request]) -> ZooKeeperClient.Request {
         ZooKeeperClient.Request(code: .multi) { writer in

@@ -106,9 +106,10 @@ extension Problem {
 
     /// The error for a write that the state machine refused.
     init(_ refusal: Refusal, for pending: PendingReply) {
-        // Hidden keys, such as those of service instances, mean nothing to a client.
-        let key = refusal.key.flatMap { $0.isRoot || $0.bytes.first == Key.separator ? $0 : nil }
-        let path = (key ?? pending.key).text
+        let key = refusal.key ?? pending.key
+        let path = key.text
+        // A hidden key, such as that of a service instance, would not tell a client what to remove.
+        let visiblePath = key.isRoot || key.bytes[0] == Key.separator ? path : nil
         switch refusal.code {
         case .notFound where pending.coordinationReply != nil:
             self.init(.notFound, "there is nothing to change or remove at this path", path: pending.key.text)
@@ -130,8 +131,8 @@ extension Problem {
                 failedCondition: .alreadyExists, "If-None-Match: * was sent, but the node already exists", refusal,
                 path: path)
         case .limitExceeded where refusal.setting == nil:
-            self.init(.limitExceeded, Problem.fixedLimitDetail(refusal.number ?? 0, pending), path: path)
-        case .limitExceeded: self.init(.limitExceeded, Problem.limitDetail(refusal), path: path)
+            self.init(.limitExceeded, Problem.fixedLimitDetail(refusal.number ?? 0, pending), path: visiblePath)
+        case .limitExceeded: self.init(.limitExceeded, Problem.limitDetail(refusal), path: visiblePath)
         case .overloaded:
             self.init(
                 .overloaded, "the table of clients and idempotency keys is full; send it again later",
@@ -148,8 +149,8 @@ extension Problem {
             self.init(
                 .noSpace,
                 "the cluster has reached its storage quota; delete something, or raise the setting"
-                    + (refusal.setting.map { " " + $0.name } ?? ""), path: path)
-        case .tooLarge: self.init(.tooLarge, Problem.limitDetail(refusal), path: path)
+                    + (refusal.setting.map { " " + $0.name } ?? ""), path: visiblePath)
+        case .tooLarge: self.init(.tooLarge, Problem.limitDetail(refusal), path: visiblePath)
         case .invalidRequest: self.init(.invalidRequest, Problem.invalidDetail(refusal), path: path)
         case .superseded:
             self.init(

@@ -12,7 +12,8 @@ private let connectRequest: [UInt8] = [0, 0, 0, 28] + [UInt8](repeating: 0, coun
 /// The input is a list of packets without their xids, each after a byte that picks the session, may let time pass, and
 /// may hold the packet back for a pipeline.
 func fuzz(_ input: [UInt8]) {
-    var (fixture, bytes) = (ZooKeeperFixture(), InputBytes(input))
+    var fixture = ZooKeeperFixture()
+    var bytes = InputBytes(input)
     var sessions: [(connection: Channel, unsent: ByteWriter, asked: Int32, answered: Int32)] = []
     while !bytes.isEmpty {
         let (choice, packet) = (bytes.byte(), bytes.piece())

@@ -7,7 +7,7 @@ import ConcordState
 import ConcordZooKeeper
 
 /// The ZooKeeper front end on a state machine that applies each command at once.
-struct ZooKeeperFixture {
+struct ZooKeeperFixture: ~Copyable {
     private static let initialState = {
         var state = StateMachine()
         _ = state.apply(Command(operation: .raiseFeatureLevel(ModelLimits.featureLevel)))
@@ -38,6 +38,17 @@ struct ZooKeeperFixture {
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: clock.milliseconds)
         frontEnd = ZooKeeperFrontEnd(settings: settings, gateway)
         gateway.add(frontEnd)
+    }
+
+    /// The gateway, its front end and the queued channels refer to each other, which would exhaust a fuzzer's memory.
+    deinit {
+        gateway.releaseFrontEnds()
+        // A closed connection waits for the last renewal of its session.
+        frontEnd.advance(state)
+        for request in gateway.requests {
+            gateway.deliver(ReplicaReply(id: request.id, result: .failed(.timeout), revision: .zero, epoch: .zero))
+        }
+        while queues.takeDirty() ?? queues.takeRunnable() != nil {}
     }
 
     var now: UInt64 {

@@ -105,7 +105,7 @@ package struct DNSZone: Sendable {
         }
     }
 
-    /// A stub zone needs the address in the same response.
+    /// A resolver that follows the NS record needs its address in the same response, because that name is in this zone.
     private func nameServer(_ query: DNSQuery) -> DNSResponse {
         DNSResponse(.noError, to: query) { response in
             _ = response.add(.ns, (0xC000 | UInt16(DNSQuery.headerBytes)).wire, to: .answer)

@@ -41,7 +41,7 @@ let folders = [
     ],
     "Protocols": [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
-        "ConcordZooKeeper", "ConcordEtcd", "ConcordHTTP2", "CConcordHTTP2",
+        "ConcordZooKeeper", "ConcordEtcd", "ConcordHTTP2", "CConcordHTTP2", "ConcordConsul",
     ],
     "Server": [
         "ConcordServer", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux", "CConcordAllocator",
@@ -152,7 +152,7 @@ let package = Package(
         module("ConcordGateway", ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
-        module("ConcordDNS", ["ConcordAPI"]),
+        module("ConcordDNS", ["ConcordAPI", "ConcordBytes"]),
         module(
             "ConcordZooKeeper",
             [
@@ -164,6 +164,12 @@ let package = Package(
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordHTTP2", "ConcordBackup", "ConcordReplica",
                 "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
+            ]),
+        module(
+            "ConcordConsul",
+            [
+                "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState",
+                "ConcordRaft", "ConcordModel", "ConcordBytes",
             ]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
@@ -187,7 +193,7 @@ let package = Package(
                 "ConcordReplica",
                 "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
-                "CConcordOpenAPI", "ConcordEtcd",
+                "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul",
             ]),
         module(
             "ConcordClient",
@@ -223,7 +229,7 @@ let package = Package(
             [
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
-                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI",
+                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul",
             ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),

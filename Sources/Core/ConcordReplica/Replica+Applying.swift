@@ -156,6 +156,7 @@ extension Replica {
         if case .lease(let operation) = command.operation { leasesChanged(operation, outcome) }
         if case .zooKeeper(let operation) = command.operation { sessionsChanged(operation, outcome) }
         if case .etcd(let operation) = command.operation { etcdLeasesChanged(operation, outcome) }
+        if case .consul(let operation) = command.operation { sessionsChanged(operation, outcome) }
         if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
     }
 

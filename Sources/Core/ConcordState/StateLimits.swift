@@ -52,6 +52,9 @@ package enum StateLimits {
     /// The work of an etcd transaction, as passes over all keys plus steps. Writes wait while a transaction runs.
     package static let etcdPassesMax = 2
     package static let etcdExtraStepsMax = 3_000_000
+    /// What an instance adds to the size of a read through Consul's API, which parses and rewrites its document.
+    package static let consulInstanceBytes = 4096
+
     /// The largest subtree a count query handles. Counting takes one operation per index leaf.
     package static let countedNodesMax: UInt64 = 2_000_000
     /// The number of sequential names to try when the next ones were already created explicitly.

@@ -29,7 +29,7 @@ extension StateMachine {
             needed = guards.locks(guarding: key, andBelow: false)
         case .pathGuard(let change): needed = guards.locks(guarding: change.path, andBelow: true)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
-            .lock, .service, .transaction, .topic, .expireNodes, .zooKeeper, .etcd:
+            .lock, .service, .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul:
             break
         }
         try guards.check(command.tokens, against: locks, needed: needed)
@@ -80,7 +80,10 @@ extension StateMachine {
         for lease in ending.sorted(by: { $0.rawValue < $1.rawValue }) {
             let change = change(cause, wallMilliseconds: wallMilliseconds)
             let nodes = tree.leases.paths(of: lease, .node)
-            for node in nodes { tree.remove(node.path, change) }
+            let session = nodes.last?.path.storage.first == Key.consulMark ? tree.consulSession(of: lease)?.session : nil
+            for node in nodes {
+                if let session { tree.take(node.path, from: session, change) } else { tree.remove(node.path, change) }
+            }
             for claim in tree.leases.paths(of: lease, .claim) {
                 locks.endClaim(of: lease, on: claim.path, claim.position, &tree.leases, change, ending: ending)
             }

@@ -249,6 +249,7 @@ extension StateMachine {
             case .etcd(let operation):
                 return .outcome(
                     try perform(operation, wallMilliseconds: change.wallMilliseconds, isAnswered: isAnswered))
+            case .consul(let operation): return .outcome(try perform(operation, of: command, isAnswered: isAnswered))
             case .expireNodes:
                 let count = removeNodes(dueAt: clock, wallMilliseconds: command.wallMilliseconds)
                 return .outcome(outcome(.nodesExpired, number: count))

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordAPI
 
 /// The listed instances of a service, without duplicates (RFC 2181 §5) and ready to answer many queries.
@@ -25,7 +26,8 @@ package struct DNSService: Sendable {
         for instance in instances where AddressLiteral.isHost(instance.host) {
             let target = Target(host: DNSService.parse(instance.host), port: instance.port)
             guard seen.insert(target).inserted else { continue }
-            targets.append((target, instance.weight))
+            // An instance without a port has an address, but no SRV record.
+            if instance.port > 0 { targets.append((target, instance.weight)) }
             weightMax = max(weightMax, instance.weight)
             guard case .address(let address) = target.host,
                 addresses.updateValue(address, forKey: DNSService.label(of: address)) == nil
@@ -33,6 +35,8 @@ package struct DNSService: Sendable {
             if address.count == 4 { version4.append(address) } else { version6.append(address) }
         }
     }
+
+    var isEmpty: Bool { targets.isEmpty && addresses.isEmpty }
 
     /// Fits a weight into 16 bits, keeping the proportions. Small weights are multiplied by 256, because HAProxy
     /// divides them by that.
@@ -45,6 +49,12 @@ package struct DNSService: Sendable {
             let digit = position % 2 == 0 ? address[position / 2] >> 4 : address[position / 2] & 0x0F
             return digit < 10 ? 0x30 + digit : 0x57 + digit
         }
+    }
+
+    static func address(labelled label: [UInt8]) -> [UInt8]? {
+        let digits = label.compactMap(\.hexadecimalValue)
+        guard digits.count == label.count, digits.count == 8 || digits.count == 32 else { return nil }
+        return stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
     }
 
     /// - Parameter text: has passed `AddressLiteral.isHost`.

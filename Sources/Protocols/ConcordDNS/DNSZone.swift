@@ -9,21 +9,26 @@ import ConcordAPI
 package struct DNSZone: Sendable {
     package enum Decision: Sendable {
         case respond(DNSResponse)
-        /// Read the service's instances, and pass them to `answer`.
+        /// Read the instances of the service, or of the `ConsulName`, that has this label, and pass them to `answer`.
         case lookUp(service: [UInt8])
     }
 
-    private enum Name {
+    enum Name {
         case outside, apex, unknown
         /// `_tcp` or `_udp`. It must exist, or resolvers conclude that nothing below it does (RFC 8020).
         case transport
         case service([UInt8], hasAddresses: Bool)
         case target(service: [UInt8], label: [UInt8])
+        case consul(ConsulName)
+        /// The target of an SRV record in the domain `consul`, which spells its own address.
+        case address([UInt8])
     }
 
     private static let transports = [Array("_tcp".utf8), Array("_udp".utf8)]
     private let domain: [[UInt8]]
     private var serverAddress: [UInt8]?
+    /// If this is set, the zone also has the domain `consul`. It is in lower case.
+    package var consulDatacenter: [UInt8]?
 
     /// Returns `nil` if the domain is not a host name, or is too long.
     package init?(domain: String) {
@@ -54,6 +59,8 @@ package struct DNSZone: Sendable {
             return .respond(addresses([serverAddress].compactMap { $0 }, query))
         case .apex, .transport: return .respond(soa(.noError, query))
         case .unknown: return .respond(soa(.nameError, query))
+        case .consul(let name): return .lookUp(service: name.label)
+        case .address(let address): return .respond(answer(query, with: [address]))
         case .service(let service, _), .target(let service, _):
             return service.contains(UInt8(ascii: "/")) ? .respond(soa(.nameError, query)) : .lookUp(service: service)
         }
@@ -62,21 +69,34 @@ package struct DNSZone: Sendable {
     /// Answers a query for which `decide` asked for a service. ANY gets one set of records (RFC 8482 §4.1).
     package func answer(_ query: DNSQuery, from service: DNSService) -> DNSResponse {
         switch name(of: query) {
-        case .service(let name, let hasAddresses) where !service.targets.isEmpty:
+        case .consul(.node) where !service.isEmpty: return answer(query, with: service.version4 + service.version6)
+        case .consul where !service.isEmpty:
+            guard query.type == .srv || query.type == .any else { return answer(query, with: service.version4 + service.version6) }
+            return targets(of: service, below: [Array("addr".utf8), consulDatacenter ?? []] + DNSZone.consulDomain, query)
+        case .service(let name, let hasAddresses) where !service.isEmpty:
             switch query.type {
-            case .srv, .any: return targets(of: service, named: name, query)
+            case .srv, .any: return targets(of: service, below: [name] + domain, query)
             case .a where hasAddresses: return addresses(service.version4, query)
             case .aaaa where hasAddresses: return addresses(service.version6, query)
             default: return soa(.noError, query)
             }
         case .target(_, let label):
             guard let address = service.addresses[label] else { return soa(.nameError, query) }
-            return addresses(query.type == recordType(of: address) || query.type == .any ? [address] : [], query)
+            return answer(query, with: [address])
         default: return soa(.nameError, query)
         }
     }
 
+    /// A domain of its own below `consul` comes first.
+    private func domain(of query: DNSQuery) -> [[UInt8]] {
+        let isOwn = domain.count > 1 && query.labels.suffix(domain.count).elementsEqual(domain)
+        return consulDatacenter != nil && !isOwn && query.labels.last == DNSZone.consulDomain[0] ? DNSZone.consulDomain : domain
+    }
+
     private func name(of query: DNSQuery) -> Name {
+        if let consulDatacenter, domain(of: query) == DNSZone.consulDomain {
+            return name(inConsul: query.labels.dropLast(), datacenter: consulDatacenter)
+        }
         guard query.labels.suffix(domain.count).elementsEqual(domain) else { return .outside }
         let labels = query.labels.dropLast(domain.count)
         guard let first = labels.first, let last = labels.last else { return .apex }
@@ -91,6 +111,11 @@ package struct DNSZone: Sendable {
     }
 
     // MARK: Records
+
+    /// Answers with those addresses that have the query's type.
+    private func answer(_ query: DNSQuery, with all: [[UInt8]]) -> DNSResponse {
+        addresses(all.filter { query.type == recordType(of: $0) || query.type == .any }, query)
+    }
 
     private func addresses(_ addresses: [[UInt8]], _ query: DNSQuery) -> DNSResponse {
         guard !addresses.isEmpty else { return soa(.noError, query) }
@@ -114,15 +139,16 @@ package struct DNSZone: Sendable {
     }
 
     /// The order is stable, so that a proxy that uses a truncated answer keeps its servers.
-    private func targets(of service: DNSService, named name: [UInt8], _ query: DNSQuery) -> DNSResponse {
-        DNSResponse(.noError, to: query) { response in
+    private func targets(of service: DNSService, below parent: [[UInt8]], _ query: DNSQuery) -> DNSResponse {
+        guard !service.targets.isEmpty else { return soa(.noError, query) }
+        return DNSResponse(.noError, to: query) { response in
             var additional: [(owner: Int, address: [UInt8])] = []
             var seen: Set<[UInt8]> = []
             for (target, weight) in service.targets {
                 // RFC 2782 forbids compressing the target.
                 let host =
                     switch target.host {
-                    case .address(let address): encode([DNSService.label(of: address), name] + domain)
+                    case .address(let address): encode([DNSService.label(of: address)] + parent)
                     case .name(let labels): encode(labels)
                     }
                 let fields: [UInt16] = [1, service.scaled(weight), target.port]
@@ -142,7 +168,7 @@ package struct DNSZone: Sendable {
 
     /// A response with only the SOA record, which tells resolvers how long to cache a negative answer (RFC 2308).
     private func soa(_ code: DNSCode, _ query: DNSQuery, in section: DNSResponse.Section = .authority) -> DNSResponse {
-        let apex = query.labels.dropLast(domain.count).reduce(DNSQuery.headerBytes) { $0 + 1 + $1.count }
+        let apex = query.labels.dropLast(domain(of: query).count).reduce(DNSQuery.headerBytes) { $0 + 1 + $1.count }
         let pointer = (0xC000 | UInt16(apex)).wire
         // Serial, refresh, retry and expiry matter only to secondary servers, which this zone cannot have.
         let numbers: [UInt32] = [1, 3600, 600, 86_400, DNSLimits.ttlSeconds]

@@ -3,14 +3,14 @@ package import ConcordModel
 package import ConcordReplica
 
 /// How the front end should handle a request.
-package enum HTTPDecision<Pending: Sendable>: Sendable {
-    /// Respond immediately with `HTTPRoutes.write(_:localMember:into:)`.
+package enum EndpointDecision: Sendable {
+    /// Respond immediately with `Endpoints.write(_:localMember:into:)`.
     indirect case respond(ImmediateReply)
-    /// Submit the request to the replica, and write its reply with `HTTPRoutes.write(_:for:localMember:into:)`.
-    case submit(ReplicaRequest.Body, timeoutMilliseconds: UInt64, Pending)
+    /// Submit the request to the replica, and write its reply with `Endpoints.write(_:for:localMember:into:)`.
+    case submit(ReplicaRequest.Body, timeoutMilliseconds: UInt64, PendingReply)
 }
 
-package typealias EndpointDecision = HTTPDecision<PendingReply>
+
 
 /// A response that does not involve the replica.
 package struct ImmediateReply: Sendable {

@@ -7,7 +7,7 @@ import ConcordReplica
 /// The HTTP API, without I/O. It translates HTTP requests into replica requests, and replies into response bytes.
 package struct Endpoints: Sendable {
     package let settings: EndpointSettings
-    private let hostRules: HostRules
+    let hostRules: HostRules
 
     package init(settings: EndpointSettings) {
         self.settings = settings
@@ -48,7 +48,7 @@ package struct Endpoints: Sendable {
 
     @inline(__always) package func nodeRead(
         _ request: HTTPRequest, localMember: LocalMember, scratch: inout RouteScratch
-    ) -> NodeRead<PendingReply>? {
+    ) -> NodeRead? {
         guard request.body.isEmpty else { return nil }
         do throws(Problem) {
             try hostRules.check(request, known: &scratch.host)

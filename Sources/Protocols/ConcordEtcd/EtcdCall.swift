@@ -237,6 +237,22 @@ final class EtcdCall {
     }
 }
 
+extension EtcdCall: QueuedCall {
+    func check(_ state: StateMachine) { if let refusal = refusal(in: state) { end(refusal) } }
+
+    func timeOut() { end(gateway.member.hasLeader ? .timeout : .noLeader) }
+}
+
+extension JobQueue {
+    /// Nothing happens if the client leaves before the job starts.
+    func append<Result: Sendable>(
+        _ call: EtcdCall, _ prepare: @escaping (StateMachine) -> @Sendable () -> Result,
+        then finish: @escaping (Result) -> Void
+    ) {
+        append(while: { call.connection != nil }, prepare, then: finish)
+    }
+}
+
 extension EtcdCall: GRPCResponder {
     var hasOutput: Bool { !outbox.isEmpty }
 

@@ -150,7 +150,7 @@ package final class EtcdFrontEnd: FrontEnd {
         then finish: @escaping (ReplicaReply?, UInt64) -> Void
     ) {
         let ticket = gateway.submit(
-            body, as: principal, timeoutMilliseconds: CallLimits.timeoutMilliseconds, cost: cost, for: self)
+            body, as: principal, timeoutMilliseconds: OverloadLimits.callMilliseconds, cost: cost, for: self)
         submissions.insert(Submission(finish: finish), at: ticket.slot)
     }
 

@@ -46,11 +46,6 @@ enum CallLimits {
     /// A transaction in JSON has two levels for each of its own.
     static let jsonDepthMax = 272
 
-    /// etcd's timeout with its default settings.
-    static let timeoutMilliseconds: UInt64 = 7000
-    /// How long a watch request waits for a read barrier before it goes on with this member's state.
-    static let optionalBarrierMilliseconds: UInt64 = 1000
-    static let barrierRetryMilliseconds: UInt64 = 50
     /// How long a call with `hasleader` outlives its leader. Each failure makes Kubernetes list everything again.
     static let leaderlessMilliseconds: UInt64 = 3000
     /// How long a client may leave a response unread.
@@ -70,9 +65,6 @@ enum CallLimits {
     static func messagesPerBatchMax(callsCount: Int) -> Int { min(1000, max(20, 50_000 / max(callsCount, 1))) }
     static let inlineItemsMax = 5000
     static let inlineJSONBytesMax = 64 << 10
-    /// The calls that may wait for the worker thread, for large reads and for passwords each.
-    static let waitingJobsMax = 1000
-
     /// Each download pins a copy of the state.
     static let snapshotsMax = 2
     /// This takes about 30 ms. Salts store the number, so it can be raised.

@@ -141,6 +141,11 @@ package final class Gateway {
         offload({ withExtendedLifetime(value) {} }, then: { _ in })
     }
 
+    /// For how long the member has had no leader; `nil` while there is one.
+    package var leaderlessMilliseconds: UInt64? { member.leaderlessSince.map { now - min($0, now) } }
+
+    package func randomNumber() -> UInt64 { environment.randomBytes(8).reduce(0) { $0 << 8 | UInt64($1) } }
+
     // MARK: Callers
 
     /// Returns the caller's token if the audit log or a rate limit needs it. Rights do not depend on this.

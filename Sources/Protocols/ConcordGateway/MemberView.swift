@@ -10,6 +10,8 @@ package struct MemberView: Sendable {
     package private(set) var isInOutage = false
     /// When that will be, unless a leader appears; `nil` while there is one.
     package private(set) var outageAt: UInt64?
+    /// When the member lost its leader; `nil` while there is one.
+    private(set) var leaderlessSince: UInt64?
     package private(set) var isReady: Bool
     /// Counts the refreshes.
     package private(set) var version: UInt64 = 0
@@ -27,6 +29,7 @@ package struct MemberView: Sendable {
         version += 1
         isReady = MemberView.isReady(status)
         outageAt = hasLeader ? nil : outageAt ?? now + replica.outageMilliseconds
+        leaderlessSince = hasLeader ? nil : leaderlessSince ?? now
         isInOutage = now >= outageAt ?? .max
     }
 

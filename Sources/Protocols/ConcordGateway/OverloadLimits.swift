@@ -24,6 +24,14 @@ package struct OverloadLimits: Sendable {
     static let barrierMilliseconds: UInt64 = 2000
     static let slowLineMilliseconds: UInt64 = 1000
 
+    /// How long a `QueuedCall` waits for a barrier or a write. This is the default of both etcd and Consul.
+    package static let callMilliseconds: UInt64 = 7000
+    /// How long it waits for a barrier if it can also go on with this member's state.
+    static let optionalBarrierMilliseconds: UInt64 = 1000
+    static let barrierRetryMilliseconds: UInt64 = 50
+    /// The jobs that may wait in one `JobQueue`.
+    static let waitingJobsMax = 1000
+
     /// A turn of this length halves the number of admitted requests, down to the minimum. Their replies come in one
     /// turn, which on a slow machine could outlast an election timeout.
     package static let slowTurnMilliseconds: UInt64 = 50

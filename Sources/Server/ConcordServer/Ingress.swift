@@ -1,3 +1,4 @@
+internal import ConcordConsul
 internal import ConcordCommandLine
 internal import ConcordDNS
 internal import ConcordDrivers
@@ -11,7 +12,7 @@ internal import ConcordZooKeeper
 final class Ingress {
     let gateway: Gateway
     private(set) var ports: [any Port] = []
-    let http: HTTPFrontEnd<Endpoints>
+    let http: HTTPFrontEnd
     let auditLog: AuditLog?
     /// A front end without a port gets no turns, but still has its metrics.
     private(set) var frontEnds: [any FrontEnd] = []
@@ -22,7 +23,7 @@ final class Ingress {
     /// - Parameter listener: that of the client port, whose number the member needs before anything else.
     init(
         _ configuration: ServerConfiguration, _ gateway: Gateway, endpoints: Endpoints, on listener: Listener,
-        tls: ServerTLS.Port?, log: Logger
+        peerAddress: String, tls: ServerTLS.Port?, log: Logger
     ) throws(StartFailure) {
         self.gateway = gateway
         portNumbers = [listener.port]
@@ -86,6 +87,13 @@ final class Ingress {
         }
         frontEnds.append(zooKeeper)
 
+        let consul = consulFrontEnd(configuration, endpoints, peerAddress: peerAddress)
+        if let address = configuration.consulListen {
+            let (opened, text) = try listen(address, flag: "--consul-listen")
+            serve("consul", consul, on: opened, connectionsMax: ConnectionLimits.connectionsMax)
+            log.info("consul_listening", [("address", .text(text))])
+        }
+
         adminListener = try Server.openAdminSocket(configuration.access, kind: .port(ports.count), listener.poller)
         if let adminListener { serve("admin", http, on: adminListener, connectionsMax: .max) }
     }
@@ -102,11 +110,24 @@ final class Ingress {
             etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
     }
 
+    /// Returns the front end that keeps the connections of Consul's clients.
+    private func consulFrontEnd(_ configuration: ServerConfiguration, _ endpoints: Endpoints, peerAddress: String) -> HTTPFrontEnd {
+        var settings = configuration.consul
+        settings.ownHost = HostAndPort(peerAddress)?.host ?? settings.ownHost
+        settings.probeAllowList = endpoints.settings.probeAllowList
+        let consul = ConsulFrontEnd(settings: settings, gateway)
+        let http = HTTPFrontEnd(endpoints, gateway, service: consul)
+        frontEnds += [http, consul]
+        if configuration.consulListen != nil { [http, consul].forEach(gateway.add) }
+        return http
+    }
+
     private static func zone(of configuration: ServerConfiguration) -> DNSZone? {
         guard let address = configuration.dns?.0, var zone = configuration.dns?.1 else { return nil }
         let advertised = configuration.advertisedClientURL.flatMap { EndpointURL($0) }?.address.host
         let hosts = [address.host, advertised, configuration.listen.host, configuration.peerListen.host]
         zone.setServerAddress(among: hosts.compactMap { $0 })
+        if configuration.consulListen != nil { zone.consulDatacenter = Array(configuration.consul.datacenter.utf8) }
         return zone
     }
 

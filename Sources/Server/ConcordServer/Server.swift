@@ -146,7 +146,7 @@ package enum Server {
         let ingress = try Ingress(
             configuration, gateway(configuration, replica, now: now),
             endpoints: endpoints(configuration, addresses, tls),
-            on: clientListener, tls: tls.clients, log: log)
+            on: clientListener, peerAddress: addresses.peer, tls: tls.clients, log: log)
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
         return try system { () throws(SystemError) in

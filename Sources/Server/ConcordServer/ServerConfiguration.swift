@@ -1,3 +1,4 @@
+internal import ConcordConsul
 package import ConcordAPI
 internal import ConcordDNS
 package import ConcordDrivers
@@ -35,6 +36,8 @@ package struct ServerConfiguration: Sendable {
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     var dns: (address: Address, zone: DNSZone)?
+    var consulListen: Address?
+    var consul = ConsulSettings()
     var servesEtcd = false
     var etcd = EtcdSettings(deriveKey: PasswordKey.derive)
     var zooKeeper: (address: Address, settings: ZooKeeperSettings, plainAddress: Address?)?

@@ -28,7 +28,7 @@ final class ConnectionDriver {
     private static let log = Result { try Logger(minimum: .error) }
 
     let gateway: Gateway
-    let frontEnd: HTTPFrontEnd<Endpoints>
+    let frontEnd: HTTPFrontEnd
     /// The client port, and then the one that stands for the admin socket.
     private let ports: [(port: StreamPort, listener: Listener)]
     private let poller: Poller

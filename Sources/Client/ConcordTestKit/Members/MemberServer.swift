@@ -13,7 +13,7 @@ final class MemberServer {
     let member: Member
     private(set) var replica: Replica
     let gateway: Gateway
-    let frontEnd: HTTPFrontEnd<Endpoints>
+    let frontEnd: HTTPFrontEnd
     let queues = ChannelQueues()
     var connections: [UInt64: (exchange: Exchange, channel: Channel)] = [:]
 

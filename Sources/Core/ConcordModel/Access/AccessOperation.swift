@@ -13,7 +13,7 @@ package struct AccessRole: Equatable, Sendable {
     /// The role of callers without a token, if it exists.
     package static let anonymous = [UInt8]("anonymous".utf8)
 
-    package var needsEtcd: Bool { rights.contains { $0.scope == .etcd } }
+    package var needsLevel4: Bool { rights.contains { $0.scope == .etcd || $0.scope == .consul } }
 }
 
 /// An identity with its roles. Times are on the cluster clock.

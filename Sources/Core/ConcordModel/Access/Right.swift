@@ -13,6 +13,8 @@ package struct Right: Hashable, Sendable {
         case auth = 8
         /// The keys of etcd's clients.
         case etcd = 9
+        /// The keys of Consul's clients. The path is a prefix of their bytes.
+        case consul = 10
 
         package var name: String {
             switch self {
@@ -25,13 +27,14 @@ package struct Right: Hashable, Sendable {
             case .backups: "backups"
             case .auth: "auth"
             case .etcd: "etcd"
+            case .consul: "consul"
             }
         }
 
         package var hasPaths: Bool {
             switch self {
             case .kv, .locks, .services, .topics: true
-            case .leases, .cluster, .backups, .auth, .etcd: false
+            case .leases, .cluster, .backups, .auth, .etcd, .consul: false
             }
         }
     }
@@ -78,12 +81,16 @@ package struct Right: Hashable, Sendable {
 
     /// Rights on etcd's keys are not compared by this, since they add up.
     package func includes(_ other: Right) -> Bool {
-        scope == other.scope && level.rawValue >= other.level.rawValue
-            && (path.isRoot || other.path.isBelow(path) || other.path == path)
+        // Whoever manages tokens could take any right. The role `admin` is frozen, and has no other claim to these keys.
+        if other.scope == .consul, scope == .auth { return level == .admin }
+        guard scope == other.scope, level.rawValue >= other.level.rawValue else { return false }
+        if scope == .consul { return other.path.bytes.starts(with: path.bytes) }
+        return path.isRoot || other.path.isBelow(path) || other.path == path
     }
 
-    /// The path with a final slash, or the prefix of etcd's keys, as the API shows it; `nil` if there is none.
+    /// The path with a final slash, or the prefix of etcd's or Consul's keys, as the API shows it; `nil` if there is none.
     package var prefix: String? {
+        if scope == .consul { return String(decoding: path.bytes, as: UTF8.self) }
         guard scope == .etcd else { return scope.hasPaths ? (path.isRoot ? "/" : path.text + "/") : nil }
         return range == EtcdRange(prefix: path.bytes) ? String(validating: path.bytes, as: UTF8.self) : nil
     }

@@ -58,6 +58,7 @@ extension Operation {
         case 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
         case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))
+        case 90...95: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
     }
@@ -83,6 +84,7 @@ extension Operation {
         case .expireNodes: 48
         case .zooKeeper(let operation): operation.kindByte
         case .etcd(let operation): operation.kindByte
+        case .consul(let operation): operation.kindByte
         }
     }
 
@@ -120,6 +122,7 @@ extension Operation {
         case .topic(let topic): topic.encodeBody(into: &writer)
         case .zooKeeper(let operation): operation.encodeBody(into: &writer)
         case .etcd(let operation): operation.encodeBody(into: &writer)
+        case .consul(let operation): operation.encodeBody(into: &writer)
         }
     }
 

@@ -17,7 +17,8 @@ extension Operation {
         case .zooKeeper(let operation):
             operation.stepsCount > ModelLimits.stepsPerCommandMax ? ZNodeLimits.extensionsFeatureLevel : 3
         case .etcd: EtcdLimits.featureLevel
-        case .access(.setRole(let role)) where role.needsEtcd: EtcdLimits.featureLevel
+        case .consul: ConsulLimits.featureLevel
+        case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3
         }
     }
@@ -36,7 +37,7 @@ extension Operation {
             .expireNodes, .service(.changeHealth):
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
-            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd:
+            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul:
             false
         }
     }
@@ -51,6 +52,7 @@ extension Operation {
             true
         case .zooKeeper(let operation): operation.stepsCount > 1
         case .etcd(let operation): operation.isBulk
+        case .consul(let operation): operation.isBulk
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
             .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access:
             false
@@ -61,7 +63,7 @@ extension Operation {
         switch self {
         case .changeMembers, .cancelMemberChange: true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd:
+            .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd, .consul:
             false
         }
     }
@@ -73,6 +75,7 @@ extension Operation {
         case .transaction(let transaction): transaction.containsWrite(where: \.needsDiskSpace)
         case .zooKeeper(let operation): operation.needsDiskSpace
         case .etcd(let operation): operation.needsDiskSpace
+        case .consul(let operation): operation.needsDiskSpace
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard(.set),
             .service(.register), .service(.registerWithHealth), .topic(.publish):
             true

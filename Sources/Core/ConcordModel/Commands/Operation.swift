@@ -151,4 +151,5 @@ package enum Operation: Equatable, Sendable {
     case expireNodes
     indirect case zooKeeper(ZooKeeperOperation)
     indirect case etcd(EtcdOperation)
+    indirect case consul(ConsulOperation)
 }

@@ -54,6 +54,8 @@ package struct OperationResult: Equatable, Sendable {
         /// An operation of an etcd client was applied. `number` is the id of a granted lease as the client knows it, or the
         /// `LeaseID` of a revoked one.
         case etcdChanged = 31
+        /// An operation of a Consul client was applied. `number` is 0 if a step of its transaction failed, and otherwise 1.
+        case consulChanged = 32
     }
 
     package var status: Status
@@ -199,6 +201,7 @@ package struct Outcome: Equatable, Sendable {
     package indirect enum Details: Equatable, Sendable {
         case znodes([ZNodeResult])
         case etcd(EtcdResponse)
+        case consul(ConsulResult)
     }
 
     /// One result for each request of a `SessionWrite`.

@@ -29,7 +29,7 @@ package enum WatchSubject: Hashable, Sendable {
 
     /// Returns all subjects affected by a change to the node at `key`.
     package static func all(touchedBy key: Key) -> [WatchSubject] {
-        guard key.storage.first != Key.etcdMark else { return [] }
+        guard !Key.isFlat(key.storage) else { return [] }
         var subjects: [WatchSubject] = [.node(key), .subtree(key)]
         if let parent = key.parent { subjects.append(.children(parent)) }
         var ancestor = key.parent

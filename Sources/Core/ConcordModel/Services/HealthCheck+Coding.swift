@@ -13,7 +13,7 @@ extension CheckStatus {
 extension Probe {
     package func encode(into writer: inout ByteWriter) {
         switch kind {
-        case .tcp: writer.write(UInt8(1))
+        case .tcp: writer.write(UInt8(acceptsRefusal ? 5 : 1))
         case .http(let isHead, let target, let headers):
             precondition(headers.count <= HealthLimits.headersMax, "too many headers to encode")
             writer.write(UInt8(isHead ? 3 : 2))
@@ -39,6 +39,9 @@ extension Probe {
         let limit = HealthLimits.probeTextBytesMax
         switch try reader.readUInt8() {
         case 1: kind = .tcp
+        case 5:
+            kind = .tcp
+            acceptsRefusal = true
         case let byte where byte == 2 || byte == 3:
             let target = try reader.readString(limit: limit)
             var headers: [Header] = []
@@ -63,7 +66,8 @@ extension Probe {
 extension CheckDefinition {
     func encode(into writer: inout ByteWriter) {
         writer.write(name, limit: HealthLimits.checkNameBytesMax)
-        writer.write(initialStatus.rawValue)
+        writer.write(initialStatus.rawValue | (label.isEmpty ? 0 : 0x80))
+        if !label.isEmpty { writer.write(label, limit: ConsulLimits.documentBytesMax / 4) }
         switch source {
         case .probed(let probe, let schedule):
             writer.write(UInt8(1))
@@ -80,7 +84,10 @@ extension CheckDefinition {
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         name = try reader.readString(limit: HealthLimits.checkNameBytesMax)
-        initialStatus = try CheckStatus(decoding: &reader)
+        let byte = try reader.readUInt8()
+        if byte & 0x80 != 0 { label = try reader.readBytes(limit: ConsulLimits.documentBytesMax / 4) }
+        guard let status = CheckStatus(rawValue: byte & 0x7F), label.isEmpty == (byte < 0x80) else { throw .invalid }
+        initialStatus = status
         switch try reader.readUInt8() {
         case 1:
             let probe = try Probe(decoding: &reader)
@@ -98,7 +105,9 @@ extension CheckDefinition {
 extension InstanceHealth {
     package func encode(into writer: inout ByteWriter) {
         precondition(checks.count <= HealthLimits.checksPerInstanceMax, "too many checks to encode")
-        writer.write(optional: removeAfterMilliseconds)
+        writer.write(UInt8((removeAfterMilliseconds == nil ? 0 : 1) | (origin == nil ? 0 : 2)))
+        if let removeAfterMilliseconds { writer.write(removeAfterMilliseconds) }
+        origin?.encode(into: &writer)
         writer.write(optional: unreachableSince)
         writer.write(UInt32(checks.count))
         for check in checks {
@@ -116,7 +125,10 @@ extension InstanceHealth {
     /// Refuses anything that `apply` would not have stored, so that users of the result need not check it again.
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init()
-        removeAfterMilliseconds = try reader.readOptionalNumber()
+        let flags = try reader.readUInt8()
+        guard flags < 4 else { throw .invalid }
+        if flags & 1 != 0 { removeAfterMilliseconds = try reader.readUInt64() }
+        if flags & 2 != 0 { origin = try ConsulOrigin(decoding: &reader) }
         unreachableSince = try reader.readOptionalNumber()
         for _ in 0..<(try reader.readCount(limit: HealthLimits.checksPerInstanceMax, bytesEach: 37)) {
             var check = HealthCheck(

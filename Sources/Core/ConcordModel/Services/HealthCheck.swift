@@ -12,6 +12,8 @@ package struct CheckDefinition: Hashable, Sendable {
     package var source: Source
     /// The status until the first result.
     package var initialStatus: CheckStatus
+    /// What Consul's API shows about the check, as JSON; empty for other checks.
+    package var label: [UInt8] = []
 
     package init(name: String, source: Source, initialStatus: CheckStatus = .failing) {
         self.name = name
@@ -112,6 +114,8 @@ package struct InstanceHealth: Equatable, Sendable {
     /// When a listed instance became `unreachable`, on the cluster clock. Panic lists only instances that have this
     /// time. A `failing` check, a recovery and `HealthChange.endGrace` clear it.
     package var unreachableSince: UInt64?
+    /// `nil` unless the instance was registered through Consul's API.
+    package var origin: ConsulOrigin?
 
     package init() {}
 

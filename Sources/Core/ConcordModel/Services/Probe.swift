@@ -75,6 +75,8 @@ package struct Probe: Hashable, Sendable {
     package var tls: TLS?
     /// Covers the whole attempt, from the name lookup to the answer.
     package var timeoutMilliseconds: UInt64
+    /// Whether a `tcp` probe also passes if the connection is refused, since that shows that the machine is up.
+    package var acceptsRefusal = false
 
     package init(kind: Kind, host: String, port: UInt16, tls: TLS? = nil, timeoutMilliseconds: UInt64) {
         self.kind = kind

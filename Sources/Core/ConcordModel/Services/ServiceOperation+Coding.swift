@@ -83,12 +83,12 @@ extension ServiceOperation {
 }
 
 extension ServiceInstanceKey {
-    fileprivate func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter) {
         writer.write(key: Key(service))
         writer.write(key: Key(id))
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init(service: try reader.readKey().bytes, id: try reader.readKey().bytes)
     }
 }

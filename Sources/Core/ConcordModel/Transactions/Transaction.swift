@@ -104,6 +104,7 @@ extension Operation {
         case .topic(.retain), .topic(.delete), .topic(.expire): ModelLimits.extraWorkPerEntry
         case .zooKeeper(let operation): operation.extraWork
         case .etcd(let operation): operation.extraWork
+        case .consul(let operation): operation.extraWork
         default: 0
         }
     }

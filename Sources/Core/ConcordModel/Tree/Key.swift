@@ -67,5 +67,10 @@ import ConcordBytes
         isRoot ? "/" : String(decoding: bytes, as: UTF8.self)
     }
 
+    /// Whether a key belongs to etcd or Consul, whose nodes have no parents.
+    @inlinable package static func isFlat(_ bytes: [UInt8]) -> Bool {
+        bytes.first == etcdMark || bytes.first == consulMark
+    }
+
     @inlinable package static var separator: UInt8 { UInt8(ascii: "/") }
 }

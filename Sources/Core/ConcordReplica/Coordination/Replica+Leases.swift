@@ -96,6 +96,15 @@ extension Replica {
         }
     }
 
+    mutating func sessionsChanged(_ operation: ConsulOperation, _ outcome: Outcome) {
+        switch operation {
+        case .createSession(let session): leasesChanged(.grant(ttlMilliseconds: session.leaseMilliseconds), outcome)
+        // An id with a wrong secret leaves the lease alone.
+        case .destroySession(let id): if state.leaseView(id.lease) == nil { leasesChanged(.revoke(id.lease), outcome) }
+        case .transaction, .register, .deregister, .maintain: break
+        }
+    }
+
     mutating func etcdLeasesChanged(_ operation: EtcdOperation, _ outcome: Outcome) {
         guard tracksLeases, case .applied(let results) = outcome.verdict else { return }
         switch operation {

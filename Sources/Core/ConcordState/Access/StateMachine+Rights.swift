@@ -101,6 +101,7 @@ extension StateMachine {
         case .changeSettings, .changeMembers, .cancelMemberChange: missing(Right(.cluster, .admin), caller)
         case .access: missing(Right(.auth, .admin), caller)
         case .etcd(let operation): missing(for: operation, caller)
+        case .consul(let operation): missing(for: operation, caller)
         // No role lets a client send what only the leader may propose.
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .expireNodes,
             .service(.changeHealth):
@@ -148,7 +149,7 @@ extension StateMachine {
 
     /// A lease belongs to the token that was granted it. One granted without a token has no owner, so that a client
     /// keeps its leases when it starts to send a token.
-    private func missing(toUse lease: LeaseID, _ caller: Identity) -> Right? {
+    func missing(toUse lease: LeaseID, _ caller: Identity) -> Right? {
         let owner = tree.leases.record(lease)?.owner ?? []
         return missing(Right(.leases, owner.isEmpty || owner == caller.token?.id ? .write : .admin), caller)
     }
@@ -161,12 +162,12 @@ extension StateMachine {
 
     /// Inspecting a lease lists what it holds, and revoking it deletes that. The result names no path, because the
     /// caller may not know them.
-    private func missing(_ level: Right.Level, onContentsOf lease: LeaseID, _ caller: Identity) -> Right? {
+    func missing(_ level: Right.Level, onContentsOf lease: LeaseID, _ caller: Identity) -> Right? {
         guard let record = tree.leases.record(lease), record.owner != caller.token?.id else { return nil }
         guard let right = missing(Right(.leases, .admin), caller) else { return nil }
         let index = RightIndex(accessTable.rights(of: caller), level: level)
         func allows(_ needed: Right) -> Bool {
-            needed.level == level ? index.covers(needed) : accessTable.allows(caller, needed)
+            needed.level == level && needed.scope != .consul ? index.covers(needed) : accessTable.allows(caller, needed)
         }
         let isAllowed =
             tree.leases.paths(of: lease, .node).allSatisfy { allows(Right(level, node: $0.path)) }
@@ -198,7 +199,7 @@ extension StateMachine {
         }
     }
 
-    private func missing(_ right: Right, _ caller: Identity) -> Right? {
+    func missing(_ right: Right, _ caller: Identity) -> Right? {
         accessTable.allows(caller, right) ? nil : right
     }
 }
@@ -208,13 +209,17 @@ extension Right {
         self.init(.services, level, Key([Key.separator] + service))
     }
 
-    /// The right on a key of the tree, which also holds the service instances. Other hidden keys are reserved for
-    /// administrators.
-    fileprivate init(_ level: Level, node key: Key) {
+    /// The right on a key of the tree, which also holds the service instances and Consul's data. Other hidden keys
+    /// are reserved for administrators.
+    init(_ level: Level, node key: Key) {
         if key.isRoot || key.bytes[0] == Key.separator {
             self.init(.kv, level, key)
         } else if key.bytes.starts(with: ServiceInstanceKey.root) {
             self.init(level, service: key.bytes.dropFirst(ServiceInstanceKey.root.count).prefix { $0 != Key.separator })
+        } else if ConsulSpace(of: key.bytes) == .key {
+            self.init(.consul, level, Key(Array(key.bytes.dropFirst(2))))
+        } else if ConsulSpace(of: key.bytes) == .session {
+            self.init(.leases, level)
         } else {
             self.init(.auth, .admin)
         }

@@ -93,10 +93,11 @@ struct LeaseTable: Sendable {
 
     /// Creates a lease and returns its id, which is the revision of the grant.
     mutating func grant(
-        ttlMilliseconds: UInt64, owner: [UInt8], process: [UInt8] = [], ignoresQuota: Bool = false,
+        ttlMilliseconds: UInt64, atMost longest: UInt64 = ModelLimits.leaseTTLMillisecondsMax, owner: [UInt8],
+        process: [UInt8] = [], ignoresQuota: Bool = false,
         _ settings: ReplicatedSettings, _ change: ChangeContext
     ) throws(RefusalError) -> LeaseID {
-        let range = settings[.leaseTTLMillisecondsMin]...ModelLimits.leaseTTLMillisecondsMax
+        let range = settings[.leaseTTLMillisecondsMin]...longest
         guard range.contains(ttlMilliseconds) else {
             throw RefusalError(.invalidRequest, number: ttlMilliseconds, setting: .leaseTTLMillisecondsMin)
         }
@@ -137,7 +138,11 @@ struct LeaseTable: Sendable {
         var cursor = records.start
         while let record = records.record(at: cursor) {
             records.advance(&cursor)
-            update(record.id) { $0.isRenewable = false }
+            update(record.id) { record in
+                record.isRenewable = false
+                guard record.ttlMilliseconds == ConsulLimits.endlessMilliseconds else { return }
+                record.ttlMilliseconds = ConsulLimits.restoredMilliseconds
+            }
         }
     }
 

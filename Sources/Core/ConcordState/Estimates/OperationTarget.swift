@@ -26,6 +26,10 @@ enum OperationTarget {
     case dueNodes
     case tokens
     case etcd(EtcdOperation)
+    /// The nodes whose keys start with these bytes, which are deleted or only read.
+    case prefix([UInt8], isDeleted: Bool)
+    /// Up to this many instances on one of Consul's nodes.
+    case instances(node: [UInt8], countMax: Int)
 }
 
 extension Operation {
@@ -66,6 +70,7 @@ extension Operation {
         case .zooKeeper(let operation): operation.forEachTarget(visit)
         case .etcd(.access): visit(.tokens)
         case .etcd(let operation): visit(.etcd(operation))
+        case .consul(let operation): operation.forEachTarget(visit)
         }
     }
 }
@@ -105,6 +110,33 @@ extension ZooKeeperOperation {
                 case .check, .fail, .failToCreate: break
                 }
             }
+        }
+    }
+}
+
+extension ConsulOperation {
+    fileprivate func forEachTarget(_ visit: (OperationTarget) -> Void) {
+        switch self {
+        case .transaction(let steps):
+            for step in steps {
+                let key = ConsulSpace.key.stored(step.key)
+                if step.verb == .deleteTree || step.verb == .getTree {
+                    visit(.prefix(key, isDeleted: step.verb.isWrite))
+                } else {
+                    visit(.node(Key(key), valueBytes: step.value.count))
+                }
+                if step.verb == .lock { visit(.lease(step.session?.lease)) }
+            }
+        case .createSession: visit(.lease(nil))
+        case .destroySession(let id): visit(.wholeLease(id.lease))
+        case .register(let registration):
+            if let instance = registration.instance {
+                visit(.node(instance.name.key, valueBytes: instance.document.count))
+            }
+            let countMax = registration.nodeDocument == nil ? 1 + registration.checks.count : .max
+            visit(.instances(node: registration.node, countMax: countMax))
+        case .deregister(let node, nil), .maintain(let node, nil, _): visit(.instances(node: node, countMax: .max))
+        case .deregister(let node, _), .maintain(let node, _, _): visit(.instances(node: node, countMax: 1))
         }
     }
 }

@@ -24,7 +24,8 @@ package struct PendingLeaseChanges: Sendable {
             switch target {
             case .node(let key, _), .health(let key):
                 if let lease = state.tree.nodes.record(key.bytes)?.body.lease { leases.insert(lease) }
-            case .descendants(let key, _): addDescendants(of: key, in: state.tree)
+            case .descendants(let key, _): addDeletion(of: Tree.range(below: key).lower, in: state.tree)
+            case .prefix(let prefix, let isDeleted): if isDeleted { addDeletion(of: prefix, in: state.tree) }
             case .lease(let lease?): leases.insert(lease)
             case .holder(let lease):
                 leases.insert(lease)
@@ -39,14 +40,13 @@ package struct PendingLeaseChanges: Sendable {
                 if !state.tree.leases.paths(of: lease, .claim, limit: 1).isEmpty { passesLocksOn = true }
             case .tokens: changesTokens = true
             case .etcd(.revoke(let id)): if let lease = state.etcdLease(id) { leases.insert(lease) }
-            case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd: break
+            case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd, .instances: break
             }
         }
         return count
     }
 
-    private mutating func addDescendants(of key: Key, in tree: Tree) {
-        let prefix = Tree.range(below: key).lower
+    private mutating func addDeletion(of prefix: [UInt8], in tree: Tree) {
         var cursor = tree.nodes.seek(prefix)
         for _ in 0..<PendingLeaseChanges.inspectedMax {
             guard let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: prefix) else { return }

@@ -76,11 +76,25 @@ extension StateMachine {
             // Each of them changes the lease's record as well.
             estimate.changes += 1 + Int(tree.leases.record(lease)?.ownedCount ?? 0)
             guard estimate.left >= 0 else { return }
-            for owned in tree.leases.paths(of: lease, .node) { add(.node(owned.path, valueBytes: 0), to: &estimate) }
+            for owned in tree.leases.paths(of: lease, .node) {
+                add(.node(owned.path, valueBytes: 0), to: &estimate)
+                guard ConsulSpace(of: owned.path.bytes) == .key else { continue }
+                // The key is copied and hashed when it is released, and gets a node for its lock delay.
+                estimate.changes += (tree.nodes.record(owned.path.bytes)?.body.bytes.count ?? 0) / 1024
+                estimate.addEvents(1, bytes: owned.key.count)
+            }
         case .topic(let operation): estimate.changes += 1 + topics.evictedMessages(operation, limit: estimate.left)
         case .settings(let values):
             for change in values { estimate.lower(change) }
         case .etcd(let operation): add(operation, to: &estimate)
+        case .prefix(let prefix, let isDeleted):
+            let (lower, upper) = ConsulSubject.range(startingWith: prefix)
+            if isDeleted { return addDeletions(from: lower, before: upper, to: &estimate) }
+            estimate.changes += 1 + Int(tree.nodes.count(from: lower, before: upper, limit: UInt64(estimate.left) * 4)) / 4
+        case .instances(let node, let countMax):
+            let count = Swift.min(countMax, tree.services.instancesCount(on: node))
+            estimate.changes += 1 + count
+            estimate.addEvents(count, bytes: count * StateLimits.consulInstanceBytes)
         case .dueNodes:
             let count = Swift.min(StateLimits.nodesPerExpiryMax, tree.deadlines.records.count)
             estimate.addEvents(Int(count), bytes: Int(count * (tree.bytes / tree.nodes.count)))

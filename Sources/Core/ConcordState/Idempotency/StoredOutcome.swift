@@ -116,7 +116,7 @@ extension Operation {
         case .service(let change): change.instance?.key
         case .topic(let change): change.topic
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
-            .lock(.expireWaits), .transaction, .expireNodes, .zooKeeper, .etcd:
+            .lock(.expireWaits), .transaction, .expireNodes, .zooKeeper, .etcd, .consul:
             nil
         }
     }
@@ -132,7 +132,7 @@ extension OperationResult.Status {
             .comparisonsHeld,
             .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
             .topicDeleted, .sessionResumed, .sessionWritten, .nodesImported, .nodesExpired, .healthChanged,
-            .etcdChanged:
+            .etcdChanged, .consulChanged:
             true
         }
     }

@@ -107,12 +107,15 @@ extension GuardRecord {
 
 extension StateMachine {
     mutating func restore(_ lease: LeaseRecord) throws(StateImageError) {
+        let longest =
+            featureLevel >= ConsulLimits.featureLevel
+            ? ConsulLimits.endlessMilliseconds : ModelLimits.leaseTTLMillisecondsMax
         let isValid =
             lease.id.isEtcd
             ? featureLevel >= EtcdLimits.featureLevel && lease.etcdID != 0 && tree.leases.etcdLease(lease.etcdID) == nil
                 && lease.ttlMilliseconds <= EtcdLimits.leaseSeconds.upperBound * 1000
             : (1...max(revision.rawValue, 1)).contains(lease.id.rawValue) && revision > .zero
-                && lease.ttlMilliseconds <= ModelLimits.leaseTTLMillisecondsMax
+                && lease.ttlMilliseconds <= longest
         guard isValid, lease.changeRevision <= revision.rawValue,
             lease.process.isEmpty || featureLevel >= ModelLimits.holdersFeatureLevel
         else { throw .inconsistent("an invalid lease") }

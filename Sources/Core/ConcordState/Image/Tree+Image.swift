@@ -13,6 +13,8 @@ extension Tree {
         if node.body.isEtcd {
             guard !node.isCounted, node.body.isValidForEtcd else { throw .inconsistent("an invalid etcd key") }
             etcdKeysCount += 1
+        } else if node.body.isConsul {
+            guard node.isValidForConsul else { throw .inconsistent("an invalid node of Consul's") }
         } else if node.body.lease?.isEtcd == true {
             throw .inconsistent("a node with a lease of etcd")
         } else if !node.isCounted {

@@ -29,6 +29,9 @@ struct ServiceIndex: Sendable {
     private(set) var endangered = OrderedIndex<ServiceTally>()
     /// The key is a hidden lease's id followed by its instance's key, and the position is its TTL.
     private(set) var hiddenLeases = OrderedIndex<OwnedRecord>()
+    /// Finds an instance by its Consul node and its service id or one of its checks. The key is `prefix(of:on:)` followed
+    /// by the instance's key, which starts at the position.
+    private(set) var parts = OrderedIndex<OwnedRecord>()
     private(set) var checksCount = 0
     private(set) var probedChecksCount = 0
     private(set) var ttlChecksCount = 0
@@ -55,7 +58,16 @@ struct ServiceIndex: Sendable {
         guard let summary = InstanceSummary(body) else { return [] }
         count(summary, of: Array(body.bytes[summary.service]) + [Key.separator], by: step)
         var leases: [LeaseID] = []
-        for check in summary.health(in: body)?.checks ?? [] {
+        let health = summary.health(in: body)
+        if let health, let origin = health.origin {
+            for part in [.service(id: origin.serviceID)] + health.checks.map({ ConsulPart.check(Array($0.definition.name.utf8)) }) {
+                let prefix = ServiceIndex.prefix(of: part, on: origin.node)
+                let record = OwnedRecord(key: prefix + body.key.bytes, position: UInt64(prefix.count))
+                parts.remove(record.key)
+                if step > 0 { parts.insert(record) }
+            }
+        }
+        for check in health?.checks ?? [] {
             checksCount += step
             if check.definition.isProbed { probedChecksCount += step }
             guard let ttl = check.definition.ttlMilliseconds else { continue }

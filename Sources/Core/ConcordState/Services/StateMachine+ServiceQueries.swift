@@ -9,26 +9,28 @@ extension StateMachine {
     func instances(below prefix: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded) -> [RegisteredInstance]
     {
         var found: [RegisteredInstance] = []
-        var service: (name: [UInt8], isInPanic: Bool) = ([], false)
         var cursor = tree.nodes.seek(prefix)
         while let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: prefix) {
             try budget.spend(StateLimits.stepsPerNode)
             tree.nodes.advance(&cursor)
-            let body = record.body
-            guard let summary = InstanceSummary(body) else { continue }
-            if body.bytes[summary.service] != service.name[...] {
-                let name = Array(body.bytes[summary.service])
-                service = (name, tree.services.endangered.record(name + [Key.separator])?.isInPanic(settings) ?? false)
-            }
-            var view = ServiceInstanceView(
-                id: summary.id(in: body), document: Array(body.bytes[summary.document]), isDraining: summary.isDraining,
-                lease: body.lease, revision: Revision(record.modifyRevision))
-            view.status = summary.status
-            view.isListed = summary.isListed(inPanic: service.isInPanic)
-            view.encodedHealth = Array(body.bytes[summary.healthRange])
-            found.append(RegisteredInstance(service: service.name, instance: view))
+            if let instance = registeredInstance(record) { found.append(instance) }
         }
         return found
+    }
+
+    func registeredInstance(_ record: NodeRecord) -> RegisteredInstance? {
+        let body = record.body
+        guard let summary = InstanceSummary(body) else { return nil }
+        let service = Array(body.bytes[summary.service])
+        var view = ServiceInstanceView(
+            id: summary.id(in: body), document: Array(body.bytes[summary.document]), isDraining: summary.isDraining,
+            lease: body.lease, revision: Revision(record.modifyRevision))
+        view.status = summary.status
+        // Panic matters only to an instance in its grace.
+        let tally = summary.hasGrace ? tree.services.endangered.record(service + [Key.separator]) : nil
+        view.isListed = summary.isListed(inPanic: tally?.isInPanic(settings) ?? false)
+        view.encodedHealth = Array(body.bytes[summary.healthRange])
+        return RegisteredInstance(service: service, instance: view)
     }
 
     func services(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [ServiceView] {

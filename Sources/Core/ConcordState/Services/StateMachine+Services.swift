@@ -3,7 +3,7 @@ package import ConcordModel
 // Applies registrations, reports and the leader's health changes. An instance is one node; see `InstanceValue`.
 
 /// An instance as it is stored.
-private struct Instance {
+struct Instance {
     let key: Key
     let lease: LeaseID?
     var value: InstanceValue
@@ -42,7 +42,7 @@ extension StateMachine {
         return Outcome(revision: revision, verdict: .applied([result]))
     }
 
-    private func instance(at key: Key) -> Instance? {
+    func instance(at key: Key) -> Instance? {
         guard let body = tree.nodes.record(key.bytes)?.body, let value = InstanceValue(body) else { return nil }
         return Instance(key: key, lease: body.lease, value: value)
     }
@@ -57,7 +57,7 @@ extension StateMachine {
         return instance
     }
 
-    private mutating func put(_ instance: Instance, _ change: ChangeContext) throws(RefusalError) -> NodeWriteResult {
+    mutating func put(_ instance: Instance, _ change: ChangeContext) throws(RefusalError) -> NodeWriteResult {
         let put = PutOperation(
             key: instance.key, value: instance.value.bytes, needsParent: false,
             owner: instance.lease.map { .lease($0) } ?? .permanent)
@@ -67,7 +67,7 @@ extension StateMachine {
     }
 
     /// Stores a change of health. No quota refuses it, or a full cluster would go on listing a dead instance.
-    private mutating func rewrite(_ instance: Instance, _ change: ChangeContext) {
+    mutating func rewrite(_ instance: Instance, _ change: ChangeContext) {
         guard let location = tree.nodes.find(instance.key.bytes) else {
             preconditionFailure("changed the health of an instance that does not exist")
         }
@@ -82,10 +82,7 @@ extension StateMachine {
         _ key: Key, _ registration: InstanceRegistration, _ change: ChangeContext
     ) throws(RefusalError) -> NodeWriteResult {
         let (present, lease) = (instance(at: key), registration.lease)
-        guard present != nil || tree.instancesCount < StateLimits.instancesMax else {
-            throw RefusalError(.limitExceeded, number: StateLimits.instancesMax)
-        }
-        try present?.checkKind(lease)
+        try checkMayRegister(at: key, lease: lease)
         let isDraining = present?.lease == lease && present?.value.isDraining == true
         var value = InstanceValue(isDraining: isDraining, document: registration.document)
         if lease == nil || !registration.checks.isEmpty {
@@ -102,7 +99,14 @@ extension StateMachine {
         return result
     }
 
-    private func checkLimits(adding new: [CheckDefinition], replacing old: [HealthCheck]) throws(RefusalError) {
+    func checkMayRegister(at key: Key, lease: LeaseID?) throws(RefusalError) {
+        if let present = instance(at: key) { return try present.checkKind(lease) }
+        guard tree.instancesCount < StateLimits.instancesMax else {
+            throw RefusalError(.limitExceeded, number: StateLimits.instancesMax)
+        }
+    }
+
+    func checkLimits(adding new: [CheckDefinition], replacing old: [HealthCheck]) throws(RefusalError) {
         func growth(_ counts: (CheckDefinition) -> Bool) -> Int {
             new.count(where: counts) - old.count { counts($0.definition) }
         }
@@ -115,16 +119,17 @@ extension StateMachine {
     }
 
     /// An unchanged check keeps its status, except that a new lease does not inherit the reports of the old process.
-    private func health(
+    func health(
         of registration: InstanceRegistration, replacing present: Instance?, _ change: ChangeContext
     ) -> InstanceHealth {
         var health = InstanceHealth()
         health.removeAfterMilliseconds = registration.removeAfterMilliseconds
         for (position, definition) in registration.checks.enumerated() {
-            if let kept = present?.value.health?.checks.first(where: { $0.definition.name == definition.name }),
+            if var kept = present?.value.health?.checks.first(where: { $0.definition.name == definition.name }),
                 kept.definition.source == definition.source,
                 definition.isProbed || present?.lease == registration.lease
             {
+                kept.definition.label = definition.label
                 health.checks.append(kept)
                 continue
             }

@@ -19,7 +19,7 @@ struct Tree: Sendable {
     var bytes: UInt64 = 0
     /// No node's body is larger. Only estimates use it, so it may differ between members.
     var bodyBytesMax = 0
-    /// The number of nodes that are not included in a parent's child counters, without etcd's keys.
+    /// The number of nodes that are not included in a parent's child counters, without those of etcd and Consul.
     var uncountedNodes: UInt64 = 0
     /// The number of directory records without a live node.
     var orphanedDirectories: UInt64 = 0
@@ -36,9 +36,9 @@ struct Tree: Sendable {
         nodes.insert(root)
     }
 
-    /// Returns the length of the parent key of `bytes[..<count]`; `nil` for the root, an etcd key or a key without `/`.
+    /// Returns the length of the parent key of `bytes[..<count]`; `nil` for the root, a flat key or a key without `/`.
     static func parentCount(of bytes: [UInt8], _ count: Int) -> Int? {
-        guard bytes.first != Key.etcdMark else { return nil }
+        guard !Key.isFlat(bytes) else { return nil }
         var position = count - 1
         while position >= 0 {
             if bytes[position] == Key.separator { return position }
@@ -93,7 +93,7 @@ extension Tree {
         digest &+= record.digest
         bytes += record.countedBytes
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
-        if body.isEtcd { etcdKeysCount += 1 } else if !isCounted { uncountedNodes += 1 }
+        if body.isEtcd { etcdKeysCount += 1 } else if !isCounted, !body.isConsul { uncountedNodes += 1 }
         nodes.insert(record)
         if body.mayBeInstance { services.replace(nil, with: body) }
         if attributes?.lifetime != nil { updateDeadline(of: key, change) }
@@ -179,7 +179,7 @@ extension Tree {
             old.body, by: -1, isCounted: old.isCounted, number: number, revision: change.revision)
         digest &-= old.digest
         bytes -= old.countedBytes
-        if old.body.isEtcd { etcdKeysCount -= 1 } else if !old.isCounted { uncountedNodes -= 1 }
+        if old.body.isEtcd { etcdKeysCount -= 1 } else if !old.isCounted, !old.body.isConsul { uncountedNodes -= 1 }
         tombstones.insert(TombstoneRecord(body: old.body, lastEvent: number))
         if old.body.hasAttributes { deadlines.remove(key) }
         if old.body.mayBeInstance { services.replace(old.body, with: nil) }

@@ -47,14 +47,15 @@ package struct RightDocument: Codable, Equatable, Sendable {
         guard let level = Right.Level.allCases.first(where: { $0.name == self.level }) else {
             throw Problem(.invalidRequest, "the level of a right must be read, write or admin")
         }
-        if scope == .etcd {
+        if scope == .etcd || scope == .consul {
             guard let prefix, prefix.utf8.count <= AccessLimits.prefixBytesMax else {
                 throw Problem(
                     .invalidRequest,
-                    "a right on etcd needs a prefix of at most \(AccessLimits.prefixBytesMax) bytes, such as /registry/, "
-                        + "or an empty one for all keys")
+                    "a right on \(scope.name) needs a prefix of at most \(AccessLimits.prefixBytesMax) bytes, such as "
+                        + "\(scope == .etcd ? "/registry/" : "vault/"), or an empty one for all keys")
             }
-            return Right(level, etcd: EtcdRange(prefix: Array(prefix.utf8)))
+            let bytes = Array(prefix.utf8)
+            return scope == .etcd ? Right(level, etcd: EtcdRange(prefix: bytes)) : Right(scope, level, Key(bytes))
         }
         guard scope.hasPaths else {
             guard prefix == nil else { throw Problem(.invalidRequest, "a right on \(scope.name) takes no prefix") }

@@ -4,7 +4,7 @@
     import Foundation
 #endif
 
-/// Base64 with padding (RFC 4648 /// URL-safe Base64 without4).
+/// Base64 with padding (RFC 4648 §4).
 package enum Base64 {
     package static func encode(_ bytes: some Sequence<UInt8>) -> [UInt8] { [UInt8](Data(bytes).base64EncodedData()) }
     package static func decode(_ text: [UInt8]) -> [UInt8]? { Data(base64Encoded: Data(text)).map { [UInt8]($0) } }

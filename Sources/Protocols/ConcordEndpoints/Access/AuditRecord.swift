@@ -20,7 +20,7 @@ package final class AuditRecord: Sendable {
         (isChange, operation) = (false, nil)
     }
 
-    package init(_ request: HTTPRequest, _ decision: HTTPDecision<some Any>, tokenID: [UInt8]?) {
+    package init(_ request: HTTPRequest, _ decision: EndpointDecision, tokenID: [UInt8]?) {
         method = request.method
         rawPath = request.path
         self.tokenID = tokenID

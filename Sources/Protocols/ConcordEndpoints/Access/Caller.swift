@@ -90,7 +90,8 @@ extension Endpoints {
     }
 }
 
-extension PendingReply: PendingResponse {
+extension PendingReply {
+    /// The request to decide again, with `Caller.isAfterBarrier`, if the replica answers without a failure.
     package var postponedRequest: HTTPRequest? {
         if case .access(.postponed(let request)) = kind { request } else { nil }
     }

@@ -9,7 +9,7 @@ struct ServiceRegistry {
 
     init(_ registered: [RegisteredInstance]) {
         entries = registered.compactMap { entry in
-            StoredInstance(listed: entry.instance).map { (entry.service, $0) }
+            StoredInstance(listed: entry.instance).flatMap { $0.hasPort ? (entry.service, $0) : nil }
         }
     }
 

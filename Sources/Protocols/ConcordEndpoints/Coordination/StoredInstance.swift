@@ -45,6 +45,9 @@ struct StoredInstance {
         self.init(view)
     }
 
+    /// Only Consul's API registers an instance without a port.
+    var hasPort: Bool { !port.elementsEqual("0".utf8) }
+
     var tags: [Escaped] { Array(sequence(state: tagsArray, next: Self.takeString)) }
 
     var metadata: [(key: [UInt8], value: Escaped)] {

@@ -14,6 +14,7 @@ final class HTTPConnection {
         case job
         case watches
         case backup(BackupTransfer)
+        case service(HTTPExchange)
     }
 
     let channel: Channel
@@ -48,6 +49,8 @@ final class HTTPConnection {
 
     var hasRequestInFlight: Bool { if case .none = activity { false } else { true } }
     var isWatching: Bool { if case .watches = activity { true } else { false } }
+    var isBlocked: Bool { if case .service(let exchange) = activity { exchange.isBlocked } else { false } }
+
     var unparsedBytes: Int { channel.input.count + parser.bufferedBytes }
 
     var isIdle: Bool {

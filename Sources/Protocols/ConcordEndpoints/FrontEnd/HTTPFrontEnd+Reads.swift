@@ -12,7 +12,7 @@ import ConcordState
 extension HTTPFrontEnd {
     struct WaitingRead {
         let connection: HTTPConnection
-        let read: NodeRead<Routes.Pending>
+        let read: NodeRead
         let barrier: UInt64
         let cost: RequestCost
         let since: UInt64
@@ -78,7 +78,7 @@ extension HTTPFrontEnd {
 
     /// - Returns: false if the node is missing, large, or not the caller's to read, or if anything else is unusual.
     @inline(__always) private func answer(
-        _ read: NodeRead<Routes.Pending>, from state: StateMachine, _ member: LocalMember, on connection: HTTPConnection
+        _ read: NodeRead, from state: StateMachine, _ member: LocalMember, on connection: HTTPConnection
     ) -> Bool {
         guard !state.isAccessEnabled || mayRead(read.pending.key, in: state, on: connection),
             !gateway.exceedsResponseBytes,
@@ -98,7 +98,7 @@ extension HTTPFrontEnd {
     }
 
     @inline(never) private func submit(
-        _ read: NodeRead<Routes.Pending>, _ consistency: ReadConsistency, after milliseconds: UInt64,
+        _ read: NodeRead, _ consistency: ReadConsistency, after milliseconds: UInt64,
         on connection: HTTPConnection
     ) {
         let body = ReplicaRequest.Body.read(.node(NodeQuery(key: read.pending.key)), consistency, minimum: .zero)

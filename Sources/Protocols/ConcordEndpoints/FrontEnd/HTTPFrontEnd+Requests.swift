@@ -23,13 +23,13 @@ struct RequestRecord {
 extension HTTPFrontEnd {
     /// Starts a complete request, or refuses it before any work is spent on it.
     func begin(_ request: HTTPRequest, on connection: HTTPConnection) {
-        let route = routes.route(of: request)
+        let route = service?.route(of: request) ?? routes.route(of: request)
         connection.request.call = Call(route: route)
         connection.request.method = request.method
         connection.request.path = SharedBytes(request.headers.head, in: request.pathRange)
         connection.request.audited = nil
         connection.requestBytes = request.bytesCount
-        let kind = routes.kind(ofRoute: route)
+        let kind = service?.kind(ofRoute: route) ?? routes.kind(ofRoute: route)
         if let reason = refusal(on: connection, isUrgent: kind.isUrgent) {
             return refuseRequest(reason, on: connection, keepAlive: request.keepAlive)
         }
@@ -38,6 +38,7 @@ extension HTTPFrontEnd {
             let problem = Problem(.invalidRequest, "this port requires TLS: use https:// instead of http://")
             return fail(connection.request.call, problem, on: connection)
         }
+        if let service { return pass(request, to: service, on: connection) }
         if route == otherRoute, pass(request, on: connection) { return }
         connection.request.principal = principal(of: request, on: connection)
         decide(request, on: connection, isAfterBarrier: false)
@@ -110,7 +111,7 @@ extension HTTPFrontEnd {
     }
 
     private func carryOut(
-        _ decision: __owned HTTPDecision<Routes.Pending>, for request: HTTPRequest, tokenID: [UInt8]?,
+        _ decision: __owned EndpointDecision, for request: HTTPRequest, tokenID: [UInt8]?,
         on connection: HTTPConnection
     ) {
         if gateway.isAuditing { connection.request.audited = AuditRecord(request, decision, tokenID: tokenID) }
@@ -122,7 +123,7 @@ extension HTTPFrontEnd {
     }
 
     @inline(__always) func submit(
-        _ body: __owned ReplicaRequest.Body, timeoutMilliseconds: UInt64, _ pending: __owned Routes.Pending,
+        _ body: __owned ReplicaRequest.Body, timeoutMilliseconds: UInt64, _ pending: __owned PendingReply,
         on connection: HTTPConnection
     ) {
         if body.waitsForChange {

@@ -8,13 +8,7 @@ package import ConcordReplica
 // The way of a reply from the gateway to the channel.
 
 extension HTTPFrontEnd {
-    @specialized(where Routes == Endpoints)
     package func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
-        answer(ticket, with: reply, queuedMilliseconds: queuedMilliseconds)
-    }
-
-    /// A function that is `@specialized` looks up the types of its generic form first, so the work is apart from it.
-    @inline(never) private func answer(_ ticket: Ticket, with reply: ReplicaReply, queuedMilliseconds: UInt64) {
         guard let exchange = takeExchange(ticket) else { return }
         let connection = exchange.connection
         connection.request.call.queuedMilliseconds += queuedMilliseconds
@@ -129,8 +123,13 @@ extension HTTPFrontEnd {
         _ call: Call, _ reason: OverloadReason, on connection: HTTPConnection, isHead: Bool = false, keepAlive: Bool
     ) {
         let (keepAlive, offset) = (keepAlive && staysOpen(connection), connection.channel.output.count)
-        routes.write(
+        if let service {
+            let response = service.response(to: Problem(.overloaded, reason.detail))
+            response.write(isHead: isHead, keepAlive: keepAlive, to: connection.channel)
+        } else {
+            routes.write(
             reason, isHead: isHead, keepAlive: keepAlive, localMember: localMember, into: &connection.channel.output)
+        }
         gateway.metrics.countRefusal(reason)
         finish(Call(route: call.route), on: connection, at: offset, keepAlive: keepAlive)
     }
@@ -139,7 +138,11 @@ extension HTTPFrontEnd {
     func fail(_ call: Call, _ problem: Problem, on connection: HTTPConnection) {
         let offset = connection.channel.output.count
         let isHead = connection.parser.hasRefusedHead
-        routes.write(problem, isHead: isHead, localMember: localMember, into: &connection.channel.output)
+        if let service {
+            service.response(to: problem).write(isHead: isHead, keepAlive: false, to: connection.channel)
+        } else {
+            routes.write(problem, isHead: isHead, localMember: localMember, into: &connection.channel.output)
+        }
         finish(call, on: connection, at: offset, keepAlive: false)
     }
 

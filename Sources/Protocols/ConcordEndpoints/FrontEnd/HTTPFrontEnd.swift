@@ -10,18 +10,18 @@ package import ConcordState
 ///
 /// Requests on one connection are processed one at a time. The next starts only after the previous reply is buffered,
 /// so pipelined requests take effect in the order they were sent.
-package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
+package final class HTTPFrontEnd: FrontEnd {
     /// A request that the gateway has yet to answer.
     struct Exchange {
         let connection: HTTPConnection
-        var pending: Routes.Pending
+        var pending: PendingReply
     }
 
     /// Returns the body of `/metrics`, which covers the whole member.
     package var renderMetrics: () -> [UInt8] = { [] }
     /// Another protocol on the same port.
     package var guest: HTTPGuest? {
-        didSet { largeBody = routes.largeBody.adding(guest?.largeBodyPaths ?? []) }
+        didSet { largeBody = EndpointLimits.largeBody.adding(guest?.largeBodyPaths ?? []) }
     }
     package let watches: WatchHub<WatchedSubject>
     let gateway: Gateway
@@ -40,19 +40,22 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     /// Set during shutdown, when every response closes its connection.
     private(set) var isStopping = false
     private(set) var connections = SlotTable<HTTPConnection>()
-    let routes: Routes
+    let routes: Endpoints
+    /// The API that this port serves instead of Concord's own.
+    let service: (any HTTPService)?
     private var largeBody: HTTPLargeBody
     private var lastMember: LocalMember
     /// The `MemberView.version` that `lastMember` shows. Most turns serve no request, and do not refresh it.
     private var memberVersion = UInt64.max
 
-    package init(_ routes: Routes, _ gateway: Gateway) {
+    package init(_ routes: Endpoints, _ gateway: Gateway, service: (any HTTPService)? = nil) {
         self.routes = routes
-        largeBody = routes.largeBody
+        self.service = service
+        largeBody = service == nil ? EndpointLimits.largeBody : HTTPLargeBody(paths: [], bytesMax: 0)
         self.gateway = gateway
         lastMember = LocalMember(status: gateway.member.status, readiness: .init(gateway.member))
         watches = WatchHub(gateway)
-        otherRoute = routes.table.count
+        otherRoute = (service?.table ?? Endpoints.table).count
         metrics = RequestMetrics(routesCount: otherRoute + 1)
         watches.delegate = self
     }
@@ -69,7 +72,6 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         connections.insert(HTTPConnection(channel, largeBody: largeBody, now: gateway.now), at: channel.slot)
     }
 
-    @specialized(where Routes == Endpoints)
     package func wake(_ channel: Channel) -> Bool {
         guard let connection = connections[channel.slot] else { return false }
         parse(connection)
@@ -79,18 +81,17 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         return connection.keepsUp
     }
 
-    @specialized(where Routes == Endpoints)
     package func didSend(on channel: Channel) {
         guard let connection = connections[channel.slot] else { return }
         // A half-closed watcher counts as gone, because an idle stream would not detect the disconnect.
-        let isAwaited = connection.hasRequestInFlight && !connection.isWatching || connection.isBackpressured
+        let isAwaited = connection.hasRequestInFlight && !connection.isWatching && !connection.isBlocked || connection.isBackpressured
         if channel.hasInputEnded, channel.output.isEmpty, !isAwaited, !channel.isRunnable {
             return gateway.close(channel)
         }
         switch connection.activity {
         case .watches: watches.didSend(on: channel)
         case .backup(let transfer): continueBackup(transfer, on: connection)
-        case .none, .replica, .barrier, .job: break
+        case .none, .replica, .barrier, .job, .service: break
         }
         if connection.isBackpressured, !channel.isFull {
             connection.isBackpressured = false
@@ -129,6 +130,7 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         case .watches: watches.remove(connection.channel)
         case .backup(let transfer): endBackup(transfer, on: connection, abortReason: abortReason)
         case .barrier: audit(AuditResult(), on: connection)
+        case .service(let exchange): exchange.end()
         case .none, .job: break
         }
         releaseBackup(of: connection)
@@ -170,16 +172,15 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
         if let changes { watches.note(changes) }
     }
 
-    @specialized(where Routes == Endpoints)
     package func advance(_ state: StateMachine) {
         if !reads.isEmpty { answerReads(state) }
         if !watches.isIdle { watches.serve(state) }
     }
 
     package func writeMetrics(to page: inout MetricsText) {
-        let names = routes.table.map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]
+        let names = (service?.table ?? Endpoints.table).map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]
         let labels = names.map { [(name: "method", value: $0), (name: "endpoint", value: $1)] }
-        let prefix = "concord_\(routes.name)_request"
+        let prefix = "concord_\(service?.name ?? "http")_request"
         page.begin(.counter, "\(prefix)s_total", "HTTP responses by route and status.")
         metrics.writeCounts(to: &page) { labels[$0] + [("code", "\($1)")] }
         page.begin(.histogram, "\(prefix)_duration_seconds", "Time from a complete request to its response.")
@@ -214,11 +215,10 @@ package final class HTTPFrontEnd<Routes: HTTPRoutes>: FrontEnd {
     /// Discards the connection's unfinished and pipelined requests if there is no memory for them.
     private func limitInput(of connection: HTTPConnection) {
         guard connection.unparsedBytes > OverloadLimits.smallBytes, connection.channel.frontEnd === self else { return }
-        let route = connection.parser.unfinishedRequest.map(routes.route) ?? otherRoute
+        let route = connection.parser.unfinishedRequest.map { service?.route(of: $0) ?? routes.route(of: $0) } ?? otherRoute
         gateway.account(connection.channel)
-        guard gateway.exceedsRequestBytes(share: routes.kind(ofRoute: route).isUrgent ? .urgent : .ordinary) else {
-            return
-        }
+        let isUrgent = service == nil && routes.kind(ofRoute: route).isUrgent
+        guard gateway.exceedsRequestBytes(share: isUrgent ? .urgent : .ordinary) else { return }
         connection.channel.input = ByteQueue()
         connection.parser.abandon()
         connection.updateHeldBytes()

@@ -4,7 +4,7 @@ package import ConcordGateway
 import ConcordHTTP
 
 extension OverloadReason {
-    private var detail: String {
+    package var detail: String {
         switch self {
         case .queue: "nothing happened: this member gets more requests than it can serve; send it again later"
         case .requestBytes: "nothing happened: this member is receiving too many large requests; send it again later"

@@ -3,11 +3,39 @@ package import ConcordHTTP
 
 // What the front end needs to know about the routes. It also fills in the body of `/metrics`.
 
-extension Endpoints: HTTPRoutes {
-    package var name: String { "http" }
-    package var table: [(method: HTTPMethod, pathTemplate: String)] { Endpoints.table }
-    package var largeBody: HTTPLargeBody { EndpointLimits.largeBody }
+/// What a connection keeps for its routes from one request to the next.
+package struct RouteScratch {
+    /// The storage of the last key. If the decision that shared it is gone, the next one allocates nothing.
+    package var key: [UInt8] = []
+    /// The last `Host` that was allowed.
+    package var host: [UInt8] = []
 
+    package init() {}
+}
+
+package struct NodeRead {
+    package var timeoutMilliseconds: UInt64
+    package var pending: PendingReply
+}
+
+/// What the front end must know about a route before it spends work on a request.
+package enum RouteKind: Sendable {
+    case ordinary
+    /// Is served without TLS too, since many probes have none.
+    case healthCheck
+    case metrics
+    case renewal
+    /// May create a secret.
+    case secret
+    /// Parses a body that may be too large for a turn.
+    case bulk
+
+    /// Whether the route is served even under overload.
+    var isUrgent: Bool { self == .healthCheck || self == .metrics || self == .renewal }
+}
+
+extension Endpoints {
+    /// Returns the position of the request's route in `table`, or the table's size if it has none.
     package func route(of request: HTTPRequest) -> Int {
         let isNode =
             request.pathRange.count >= 7 && request.headers.head.hasInlined("/v1/kv/", at: request.pathRange.lowerBound)

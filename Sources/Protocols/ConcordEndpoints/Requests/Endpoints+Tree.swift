@@ -23,7 +23,7 @@ extension Endpoints {
     /// Returns `nil` if the read waits, looks at the past or the children, or is local.
     @inline(__always) func nodeRead(
         _ request: HTTPRequest, _ parameters: QueryParameters, _ localMember: LocalMember, _ scratch: inout [UInt8]
-    ) throws(Problem) -> NodeRead<PendingReply>? {
+    ) throws(Problem) -> NodeRead? {
         guard parameters.present.isSubset(of: .plainReading), case .linearizable = parameters.consistency,
             parameters.minRevision <= localMember.status.revision,
             !settings.requiresTokens || localMember.access.isEnabled

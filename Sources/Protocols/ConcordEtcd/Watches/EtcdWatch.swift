@@ -1,7 +1,8 @@
+import ConcordGateway
 internal import ConcordModel
 
 /// A cursor into the history of a range of keys.
-final class EtcdWatch {
+final class EtcdWatch: RangeWatch {
     struct Options {
         let range: EtcdRange
         var skipsPuts = false

@@ -43,7 +43,7 @@ final class EtcdWatchHub {
     private let budgets: EtcdBudgets
     private var weight = 0
     private var lastSerial: UInt64 = 0
-    private var index: RangeIndex
+    private var index: RangeIndex<EtcdWatch>
     private var scan: Scan?
     /// The current watches that have collected events, and the number of those.
     private var collecting: ArraySlice<EtcdWatch> = []
@@ -58,7 +58,7 @@ final class EtcdWatchHub {
         self.gateway = gateway
         progressMilliseconds = settings.progressMilliseconds
         budgets = settings.budgets
-        index = RangeIndex(seed: gateway.environment.randomBytes(8).reduce(0) { $0 << 8 | UInt64($1) })
+        index = RangeIndex(gateway)
     }
 
     var hasWork: Bool {

@@ -12,12 +12,14 @@ package enum DevCluster {
         package var servesZooKeeper: Bool
         package var servesEtcd: Bool
         package var servesDNS: Bool
+        package var servesConsul: Bool
 
         package init(
             port: UInt16, membersCount: Int, dataDirectory: String, isSecure: Bool = false,
-            servesZooKeeper: Bool = false, servesEtcd: Bool = false, servesDNS: Bool = false
+            servesZooKeeper: Bool = false, servesEtcd: Bool = false, servesDNS: Bool = false, servesConsul: Bool = false
         ) {
             self.servesDNS = servesDNS
+            self.servesConsul = servesConsul
             self.servesEtcd = servesEtcd
             self.servesZooKeeper = servesZooKeeper
             self.isSecure = isSecure
@@ -27,7 +29,8 @@ package enum DevCluster {
         }
     }
 
-    /// Puts the first member's DNS port at 8600 by default.
+    /// These put the first member's ports for Consul and DNS at 8500 and 8600 by default.
+    static let consulPortOffset: UInt16 = 1100
     static let dnsPortOffset: UInt16 = 1200
 
     /// Runs the members until Ctrl-C or SIGTERM. A member that exits is not restarted.
@@ -61,6 +64,7 @@ package enum DevCluster {
     private static func firstTakenPort(_ options: Options) throws(SystemError) -> UInt16? {
         var offsets: [UInt16] = [0, 1]
         if options.servesZooKeeper { offsets.append(2) }
+        if options.servesConsul { offsets.append(consulPortOffset) }
         if options.servesDNS { offsets.append(dnsPortOffset) }
         for port in clientPorts(options).flatMap({ base in offsets.map { base + $0 } }) {
             guard let address = SocketAddress.literal(HostAndPort(host: "127.0.0.1", port: port)) else { continue }
@@ -117,6 +121,7 @@ private struct MemberProcesses {
             ]
             if options.servesEtcd { arguments.append("--etcd") }
             if options.servesZooKeeper { arguments += ["--zookeeper-listen", "127.0.0.1:\(port + 2)"] }
+            if options.servesConsul { arguments += ["--consul-listen", "127.0.0.1:\(port + DevCluster.consulPortOffset)"] }
             if options.servesDNS { arguments += ["--dns-listen", "127.0.0.1:\(port + DevCluster.dnsPortOffset)"] }
             if let certificates {
                 try certificates.issueMember(name, hosts: [], days: 365)
@@ -147,6 +152,10 @@ private struct MemberProcesses {
             DevCluster.say("\nFor ZooKeeper clients: \(servers)")
         }
         if options.servesEtcd { DevCluster.say("\nFor etcd clients: \(members.map(\.url).joined(separator: ","))") }
+        if options.servesConsul {
+            let servers = members.map { "\($0.scheme)://127.0.0.1:\($0.clientPort + DevCluster.consulPortOffset)" }
+            DevCluster.say("\nFor Consul clients, any of: \(servers.joined(separator: " "))")
+        }
         if options.servesDNS {
             let servers = members.map { "127.0.0.1:\($0.clientPort + DevCluster.dnsPortOffset)" }
             DevCluster.say("\nFor DNS queries: \(servers.joined(separator: ","))")

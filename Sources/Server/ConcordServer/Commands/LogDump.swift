@@ -155,6 +155,7 @@ enum LogDump {
         case .expireNodes: writer.writeRaw(",\"operation\":\"expire_nodes\"")
         case .zooKeeper(let operation): write(operation, into: &writer)
         case .etcd(let operation): write(operation, into: &writer)
+        case .consul(let operation): write(operation, into: &writer)
         }
     }
 

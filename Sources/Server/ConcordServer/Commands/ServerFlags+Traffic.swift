@@ -38,6 +38,7 @@ extension ServerFlags {
         configuration.ioThreads = arguments[ioThreads]
         readEtcd(from: arguments, into: &configuration)
         try readZooKeeper(from: arguments, into: &configuration)
+        try readConsul(from: arguments, into: &configuration)
         guard let dns = arguments[dnsListen] else { return }
         let address = try address(
             dns, of: "--dns-listen", usualPort: 8600, exposing: "list the services", configuration)

@@ -99,7 +99,7 @@ package enum ServerFlags {
             allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads,
             adminSocket,
             auditLog, joinTokenFile, probeAllow,
-        ] + tlsFlags + zooKeeperFlags + etcdFlags,
+        ] + tlsFlags + zooKeeperFlags + etcdFlags + consulFlags,
         examples: [
             .init("serve", "one member on http://127.0.0.1:7400, with its data in ./concord-data"),
             .init("serve --config /etc/concord/concord.env --check", "check a configuration file without starting"),
@@ -125,7 +125,7 @@ package enum ServerFlags {
             may probe loopback addresses.
             """,
         flags: [
-            port, members, secure, devZooKeeper, devEtcd, devDNS,
+            port, members, secure, devZooKeeper, devEtcd, devConsul, devDNS,
             Flag("data", .path("DIR"), default: "./concord-data", help: "where the members keep their data and logs"),
         ],
         examples: [
@@ -328,12 +328,14 @@ extension ServerFlags {
 
     private static func devOptions(from arguments: ParsedArguments) throws(UsageError) -> DevCluster.Options {
         let (base, count) = (arguments[port], arguments[members])
-        let highestOffset = arguments[devDNS] ? Int(DevCluster.dnsPortOffset) : arguments[devZooKeeper] ? 2 : 1
+        let offsets = [(devDNS, DevCluster.dnsPortOffset), (devConsul, DevCluster.consulPortOffset), (devZooKeeper, 2)]
+        let highestOffset = Int(offsets.first { arguments[$0.0] }?.1 ?? 1)
         guard base + 10 * (count - 1) + highestOffset <= Int(UInt16.max) else {
             throw UsageError(command: "concordd dev", .rule("--port \(base) leaves too few ports for \(count) members"))
         }
         return DevCluster.Options(
             port: UInt16(base), membersCount: count, dataDirectory: arguments[data], isSecure: arguments[secure],
-            servesZooKeeper: arguments[devZooKeeper], servesEtcd: arguments[devEtcd], servesDNS: arguments[devDNS])
+            servesZooKeeper: arguments[devZooKeeper], servesEtcd: arguments[devEtcd], servesDNS: arguments[devDNS],
+            servesConsul: arguments[devConsul])
     }
 }

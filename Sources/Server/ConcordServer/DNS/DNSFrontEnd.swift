@@ -1,3 +1,4 @@
+internal import ConcordConsul
 internal import ConcordBytes
 internal import ConcordDNS
 internal import ConcordDrivers
@@ -85,8 +86,9 @@ final class DNSFrontEnd: FrontEnd {
     /// there is at most one for each service, and few queries may wait.
     func prepare(_ state: StateMachine) {
         for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
+            let query: Query = ConsulName(label: label) == nil ? .coordination(.instances(service: name)) : .access(.barrier)
             let ticket = gateway.submit(
-                .read(.coordination(.instances(service: name)), .linearizable, minimum: .zero),
+                .read(query, .linearizable, minimum: .zero),
                 as: gateway.caller(onPort: "dns"),
                 timeoutMilliseconds: ServerLimits.dnsReadMilliseconds, cost: nil, for: self)
             labels.insert(label, at: ticket.slot)
@@ -104,7 +106,7 @@ final class DNSFrontEnd: FrontEnd {
     /// Sends the responses that are ready, for at most one step's time budget.
     func advance(_ state: StateMachine) {
         guard lookups != nil else { return }
-        for (label, result) in replies { finishRead(of: label, result, name: state.service(labelled: label)) }
+        for (label, result) in replies { finishRead(of: label, result, state) }
         replies = []
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
         while let (response, client) = lookups?.takeResponse() {
@@ -113,7 +115,8 @@ final class DNSFrontEnd: FrontEnd {
         }
     }
 
-    private func finishRead(of label: [UInt8], _ result: ReplicaReply.Result, name: [UInt8]) {
+    private func finishRead(of label: [UInt8], _ result: ReplicaReply.Result, _ state: StateMachine) {
+        let name = state.service(labelled: label)
         func finish(_ result: Result<DNSService, DNSCode>, count: Int = 0) {
             lookups?.finishRead(of: label, named: name, result, instancesCount: count, now: gateway.now)
         }
@@ -129,8 +132,27 @@ final class DNSFrontEnd: FrontEnd {
             } then: {
                 finish(.success($0), count: count)
             }
+        case .answer: if let name = ConsulName(label: label) { lookUp(name, in: state, then: finish) } else { fallthrough }
         default: finish(.failure(.serverFailure))
         }
+    }
+
+    /// Reads Consul's catalog from a state that has passed a read barrier.
+    private func lookUp(_ name: ConsulName, in state: StateMachine, then finish: @escaping (Result<DNSService, DNSCode>, Int) -> Void) {
+        let service: [UInt8]? = if case .service(let service, _) = name { service } else { nil }
+        let right = Right(.services, .read, service.map { Key([Key.separator] + $0) } ?? .root)
+        guard state.denial(ofConsul: right, to: gateway.caller(onPort: "dns"), clock: gateway.member.access.clock) == nil
+        else { return finish(.failure(.refused), 0) }
+        let read: @Sendable () -> DNSService = {
+            var catalog = Catalog(state, datacenter: "")
+            return switch name {
+            case .service(let service, let tag): DNSService(catalog.addresses(ofService: service, tag: tag))
+            case .node(let node): DNSService(catalog.addresses(ofNode: node))
+            }
+        }
+        let bytes = service.map { state.size(of: .service($0), limit: .max) } ?? 0
+        guard bytes > OverloadLimits.inlineBytesMax / 4 else { return finish(.success(read()), 0) }
+        gateway.offload(read) { finish(.success($0), bytes / StateLimits.consulInstanceBytes) }
     }
 
     // MARK: Responses

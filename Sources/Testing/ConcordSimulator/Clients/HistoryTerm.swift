@@ -51,7 +51,7 @@ extension Operation {
             ]
             return ("delete", delete.key, HistoryTerm.map(fields))
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
             return nil
         }
     }

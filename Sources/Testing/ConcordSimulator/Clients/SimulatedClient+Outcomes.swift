@@ -243,7 +243,7 @@ extension Operation {
             let zeros = [UInt8](repeating: UInt8(ascii: "0"), count: max(0, Int(create.width) - digits.count))
             return Key(create.parent.bytes + [Key.separator] + create.prefix + zeros + digits)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
             return nil
         }
     }
@@ -255,7 +255,7 @@ extension Operation {
         case .createSequential(let create): create.value?.count ?? 0
         case .increment: 20
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
             0
         }
     }
@@ -278,7 +278,7 @@ extension Operation {
             case .put, .createSequential: valueBytesMost
             case .increment: String(result.number ?? 0).utf8.count
             case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
-                .access, .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd:
+                .access, .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
                 0
             }
         if isBroken(.valueBytesMax, valueBytes) { return .valueBytesMax }

@@ -78,7 +78,7 @@ struct TenantRequests {
     private mutating func drawRole(_ name: [UInt8]) -> AccessOperation {
         var rights = random.chance(percent: 80) ? [Right(.kv, .write, ListAppends.root)] : []
         for scope in [.kv, .kv, .topics] + Right.Scope.allCases
-        where scope != .auth && scope != .etcd && random.chance(percent: 50) {
+        where ![.auth, .etcd, .consul].contains(scope) && random.chance(percent: 50) {
             let path = scope.hasPaths ? random.draw(from: Self.prefixes) : .root
             rights.append(Right(scope, random.draw(from: Right.Level.allCases), path))
         }

@@ -9,7 +9,7 @@ package import ConcordState
 /// A member's client port without sockets: the production gateway and front ends, wired as the server wires them.
 package final class SimulatedIngress {
     package let gateway: Gateway
-    private let http: HTTPFrontEnd<Endpoints>
+    private let http: HTTPFrontEnd
     private let queues = ChannelQueues()
     private var channelsCount: UInt64 = 0
 

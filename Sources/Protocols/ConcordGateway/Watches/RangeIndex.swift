@@ -1,16 +1,25 @@
-internal import ConcordModel
+package import ConcordModel
+
+/// A watch on a range of keys.
+package protocol RangeWatch: AnyObject {
+    var lower: Key { get }
+    /// The first key after the range.
+    var upper: Key { get }
+    /// Tells apart the watches of one index.
+    var serial: UInt64 { get }
+}
 
 /// Finds the watches whose range holds a key. It is a treap by lower bound, in which each node knows the highest upper
 /// bound below it.
-struct RangeIndex {
+package struct RangeIndex<Watch: RangeWatch> {
     private final class Node {
-        let watch: EtcdWatch
+        let watch: Watch
         let priority: UInt64
         var reach: Key
         var left: Node?
         var right: Node?
 
-        init(_ watch: EtcdWatch, seed: UInt64) {
+        init(_ watch: Watch, seed: UInt64) {
             self.watch = watch
             reach = watch.upper
             // This is the finalizer of SplitMix64.
@@ -25,7 +34,7 @@ struct RangeIndex {
             return self
         }
 
-        func precedes(_ other: EtcdWatch) -> Bool {
+        func precedes(_ other: Watch) -> Bool {
             watch.lower == other.lower ? watch.serial < other.serial : watch.lower < other.lower
         }
     }
@@ -34,25 +43,25 @@ struct RangeIndex {
     /// A client that knew the priorities could choose keys that make the tree a list.
     private let seed: UInt64
 
-    init(seed: UInt64) { self.seed = seed }
+    package init(_ gateway: Gateway) { seed = gateway.randomNumber() }
 
-    var isEmpty: Bool { root == nil }
+    package var isEmpty: Bool { root == nil }
 
-    mutating func insert(_ watch: EtcdWatch) {
+    package mutating func insert(_ watch: Watch) {
         let (before, after) = split(root, at: watch)
         root = merge(merge(before, Node(watch, seed: seed)), after)
     }
 
-    mutating func remove(_ watch: EtcdWatch) { root = remove(watch, from: root) }
+    package mutating func remove(_ watch: Watch) { root = remove(watch, from: root) }
 
-    func forEach(holding key: Key, _ visit: (EtcdWatch) -> Void) { forEach(holding: key, below: root, visit) }
+    package func forEach(holding key: Key, _ visit: (Watch) -> Void) { forEach(holding: key, below: root, visit) }
 
-    var all: [EtcdWatch] {
-        func list(_ node: Node?) -> [EtcdWatch] { node.map { list($0.left) + [$0.watch] + list($0.right) } ?? [] }
+    package var all: [Watch] {
+        func list(_ node: Node?) -> [Watch] { node.map { list($0.left) + [$0.watch] + list($0.right) } ?? [] }
         return list(root)
     }
 
-    private func forEach(holding key: Key, below start: Node?, _ visit: (EtcdWatch) -> Void) {
+    private func forEach(holding key: Key, below start: Node?, _ visit: (Watch) -> Void) {
         var next = start
         while let node = next, key < node.reach {
             forEach(holding: key, below: node.left, visit)
@@ -62,7 +71,7 @@ struct RangeIndex {
         }
     }
 
-    private func split(_ node: Node?, at watch: EtcdWatch) -> (before: Node?, after: Node?) {
+    private func split(_ node: Node?, at watch: Watch) -> (before: Node?, after: Node?) {
         guard let node else { return (nil, nil) }
         if node.precedes(watch) {
             let parts = split(node.right, at: watch)
@@ -84,7 +93,7 @@ struct RangeIndex {
         return after.updated()
     }
 
-    private func remove(_ watch: EtcdWatch, from node: Node?) -> Node? {
+    private func remove(_ watch: Watch, from node: Node?) -> Node? {
         guard let node else { return nil }
         if node.watch === watch { return merge(node.left, node.right) }
         if node.precedes(watch) {

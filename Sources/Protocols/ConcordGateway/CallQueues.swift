@@ -1,11 +1,19 @@
-internal import ConcordGateway
-internal import ConcordHTTP2
-internal import ConcordState
+package import ConcordState
+
+/// A request that its front end answers in several steps, each with the state at hand.
+package protocol QueuedCall: AnyObject {
+    /// Whether the call has yet to be answered, and its client is there.
+    var isOpen: Bool { get }
+    /// Ends the call if this state must not serve it.
+    func check(_ state: StateMachine)
+    /// Ends the call, whose read barrier has not been confirmed in time.
+    func timeOut()
+}
 
 /// The calls that wait for a read barrier, in the order of their barriers.
-final class BarrierQueue {
+package final class BarrierQueue {
     private struct Waiter {
-        let call: EtcdCall
+        let call: any QueuedCall
         let barrier: UInt64
         let deadline: UInt64
         /// Whether the call goes on at its deadline instead of failing.
@@ -19,42 +27,42 @@ final class BarrierQueue {
     private var ready: ArraySlice<Waiter> = []
     private var checkedAt: UInt64 = 0
 
-    init(_ gateway: Gateway) { self.gateway = gateway }
+    package init(_ gateway: Gateway) { self.gateway = gateway }
 
-    var nextDeadline: UInt64 {
+    package var nextDeadline: UInt64 {
         guard ready.isEmpty else { return 0 }
         guard let first = waiting.first else { return .max }
-        return first.barrier <= gateway.confirmedBarrier ? 0 : checkedAt + CallLimits.barrierRetryMilliseconds
+        return first.barrier <= gateway.confirmedBarrier ? 0 : checkedAt + OverloadLimits.barrierRetryMilliseconds
     }
 
-    func append(_ call: EtcdCall, isOptional: Bool, _ body: @escaping (StateMachine) -> Void) {
+    package func append(_ call: any QueuedCall, isOptional: Bool, _ body: @escaping (StateMachine) -> Void) {
         if waiting.isEmpty { checkedAt = gateway.now }
-        let patience = isOptional ? CallLimits.optionalBarrierMilliseconds : CallLimits.timeoutMilliseconds
+        let patience = isOptional ? OverloadLimits.optionalBarrierMilliseconds : OverloadLimits.callMilliseconds
         waiting.append(
             Waiter(
                 call: call, barrier: gateway.requestBarrier(), deadline: gateway.now + patience, isOptional: isOptional,
                 body: body))
     }
 
-    func appendReady(_ call: EtcdCall, _ body: @escaping (StateMachine) -> Void) {
+    package func appendReady(_ call: any QueuedCall, _ body: @escaping (StateMachine) -> Void) {
         ready.append(Waiter(call: call, barrier: 0, deadline: 0, isOptional: true, body: body))
     }
 
     /// - Returns: false if no call can go on.
-    func serveNext(_ state: StateMachine) -> Bool {
+    package func serveNext(_ state: StateMachine) -> Bool {
         let isConfirmed = waiting.first.map { $0.barrier <= gateway.confirmedBarrier } ?? false
         guard let waiter = isConfirmed ? waiting.popFirst() : ready.popFirst() else {
             ready = []
             if waiting.isEmpty { waiting = [] } else { checkOverdue() }
             return false
         }
-        if let refusal = waiter.call.refusal(in: state) { waiter.call.end(refusal) }
+        waiter.call.check(state)
         if waiter.call.isOpen { waiter.body(state) }
         return true
     }
 
     private func checkOverdue() {
-        guard gateway.now >= checkedAt + CallLimits.barrierRetryMilliseconds else { return }
+        guard gateway.now >= checkedAt + OverloadLimits.barrierRetryMilliseconds else { return }
         checkedAt = gateway.now
         let all = waiting
         waiting = all.filter { $0.call.isOpen && gateway.now < $0.deadline }[...]
@@ -62,7 +70,7 @@ final class BarrierQueue {
             if waiter.isOptional {
                 ready.append(waiter)
             } else {
-                waiter.call.end(gateway.member.hasLeader ? .timeout : .noLeader)
+                waiter.call.timeOut()
             }
         }
         // A later barrier also serves those that waited for a failed one.
@@ -72,35 +80,36 @@ final class BarrierQueue {
 
 /// Gives the worker thread one job at a time, so that the member's own jobs never wait behind many, and so that a job
 /// pins a copy of the state only while it runs.
-final class JobQueue {
+package final class JobQueue {
     private let gateway: Gateway
-    private var waiting: ArraySlice<(call: EtcdCall, start: (StateMachine) -> Void)> = []
+    private var waiting: ArraySlice<(isWanted: () -> Bool, start: (StateMachine) -> Void)> = []
     private var isRunning = false
 
-    init(_ gateway: Gateway) { self.gateway = gateway }
+    package init(_ gateway: Gateway) { self.gateway = gateway }
 
-    var canStart: Bool { !isRunning && !waiting.isEmpty }
-    var isFull: Bool { waiting.count >= CallLimits.waitingJobsMax }
+    package var canStart: Bool { !isRunning && !waiting.isEmpty }
+    package var isFull: Bool { waiting.count >= OverloadLimits.waitingJobsMax }
+    package var isIdle: Bool { !isRunning && waiting.isEmpty }
 
-    /// Nothing happens if the client leaves before the job starts.
+    /// - Parameter isWanted: is asked before the job starts and before it finishes.
     /// - Parameter prepare: returns the work, which captures what it needs of the state.
-    func append<Result: Sendable>(
-        _ call: EtcdCall, _ prepare: @escaping (StateMachine) -> @Sendable () -> Result,
+    package func append<Result: Sendable>(
+        while isWanted: @escaping () -> Bool, _ prepare: @escaping (StateMachine) -> @Sendable () -> Result,
         then finish: @escaping (Result) -> Void
     ) {
         let start: (StateMachine) -> Void = { [unowned self] state in
             gateway.offload(prepare(state)) { [self] result in
                 isRunning = false
-                if call.connection != nil { finish(result) } else { gateway.discard(result) }
+                if isWanted() { finish(result) } else { gateway.discard(result) }
             }
         }
-        waiting.append((call, start))
+        waiting.append((isWanted, start))
     }
 
-    func serve(_ state: StateMachine) {
+    package func serve(_ state: StateMachine) {
         while !isRunning, let job = waiting.popFirst() {
             if waiting.isEmpty { waiting = [] }
-            guard job.call.connection != nil else { continue }
+            guard job.isWanted() else { continue }
             isRunning = true
             job.start(state)
         }

@@ -1,0 +1,169 @@
+import ConcordModel
+
+// Consul's registrations. A service is a permanent instance whose health names its node, and maintenance is draining.
+
+extension StateMachine {
+    mutating func register(_ registration: ConsulRegistration, _ change: ChangeContext) throws(RefusalError) {
+        var node = consulNode(registration.node) ?? ConsulNode(name: registration.node.folded)
+        let changesNode = registration.nodeDocument.map { $0 != node.document } ?? false
+        if changesNode {
+            node.document = registration.nodeDocument
+            try checkRoom(for: node, change)
+        }
+        if let serviceID = registration.serviceID {
+            try register(registration, as: serviceID, isDraining: node.maintenance != nil, change)
+        }
+        if changesNode { store(node, changesDraining: false, change) }
+    }
+
+    private mutating func register(
+        _ registration: ConsulRegistration, as serviceID: [UInt8], isDraining: Bool, _ change: ChangeContext
+    ) throws(RefusalError) {
+        let old = instance(with: .service(id: serviceID), on: registration.node)
+        guard let key = registration.instance?.name.key ?? old?.key else { throw RefusalError(.notFound) }
+        let merged = merge(registration, with: old?.value)
+        guard merged.checks.count <= HealthLimits.checksPerInstanceMax else {
+            throw RefusalError(.limitExceeded, number: UInt64(HealthLimits.checksPerInstanceMax))
+        }
+        guard merged.isWellFormed, registration.instance?.name.isWellFormed ?? true else {
+            throw RefusalError(.invalidRequest)
+        }
+        try checkMayRegister(at: key, lease: nil)
+        try checkLimits(adding: merged.checks, replacing: old?.value.health?.checks ?? [])
+
+        // The catalog states the status of a check without a TTL anew with each registration.
+        var kept = old
+        kept?.value.health?.checks.removeAll { check in
+            guard let stated = registration.checks.first(where: { $0.name == check.definition.name }) else { return false }
+            return stated.source == .reported(ttlMilliseconds: nil) && stated.initialStatus != check.status
+        }
+        var health = health(of: merged, replacing: kept, change)
+        health.origin = old?.value.health?.origin ?? ConsulOrigin(node: registration.node, serviceID: serviceID)
+        let value = InstanceValue(
+            isDraining: old?.value.isDraining ?? isDraining, document: merged.document, health: health)
+        guard old?.key != key || old?.value != value else { return }
+
+        let moved = registration.checks.compactMap { check in
+            tree.services.instance(with: .check(Array(check.name.utf8)), on: registration.node).map { (check.name, $0) }
+        }
+        _ = try put(Instance(key: key, lease: nil, value: value), change)
+        if let old, old.key != key { tree.remove(old.key, change) }
+        for (name, owner) in moved where owner != key { removeCheck(Array(name.utf8), of: owner, change) }
+    }
+
+    private func merge(_ registration: ConsulRegistration, with old: InstanceValue?) -> InstanceRegistration {
+        let surviving = (registration.replacesChecks ? [] : old?.health?.checks ?? []).map(\.definition).filter { check in
+            check.probe?.acceptsRefusal != true && !registration.checks.contains { $0.name == check.name }
+        }
+        var merged = InstanceRegistration(
+            lease: nil, document: registration.instance?.document ?? old?.document ?? [],
+            checks: (surviving + registration.checks).sorted { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) },
+            removeAfterMilliseconds: registration.removeAfterMilliseconds
+                ?? (surviving.isEmpty ? nil : old?.health?.removeAfterMilliseconds))
+        // Nobody has asked for the fallback, so it is left out rather than refused if there are too many probes.
+        if merged.checks.isEmpty, let fallback = registration.fallback,
+            (try? checkLimits(adding: [fallback], replacing: old?.health?.checks ?? [])) != nil
+        {
+            merged.checks = [fallback]
+        }
+        return merged
+    }
+
+    mutating func deregister(_ part: ConsulPart?, on node: [UInt8], _ change: ChangeContext) {
+        guard let part else {
+            for key in tree.services.instances(on: node) { tree.remove(key, change) }
+            return store(ConsulNode(name: node.folded), changesDraining: false, change)
+        }
+        guard let key = tree.services.instance(with: part, on: node) else { return }
+        if case .check(let name) = part { removeCheck(name, of: key, change) } else { tree.remove(key, change) }
+    }
+
+    private mutating func removeCheck(_ name: [UInt8], of key: Key, _ change: ChangeContext) {
+        guard var instance = instance(at: key), var health = instance.value.health else { return }
+        health.checks.removeAll { $0.definition.name.utf8.elementsEqual(name) }
+        if health.status != .unreachable { health.unreachableSince = nil }
+        if health.checks.isEmpty { health.removeAfterMilliseconds = nil }
+        instance.value.health = health
+        rewrite(instance, change)
+    }
+
+    /// Maintenance that is under way keeps its first reason.
+    mutating func maintain(_ serviceID: [UInt8]?, on name: [UInt8], reason: [UInt8]?, _ change: ChangeContext)
+        throws(RefusalError)
+    {
+        var node = consulNode(name) ?? ConsulNode(name: name.folded)
+        guard let serviceID else {
+            guard (node.maintenance == nil) != (reason == nil) else { return }
+            node.maintenance = reason
+            if reason != nil { try checkRoom(for: node, change) }
+            return store(node, changesDraining: true, change)
+        }
+        guard let old = instance(with: .service(id: serviceID), on: name) else { throw RefusalError(.notFound) }
+        let current = old.value.isDraining ? old.value.health?.origin?.maintenance : nil
+        var instance = old
+        instance.value.health?.origin?.maintenance = reason.map { current ?? $0 }
+        instance.value.isDraining = reason != nil || node.maintenance != nil
+        if instance.value != old.value { rewrite(instance, change) }
+    }
+
+    // MARK: Nodes
+
+    private func instance(with part: ConsulPart, on node: [UInt8]) -> Instance? {
+        tree.services.instance(with: part, on: node).flatMap(instance(at:))
+    }
+
+    private func checkRoom(for node: ConsulNode, _ change: ChangeContext) throws(RefusalError) {
+        let key = ConsulSpace.node.stored(node.name)
+        let old = tree.nodes.record(key)?.body
+        let all = ConsulSubject.range(startingWith: ConsulSpace.node.stored([]))
+        guard old != nil || tree.nodes.count(from: all.lower, before: all.upper) < ConsulLimits.nodesMax else {
+            throw RefusalError(.limitExceeded, number: ConsulLimits.nodesMax)
+        }
+        try tree.checkCapacity(
+            nodes: old == nil ? 1 : 0, bytesAdded: key.count + node.value.count, bytesRemoved: old?.bytes.count ?? 0,
+            settings, change)
+    }
+
+    /// Also rewrites the node's instances. Their replies show the node, so the index of their services must move.
+    private mutating func store(_ node: ConsulNode, changesDraining: Bool, _ change: ChangeContext) {
+        let key = ConsulSpace.node.stored(node.name)
+        if node.document != nil || node.maintenance != nil {
+            tree.store(Body(key: key, value: node.value), change)
+        } else if tree.nodes.find(key) != nil {
+            tree.remove(Key(key), change)
+        }
+        for key in tree.services.instances(on: node.name) {
+            guard tree.nodes.record(key.bytes)?.modifyRevision != change.revision, var instance = instance(at: key) else {
+                continue
+            }
+            if changesDraining {
+                instance.value.isDraining = node.maintenance != nil || instance.value.health?.origin?.maintenance != nil
+            }
+            rewrite(instance, change)
+        }
+    }
+}
+
+extension ServiceIndex {
+    /// Returns the start of a part's key in `parts`, or of the keys of all services on the node.
+    static func prefix(of part: ConsulPart?, on node: [UInt8]) -> [UInt8] {
+        switch part {
+        case nil: node.folded + [0, 1]
+        case .service(let id): node.folded + [0, 1] + id + [0]
+        case .check(let name): node.folded + [0, 2] + name + [0]
+        }
+    }
+
+    func instance(with part: ConsulPart, on node: [UInt8]) -> Key? { keys(ServiceIndex.prefix(of: part, on: node)).first }
+
+    func instances(on node: [UInt8]) -> [Key] { keys(ServiceIndex.prefix(of: nil, on: node)) }
+
+    func instancesCount(on node: [UInt8]) -> Int {
+        let range = ConsulSubject.range(startingWith: ServiceIndex.prefix(of: nil, on: node))
+        return Int(parts.count(from: range.lower, before: range.upper))
+    }
+
+    private func keys(_ prefix: [UInt8]) -> [Key] {
+        parts.compactMap(startingWith: prefix) { Key(Array($0.key[Int($0.position)...])) }
+    }
+}

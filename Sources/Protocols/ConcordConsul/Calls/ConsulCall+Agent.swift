@@ -1,0 +1,181 @@
+import ConcordHTTP
+import ConcordAPI
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordState
+
+// The routes under /v1/agent and /v1/status, and the catalog's writes. Any member acts as the agent of any caller.
+
+/// What a caller may read about its own node.
+enum AgentList: Sendable { case services, service, checks }
+
+extension ConsulCall {
+    private var reader: RegistrationReader { RegistrationReader(node: node, allowList: settings.probeAllowList) }
+
+    // MARK: Writes
+
+    func register(_ read: @escaping @Sendable (RegistrationReader, Fields) throws(Reply) -> ConsulRegistration) throws(Reply) {
+        let replaces = target["replace-existing-checks"].map { $0.isEmpty || $0.text == "true" } ?? false
+        try withBody { [reader] json throws(Reply) in
+            var registration = try read(reader, Fields(json))
+            registration.replacesChecks = replaces && registration.instance != nil
+            return registration
+        } then: { [self] (registration: ConsulRegistration) in
+            let missing = Reply(500, "ServiceID \((registration.serviceID ?? []).quoted) does not exist")
+            write(.register(registration), notFound: missing, answering: .ok)
+        }
+    }
+
+    func registerInCatalog() throws(Reply) {
+        try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
+            try check(datacenter: try fields.bytes("Datacenter"))
+            guard let name = try fields.first("Node") else { throw Reply(500, "Must provide node") }
+            guard try fields.flag("SkipNodeUpdate") else { return try registerInCatalog(fields, name, keeping: nil) }
+            afterBarrier { [self] state throws(Reply) in
+                try require(nil, in: state)
+                let catalog = Catalog(state, datacenter: settings.datacenter)
+                try registerInCatalog(fields, name, keeping: catalog.hasNode(name) ? catalog.node(name) : nil)
+            }
+        }
+    }
+
+    private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping node: CatalogNode?) throws(Reply) {
+        let work: @Sendable () throws(Reply) -> ConsulRegistration = { () throws(Reply) in
+            try RegistrationReader.catalog(fields, node: name, keeping: node)
+        }
+        try compute(isLarge: request.body.count > CallLimits.inlineBodyBytes, work) { [self] registration in
+            let missing = Reply(500, "failed inserting check: Missing service registration on node \(name.quoted)")
+            write(.register(registration), notFound: missing, answering: Reply(.bool(true)))
+        }
+    }
+
+    func deregisterInCatalog() throws(Reply) {
+        try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
+            try check(datacenter: try fields.bytes("Datacenter"))
+            guard let node = try fields.first("Node") else { throw Reply(500, "Must provide node") }
+            let check = try fields.first("CheckID").map { ConsulPart.check(CheckReader.name(of: $0)) }
+            let service = try fields.first("ServiceID").map { id throws(Reply) in ConsulPart.service(id: try id.asName("ServiceID")) }
+            write(.deregister(node: try node.asName("Node"), service ?? check), answering: Reply(.bool(true)))
+        }
+    }
+
+    func deregister(_ part: ConsulPart, orRefuse missing: String) throws(Reply) {
+        guard !name.isEmpty else { throw Reply(500, missing) }
+        _ = try name.asName("the id")
+        write(.deregister(node: Array(node.utf8), part), answering: .ok)
+    }
+
+    func maintain(serviceID: [UInt8]?) throws(Reply) {
+        guard let text = target["enable"] else { throw Reply(400, "Missing value for enable") }
+        guard let isOn = Target.flag(text) else { throw Reply(400, "Invalid value for enable: \(text.quoted)") }
+        let reason = Array((target["reason"] ?? []).prefix(ConsulLimits.textBytesMax))
+        write(
+            .maintain(node: Array(node.utf8), serviceID: try serviceID?.asName("the id"), reason: isOn ? reason : nil),
+            notFound: Reply(404, "No service registered with ID \(name.quoted)"), answering: .ok)
+    }
+
+    /// - Parameter status: `nil` if the body has it.
+    func report(_ status: CheckStatus?) throws(Reply) {
+        if let status { return report(status, output: target["note"] ?? []) }
+        try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
+            let (name, output) = (try fields.bytes("Status"), try fields.bytes("Output"))
+            guard let status = CheckStatus(consul: name) else {
+                throw Reply(400, "Invalid check status: '\(name.prefix(64).text)'")
+            }
+            report(status, output: output)
+        }
+    }
+
+    private func report(_ status: CheckStatus, output: [UInt8]) {
+        let check = CheckReader.name(of: name)
+        let missing = Reply(500, "CheckID \(name.quoted) does not have associated TTL")
+        afterBarrier { [self] state throws(Reply) in
+            try require(nil, in: state)
+            guard let instance = state.consulInstance(with: .check(check), on: Array(node.utf8)),
+                let found = state.health(of: instance)?.checks.first(where: { $0.definition.name == check.text }),
+                found.definition.ttlMilliseconds != nil
+            else { throw missing }
+            let report = CheckReport(check: check.text, status: status, reason: output.prefix(1024).text)
+            submit(.write(.service(.report(instance, report)), .none), notFound: missing) { [self] _ in respond(.ok) }
+        }
+    }
+
+    // MARK: Reads
+
+    func readAgent(_ list: AgentList) throws(Reply) {
+        let (node, id, datacenter) = (Array(node.utf8), name, settings.datacenter)
+        let filter = try Filter(
+            list == .service ? nil : target["filter"],
+            example: list == .checks ? CatalogService.example.checks[0].json : CatalogService.example.agentJSON)
+        afterBarrier { [self] state throws(Reply) in
+            try require(Right(.services, .read), in: state)
+            try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) { state in
+                var catalog = Catalog(state, datacenter: datacenter)
+                let services = catalog.services(state.consulInstances(on: node))
+                let members: JSON.Members
+                switch list {
+                case .service:
+                    guard let json = services.first(where: { $0.id == id })?.agentJSON else {
+                        return Reply(404, "unknown service ID: \(id.text)")
+                    }
+                    let hash = HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(json.encoded)))
+                    return Reply(json.adding(["ContentHash": JSON(hash)]))
+                case .services: members = services.map { ($0.id.text, $0.agentJSON) }
+                case .checks:
+                    let checks = catalog.node(node).checks.filter { $0.id.text != CatalogCheck.serfID } + services.flatMap(\.checks)
+                    members = checks.map { ($0.id.text, $0.json) }
+                }
+                return Reply(.map(members.filter { filter.holds(for: $0.value) }))
+            }
+        }
+    }
+
+    /// Answers with what this member knows, even without a leader.
+    func describe(_ render: @escaping (StateMachine) -> JSON) {
+        let answer = { [self] (state: StateMachine) throws(Reply) in
+            try require(nil, in: state)
+            respond(Reply(render(state)))
+        }
+        frontEnd.barriers.appendReady(self) { [self] state in
+            // This member may lag, so it denies nothing before a read barrier.
+            guard !gateway.member.access.isCatchingUp, (try? answer(state)) != nil else { return afterBarrier(answer) }
+        }
+    }
+
+    func leader(in state: StateMachine) -> ClusterMember? {
+        state.members.members.first { $0.id == gateway.member.status.raftStatus.leader?.rawValue }
+    }
+
+    var agentDocument: JSON {
+        let id = JSON(CatalogNode.id(of: Array(node.utf8)))
+        let configuration: JSON = [
+            "Datacenter": JSON(settings.datacenter), "NodeName": JSON(node), "NodeID": id, "Revision": "",
+            "Server": .bool(false), "Version": JSON(ConsulSettings.version),
+        ]
+        let member = memberDocument(name: node, host: node, port: 0, tags: ["id": id, "role": "node"])
+        return [
+            "Config": configuration, "DebugConfig": configuration, "Coord": .null, "Member": member, "Stats": [:],
+            "Meta": CatalogNode.agentMeta,
+        ]
+    }
+
+    func memberDocument(_ member: ClusterMember) -> JSON {
+        let (host, port) = member.hostAndPort
+        let tags: JSON = ["id": JSON(member.id.uuid), "role": "consul", "port": JSON("\(port)"), "raft_vsn": "3"]
+        return memberDocument(name: member.name, host: host, port: port, tags: tags)
+    }
+
+    private func memberDocument(name: String, host: String, port: UInt16, tags: JSON) -> JSON {
+        let common: JSON = [
+            "build": JSON(ConsulSettings.version + ":"), "dc": JSON(settings.datacenter), "segment": "", "vsn": "2",
+            "vsn_max": "3", "vsn_min": "2",
+        ]
+        return [
+            "Name": JSON(name), "Addr": JSON(host), "Port": JSON(port), "Tags": common.adding(tags), "Status": 1,
+            "ProtocolMin": 1, "ProtocolMax": 5, "ProtocolCur": 2, "DelegateMin": 2, "DelegateMax": 5, "DelegateCur": 4,
+        ]
+    }
+}

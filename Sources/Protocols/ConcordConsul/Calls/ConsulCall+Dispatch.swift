@@ -1,0 +1,43 @@
+import ConcordModel
+import ConcordState
+
+extension ConsulCall {
+    func dispatch(_ action: Route.Action) throws(Reply) {
+        switch action {
+        case .readKeys: try readKeys()
+        case .putKey: try putKey()
+        case .deleteKeys: try deleteKeys()
+        case .transact: try withBody(Transaction.init, then: transact)
+        case .createSession: try createSession()
+        case .renewSession: try renewSession()
+        case .destroySession: write(.destroySession(try namedSession()), answering: Reply(.bool(true)))
+        case .readSession: try readSession()
+        case .listSessions: listSessions(on: nil)
+        case .sessionsOfNode: listSessions(on: name)
+        case .catalog(let list): read(try CatalogQuery(list, name: name, target, datacenter: settings.datacenter).read)
+        case .registerInCatalog: try registerInCatalog()
+        case .deregisterInCatalog: try deregisterInCatalog()
+        case .registerService: try register { reader, fields throws(Reply) in try reader.agentService(fields) }
+        case .registerCheck: try register { reader, fields throws(Reply) in try reader.agentCheck(fields) }
+        case .deregisterService: try deregister(.service(id: name), orRefuse: "ServiceID missing")
+        case .deregisterCheck: try deregister(.check(CheckReader.name(of: name)), orRefuse: "CheckID missing")
+        case .maintainService: try maintain(serviceID: name)
+        case .maintainNode: try maintain(serviceID: nil)
+        case .report(let status): try report(status)
+        case .agent(let list): try readAgent(list)
+        case .datacenters: describe { [settings] _ in .array([JSON(settings.datacenter)]) }
+        case .describeAgent: describe { [self] _ in agentDocument }
+        case .members: describe { [self] in .array($0.members.members.map(memberDocument)) }
+        case .leader: describe { [self] in JSON(leader(in: $0)?.address ?? "") }
+        case .peers: describe { .array($0.members.members.filter { $0.role != .learner }.map { JSON($0.address) }) }
+        }
+    }
+
+    /// Answers a read that has an index, once that exceeds the caller's.
+    func read(_ read: IndexedRead) {
+        afterBarrier { [self] state throws(Reply) in
+            try require(read.right, in: state)
+            frontEnd.queries.add(self, read, state)
+        }
+    }
+}

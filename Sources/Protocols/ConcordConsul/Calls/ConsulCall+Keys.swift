@@ -1,0 +1,129 @@
+import ConcordHTTP
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+// The routes under /v1/kv, and /v1/txn. A single write is a transaction of one step.
+
+extension ConsulCall {
+    func readKeys() throws(Reply) {
+        let (key, isRaw) = (name, target.has("raw"))
+        let right = Right(.consul, .read, Key(key))
+        if target.has("keys") {
+            let separator = target["separator"] ?? target["seperator"] ?? []
+            read(IndexedRead(subject: .prefix(key), right: right) { $0.listKeys(key, separator: separator) })
+        } else if target.has("recurse") {
+            read(IndexedRead(subject: .prefix(key), right: right) { $0.listEntries(key) })
+        } else {
+            guard !key.isEmpty else { throw Reply(400, "Missing key name") }
+            read(
+                IndexedRead(subject: .key(key), right: right) { state in
+                    guard let entry = state.consulEntry(key) else { return Reply(404) }
+                    return isRaw ? Reply(raw: Array(entry.value)) : state.listEntries(key, countMax: 1)
+                })
+        }
+    }
+
+    func putKey() throws(Reply) {
+        try refuseTogether("cas", "acquire", "release")
+        var step = ConsulStep(.set, name, value: request.body, flags: try target.number("flags") ?? 0)
+        let session = target["acquire"] ?? target["release"]
+        if let index = try target.number("cas") {
+            step.verb = .cas
+            step.index = index
+        } else if let session {
+            step.verb = target.has("acquire") ? .lock : .unlock
+            step.session = ConsulSessionID(naming: session)
+        }
+        try write(step, session: session ?? [])
+    }
+
+    func deleteKeys() throws(Reply) {
+        try refuseTogether("recurse", "cas")
+        guard target.has("recurse") || !name.isEmpty else { throw Reply(400, "Missing key name") }
+        let index = try target.number("cas")
+        let verb: ConsulStep.Verb = target.has("recurse") ? .deleteTree : index == nil ? .delete : .deleteCAS
+        try write(ConsulStep(verb, name, index: index ?? 0), session: [])
+    }
+
+    private func refuseTogether(_ names: StaticString...) throws(Reply) {
+        let present = names.filter(target.has)
+        guard present.count > 1 else { return }
+        throw Reply(400, "Conflicting flags: " + present.map { "\($0)" }.joined(separator: ", "))
+    }
+
+    private func write(_ step: ConsulStep, session: [UInt8]) throws(Reply) {
+        try Transaction.checkSize(ofKey: step.key)
+        apply([step]) { [self] result throws(Reply) in
+            guard case .failures(let failures) = result, let reason = failures.first?.reason else {
+                return respond(Reply(.bool(true)))
+            }
+            guard reason == .noSession || reason == .invalidSession else { return respond(Reply(.bool(false))) }
+            throw Reply(500, reason.text(for: step, session: session))
+        }
+    }
+
+    private func apply(_ steps: [ConsulStep], then finish: @escaping (ConsulResult) throws(Reply) -> Void) {
+        submit(.write(.consul(.transaction(steps)), .none)) { result throws(Reply) in
+            // A snapshot may have overtaken the write, and holds no results.
+            guard case .outcome(let outcome) = result, case .consul(let result) = outcome.details else {
+                throw .outcomeUnknown
+            }
+            try finish(result)
+        }
+    }
+
+    func transact(_ transaction: Transaction) {
+        guard transaction.hasWrites else { return answerReads(transaction) }
+        apply(transaction.steps) { [self] result throws(Reply) in
+            try compute(isLarge: result.bytes > settings.inlineBytes, { transaction.reply(result) }) { [self] in respond($0) }
+        }
+    }
+
+    private func answerReads(_ transaction: Transaction) {
+        afterBarrier { [self] state throws(Reply) in
+            try require(nil, in: state)
+            var bytes = 0
+            for step in transaction.steps {
+                try require(step.right, in: state)
+                let subject = step.verb == .getTree ? ConsulSubject.prefix(step.key) : .key(step.key)
+                if bytes <= settings.inlineBytes { bytes += state.size(of: subject, limit: settings.inlineBytes) }
+            }
+            try respond(from: state, bytes: bytes) { transaction.reply($0.answer(transaction.steps)) }
+        }
+    }
+}
+
+extension StateMachine {
+    fileprivate func listEntries(_ prefix: [UInt8], countMax: Int = .max) -> Reply {
+        var (writer, count) = (ByteWriter(), 0)
+        forEachConsulEntry(startingWith: prefix) { entry in
+            writer.write(UInt8(ascii: count == 0 ? "[" : ","))
+            entry.write(into: &writer)
+            count += 1
+            return count < countMax && writer.count <= CallLimits.replyBytesMax
+        }
+        guard writer.count <= CallLimits.replyBytesMax else { return .replyTooLarge }
+        writer.write(UInt8(ascii: "]"))
+        return count == 0 ? Reply(404) : Reply(json: writer.bytes)
+    }
+
+    /// Keys are cut after the first separator that follows the prefix.
+    fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8]) -> Reply {
+        var (keys, bytes) = ([ArraySlice<UInt8>](), 0)
+        forEachConsulEntry(startingWith: prefix) { entry in
+            let end = separator.isEmpty ? nil : entry.key.dropFirst(prefix.count).firstRange(of: separator)?.upperBound
+            let key = entry.key[..<(end ?? entry.key.endIndex)]
+            guard key != keys.last else { return true }
+            keys.append(key)
+            bytes += key.count
+            return bytes <= CallLimits.replyBytesMax
+        }
+        guard bytes <= CallLimits.replyBytesMax else { return .replyTooLarge }
+        var writer = ByteWriter()
+        writer.writeList(keys) { $0.writeJSONStringLossy(Array($1)) }
+        return keys.isEmpty && !prefix.isEmpty ? Reply(404) : Reply(json: writer.bytes)
+    }
+}

@@ -1,0 +1,146 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+// The routes under /v1/session. A session is a lease with a hidden node.
+
+extension ConsulCall {
+    func createSession() throws(Reply) {
+        let (caller, secret, shortest) = (Array(node.utf8), gateway.randomNumber(), settings.sessionMillisecondsMin)
+        try withBody { json throws(Reply) -> (node: [UInt8], session: ConsulSession) in
+            let fields = try Fields(json)
+            let node = try fields.first("Node") ?? caller
+            return (node, try ConsulSession(fields, node: node, secret: secret, shortest: shortest))
+        } then: { [self] node, session in
+            guard node != caller else { return create(session) }
+            afterBarrier { [self] state throws(Reply) in
+                try require(Right(.leases, .write), in: state)
+                guard Catalog(state, datacenter: settings.datacenter).mayHaveNode(node) else {
+                    throw Reply(500, "Missing node registration")
+                }
+                create(session)
+            }
+        }
+    }
+
+    private func create(_ session: ConsulSession) {
+        submit(.write(.consul(.createSession(session)), .none)) { [self] result throws(Reply) in
+            guard case .outcome(let outcome) = result else { throw .outcomeUnknown }
+            let id = ConsulSessionID(lease: LeaseID(outcome.revision.rawValue), secret: session.secret)
+            respond(Reply(["ID": JSON(id.text)]))
+        }
+    }
+
+    func namedSession() throws(Reply) -> ConsulSessionID {
+        guard let id = ConsulSessionID(name) else { throw Reply(500, "failed session lookup: an id must be a UUID") }
+        return id
+    }
+
+    func renewSession() throws(Reply) {
+        let id = try namedSession()
+        let gone = Reply(404, "Session id '\(name.text)' not found")
+        afterBarrier { [self] state throws(Reply) in
+            try require(Right(.leases, .write), in: state)
+            guard let stored = state.consulSession(id) else { throw gone }
+            submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(Reply) in
+                guard case .leases(let renewals) = result, case .renewed = renewals.first?.status else { throw gone }
+                respond(Reply(.array([stored.json])))
+            }
+        }
+    }
+
+    func readSession() throws(Reply) {
+        let id = try namedSession()
+        read(
+            IndexedRead(subject: .session(id.lease), right: Right(.leases, .read)) { state in
+                Reply(.array(state.consulSession(id).map { [$0.json] } ?? []))
+            })
+    }
+
+    func listSessions(on node: [UInt8]?) {
+        read(
+            IndexedRead(subject: .sessions, right: Right(.leases, .read)) { state in
+                var writer = ByteWriter()
+                let listed = state.consulSessions.lazy.map(\.json).filter { node == nil || $0["Node"].string?.folded == node?.folded }
+                writer.writeList(listed) { $1.write(into: &$0) }
+                return Reply(json: writer.bytes)
+            })
+    }
+}
+
+extension ConsulSession {
+    /// - Parameter shortest: the lowest TTL in milliseconds.
+    fileprivate init(_ fields: Fields, node: [UInt8], secret: UInt64, shortest: UInt64) throws(Reply) {
+        var delay = fields["LockDelay"].isNull ? 15_000_000_000 : try fields.nanoseconds("LockDelay")
+        // Consul reads a small number as seconds.
+        if fields["LockDelay"].string == nil, (-999...999).contains(delay) { delay *= 1_000_000_000 }
+        let (name, ttlText) = (try fields.bytes("Name"), try fields.bytes("TTL"))
+        let behavior = try fields.first("Behavior") ?? Array("release".utf8)
+        let checks = try checks(in: fields)
+        guard ["release", "delete"].contains(behavior.text) else {
+            throw Reply(500, "Invalid Behavior setting '\(behavior.prefix(64).text)'")
+        }
+        guard let nanoseconds = ttlText.isEmpty ? 0 : GoDuration.nanoseconds(ttlText) else {
+            throw Reply(500, "Session TTL '\(ttlText.prefix(64).text)' invalid: it is no duration")
+        }
+        let ttl = GoDuration.milliseconds(nanoseconds)
+        guard nanoseconds == 0 || ttl >= shortest && ttl <= CallLimits.sessionMillisecondsMax else {
+            let range = "\(DurationText.text(milliseconds: shortest))=24h0m0s"
+            throw Reply(500, "Invalid Session TTL '\(nanoseconds)', must be between [\(range)]")
+        }
+        let shown: JSON = [
+            "Name": JSON(name), "Node": JSON(node), "LockDelay": JSON(delay), "Behavior": JSON(behavior),
+            "TTL": JSON(ttlText), "NodeChecks": JSON(strings: checks), "ServiceChecks": .null,
+        ]
+        // Consul lets a session live for twice its TTL, and Patroni halves its own TTL to match.
+        self.init(
+            secret: secret, leaseMilliseconds: ttl == 0 ? ConsulLimits.endlessMilliseconds : 2 * ttl,
+            lockDelayMilliseconds: min(GoDuration.milliseconds(delay), ConsulLimits.lockDelayMillisecondsMax),
+            deletesKeys: behavior.text == "delete", document: try shown.stored(as: "the session"))
+    }
+}
+
+private func checks(in fields: Fields) throws(Reply) -> [[UInt8]] {
+    let (old, new) = (try fields.strings("Checks"), try fields.strings("NodeChecks"))
+    guard (old + new).allSatisfy({ $0.text == CatalogCheck.serfID }), !fields.isSet("ServiceChecks") else {
+        throw .unsupported("sessions that are bound to other checks than serfHealth", status: 500)
+    }
+    let isDefault = fields["Checks"].isNull && fields["NodeChecks"].isNull
+    return isDefault || !(old + new).isEmpty ? [Array(CatalogCheck.serfID.utf8)] : []
+}
+
+extension StoredConsulSession {
+    fileprivate var json: JSON {
+        let index = JSON(Revision(id.lease.rawValue).consulIndex)
+        return JSON.object([("ID", JSON(id.text))] + JSON(stored: session.document).members)
+            .adding(["CreateIndex": index, "ModifyIndex": index])
+    }
+}
+
+extension ConsulSessionID {
+    /// Parses a UUID, which is the secret followed by the lease.
+    init?(_ text: [UInt8]) {
+        guard text.count == 36, let number = HexadecimalText.number128(text.filter { $0 != UInt8(ascii: "-") }[...])
+        else { return nil }
+        self.init(lease: LeaseID(UInt64(truncatingIfNeeded: number)), secret: UInt64(number >> 64))
+    }
+
+    /// Returns `nil` for an empty text, and the id of no session for any other that is no UUID.
+    init?(naming text: [UInt8]) {
+        guard !text.isEmpty else { return nil }
+        self = ConsulSessionID(text) ?? ConsulSessionID(lease: LeaseID(0), secret: 0)
+    }
+
+    var text: String { (UInt128(secret) << 64 | UInt128(lease.rawValue)).uuid }
+}
+
+extension UInt128 {
+    var uuid: String {
+        var digits = Array(HexadecimalText.text(self).utf8)
+        for position in [20, 16, 12, 8] { digits.insert(UInt8(ascii: "-"), at: position) }
+        return digits.text
+    }
+}

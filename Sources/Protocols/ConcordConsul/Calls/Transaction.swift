@@ -1,0 +1,133 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+
+/// The body of `PUT /v1/txn`.
+struct Transaction: Sendable {
+    private(set) var steps: [ConsulStep] = []
+    /// The session of each step as the client wrote it, for messages.
+    private var sessions: [[UInt8]] = []
+    private(set) var hasWrites = false
+
+    init(_ json: JSON) throws(Reply) {
+        let operations = try Fields(["body": json]).list("body")
+        guard operations.count <= ConsulLimits.stepsMax else {
+            throw Reply(413, "Transaction contains too many operations (\(operations.count) > \(ConsulLimits.stepsMax))")
+        }
+        var (withoutKey, unknown) = ([(Int, String)](), [(Int, String)]())
+        for operation in operations {
+            let kinds = try Fields(operation, named: "an operation")
+            guard !kinds["KV"].isNull else {
+                guard ["Node", "Service", "Check"].allSatisfy({ kinds[$0].isNull }) else {
+                    throw .unsupported("catalog steps in transactions")
+                }
+                continue
+            }
+            let fields = try Fields(kinds["KV"], named: "KV")
+            let name = try fields.bytes("Verb")
+            let verb = ConsulStep.Verb.allCases.first { $0.name.utf8.elementsEqual(name) }
+            let step = try Transaction.step(verb ?? .get, fields)
+            if step.key.isEmpty, verb != .deleteTree { withoutKey.append((steps.count, "Must provide key")) }
+            if verb == nil { unknown.append((steps.count, "unknown KV verb \(name.quoted)")) }
+            steps.append(step)
+            sessions.append(try fields.bytes("Session"))
+            hasWrites = hasWrites || step.verb.isWrite
+        }
+        guard withoutKey.isEmpty, unknown.isEmpty else { throw reply(errors: withoutKey.isEmpty ? unknown : withoutKey) }
+    }
+
+    private static func step(_ verb: ConsulStep.Verb, _ fields: Fields) throws(Reply) -> ConsulStep {
+        guard let value = Base64.decode(try fields.bytes("Value")) else {
+            throw Reply(400, "Failed to parse body: a Value is not Base64")
+        }
+        guard !fields.isSet("Namespace") else { throw .unsupported("namespaces") }
+        try checkSize(ofKey: try fields.bytes("Key"))
+        return ConsulStep(
+            verb, try fields.bytes("Key"), value: value, flags: try fields.number("Flags"),
+            index: try fields.number("Index"), session: ConsulSessionID(naming: try fields.bytes("Session")))
+    }
+
+    static func checkSize(ofKey key: [UInt8]) throws(Reply) {
+        guard key.count > ConsulLimits.keyBytesMax else { return }
+        throw Reply(413, "Key(\(key.count) bytes) too large, max size: \(ConsulLimits.keyBytesMax) bytes")
+    }
+
+    func reply(_ result: ConsulResult) -> Reply {
+        switch result {
+        case .failures(let failures):
+            return reply(errors: failures.map { ($0.step, $0.reason.text(for: steps[$0.step], session: sessions[$0.step])) })
+        case .entries(let entries) where result.bytes <= CallLimits.replyBytesMax:
+            var writer = ByteWriter()
+            writer.writeRaw(#"{"Results":"#)
+            writer.writeList(entries) { writer, entry in
+                writer.writeRaw(#"{"KV":"#)
+                entry.write(into: &writer)
+                writer.writeRaw("}")
+            }
+            return Reply(json: writer.bytes + ",".utf8 + ending(errors: .null).encoded.dropFirst())
+        case .entries, .tooLarge:
+            return hasWrites ? Reply(500, "the transaction has run, but its reads return too much") : .replyTooLarge
+        }
+    }
+
+    private func reply(errors: [(step: Int, text: String)]) -> Reply {
+        let list = JSON.array(errors.map { ["OpIndex": JSON($0.step), "What": JSON($0.text)] })
+        return Reply(.object([("Results", .null)] + ending(errors: list).members), status: 409)
+    }
+
+    private func ending(errors: JSON) -> JSON {
+        guard !hasWrites else { return ["Errors": errors] }
+        return ["Errors": errors, "Index": 0, "LastContact": 0, "KnownLeader": .bool(true), "ConsistencyLevel": ""]
+    }
+}
+
+extension ConsulResult {
+    /// About the size of the reply.
+    var bytes: Int {
+        guard case .entries(let entries) = self else { return 0 }
+        return entries.reduce(0) { $0 + 128 + $1.key.count + $1.value.count * 4 / 3 }
+    }
+}
+
+extension ConsulEntry {
+    func write(into writer: inout ByteWriter) {
+        writer.writeRaw(#"{"LockIndex":"#)
+        writer.writeDecimal(lockIndex)
+        writer.writeRaw(#","Key":"#)
+        writer.writeJSONStringLossy(Array(key))
+        writer.writeRaw(#","Flags":"#)
+        writer.writeDecimal(flags)
+        writer.writeRaw(value.isEmpty ? #","Value":null"# : #","Value":""#)
+        if !value.isEmpty {
+            writer.writeRaw(Base64.encode(value))
+            writer.write(UInt8(ascii: "\""))
+        }
+        if let session { writer.bytes += #","Session":"\#(session.text)""#.utf8 }
+        writer.writeRaw(#","CreateIndex":"#)
+        writer.writeDecimal(createIndex)
+        writer.writeRaw(#","ModifyIndex":"#)
+        writer.writeDecimal(modifyIndex)
+        writer.write(UInt8(ascii: "}"))
+    }
+}
+
+extension ConsulFailure.Reason {
+    /// Consul's own words, some of which clients look for.
+    func text(for step: ConsulStep, session: [UInt8]) -> String {
+        let key = "key \(step.key.quoted)"
+        return switch self {
+        case .staleIndex: "failed to \(step.verb == .cas ? "set" : "delete") \(key), index is stale"
+        case .heldByOther: "failed to lock \(key), lock is already held"
+        case .notHeld: "failed to unlock \(key), lock isn't held, or is held by another session"
+        case .lockDelay: "failed to lock \(key) due to lock delay"
+        case .noSession: "missing session"
+        case .invalidSession: "invalid session \(session.quoted)"
+        case .missing where step.verb == .get: "\(key) doesn't exist"
+        case .missing: "failed to check \(step.verb == .checkIndex ? "index" : "session"), \(key) doesn't exist"
+        case .exists: "\(key) exists"
+        case .otherSession(let holder):
+            "failed session check for \(key), current session \"\(holder?.text ?? "")\" != \(session.quoted)"
+        case .otherIndex(let index): "failed index check for \(key), current modify index \(index) != \(step.index)"
+        }
+    }
+}

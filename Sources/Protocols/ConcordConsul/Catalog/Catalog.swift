@@ -1,0 +1,115 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+package import ConcordState
+
+/// The instances, nodes and members of one state, as Consul's catalog has them.
+package struct Catalog {
+    private let state: StateMachine
+    private let datacenter: String
+    /// The nodes that were read so far, by their names in lower case.
+    private var known: [[UInt8]: CatalogNode] = [:]
+
+    private static let memberService = Array("consul".utf8)
+
+    package init(_ state: StateMachine, datacenter: String) {
+        self.state = state
+        self.datacenter = datacenter
+    }
+
+    static func isLoopback(_ host: String) -> Bool {
+        guard let address = ProbeAllowList.addressBytes(host).map(ProbeAllowList.unwrapped) else { return false }
+        return address.count == 4 ? address[0] == 127 : address.drop { $0 == 0 } == [1]
+    }
+
+    // MARK: Nodes
+
+    /// Whether a node is known without a look at the native instances.
+    func hasNode(_ name: [UInt8]) -> Bool {
+        state.consulNode(name) != nil || state.consulInstancesCount(on: name) > 0 || member(named: name) != nil
+    }
+
+    /// Any address is the node of a caller that may have registered nothing.
+    func mayHaveNode(_ name: [UInt8]) -> Bool { hasNode(name) || ProbeAllowList.addressBytes(name.text) != nil }
+
+    private func member(named name: [UInt8]) -> ClusterMember? {
+        state.members.members.first { Array($0.name.utf8).folded == name.folded }
+    }
+
+    func node(_ name: [UInt8]) -> CatalogNode {
+        let stored = state.consulNode(name)
+        var node = member(named: name).map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
+        if let stored { node.adopt(stored) }
+        return node
+    }
+
+    private func node(of member: ClusterMember) -> CatalogNode {
+        var node = CatalogNode(agentAt: Array(member.hostAndPort.host.utf8), datacenter: datacenter)
+        node.name = Array(member.name.utf8)
+        node.id = Array(member.id.uuid.utf8)
+        return node
+    }
+
+    /// All nodes, in the order of their names.
+    func nodes(of services: [CatalogService]) -> [CatalogNode] {
+        let all = state.consulNodes.map { node($0.name) } + services.map(\.node)
+        return Dictionary(all.map { ($0.name.folded, $0) }) { first, _ in first }
+            .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.value)
+    }
+
+    // MARK: Services
+
+    /// The instances of one service or of all, which include the members.
+    mutating func services(named name: [UInt8]?) -> [CatalogService] {
+        let members = name?.folded ?? Catalog.memberService == Catalog.memberService ? state.members.members : []
+        let own = members.map {
+            CatalogService(named: Catalog.memberService, port: $0.hostAndPort.port, on: node(of: $0))
+        }
+        return (own + services(state.consulInstances(of: name?.escaping("/")))).sortedByNode()
+    }
+
+    mutating func services(_ instances: [RegisteredInstance]) -> [CatalogService] {
+        instances.compactMap { registered in
+            let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
+            let (document, health) = (JSON(stored: registered.instance.document), registered.instance.health)
+            guard let address = document["address"].string, let created = state.node(key)?.createRevision else { return nil }
+            var node = CatalogNode(agentAt: address, datacenter: datacenter)
+            if let name = health?.origin?.node {
+                node = known[name.folded] ?? self.node(name)
+                known[name.folded] = node
+            }
+            return CatalogService(registered, document, health, created: created, on: node)
+        }
+    }
+
+    // MARK: DNS
+
+    package typealias Address = (host: ArraySlice<UInt8>, port: UInt16, weight: UInt32)
+
+    /// Where to reach the instances that have no critical check.
+    /// - Parameter tag: empty for any.
+    package mutating func addresses(ofService name: [UInt8], tag: [UInt8]) -> [Address] {
+        services(named: name).compactMap { service in
+            let status = service.status
+            guard status.isGood, tag.isEmpty || service.has(tag: tag) else { return nil }
+            let weight = status == .warning ? service.weights.warning : service.weights.passing
+            return ((service.address.isEmpty ? service.node.address : service.address)[...], service.port, weight)
+        }
+    }
+
+    package func addresses(ofNode name: [UInt8]) -> [Address] { mayHaveNode(name) ? [(node(name).address[...], 0, 1)] : [] }
+}
+
+extension [CatalogService] {
+    fileprivate func sortedByNode() -> [CatalogService] {
+        map { (key: $0.node.name.folded + [0] + $0.id.folded, service: $0) }
+            .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.service)
+    }
+}
+
+extension ClusterMember {
+    var hostAndPort: (host: String, port: UInt16) {
+        let colon = address.lastIndex(of: ":") ?? address.endIndex
+        return (address[..<colon].filter { $0 != "[" && $0 != "]" }, UInt16(address[colon...].dropFirst()) ?? 0)
+    }
+}

@@ -1,0 +1,96 @@
+import ConcordBytes
+import ConcordModel
+import ConcordState
+
+/// The reads under /v1/catalog and /v1/health.
+enum CatalogList: Sendable {
+    case health, service, checksOfService
+    case services, nodes, node, checksOfNode, checksInState
+
+    fileprivate var isOfOneService: Bool { [.health, .service, .checksOfService].contains(self) }
+
+    fileprivate var example: JSON {
+        let service = CatalogService.example
+        return switch self {
+        case .health: service.healthJSON
+        case .service: service.flatJSON
+        case .node, .services: service.json
+        case .nodes: service.node.json
+        case .checksOfService, .checksOfNode, .checksInState: service.checks[0].json
+        }
+    }
+}
+
+struct CatalogQuery: Sendable {
+    private let list: CatalogList
+    /// The service, node or state in the path.
+    private let name: [UInt8]
+    private let datacenter: String
+    private let tags: [[UInt8]]
+    private let nodeMeta: [(name: String, value: [UInt8])]
+    private let isPassingOnly: Bool
+    private let filter: Filter
+
+    init(_ list: CatalogList, name: [UInt8], _ target: Target, datacenter: String) throws(Reply) {
+        self.list = list
+        self.name = name
+        self.datacenter = datacenter
+        tags = target.all("tag")
+        nodeMeta = (list == .node || list == .checksOfNode ? [] : target.all("node-meta")).map { pair in
+            let name = pair.prefix { $0 != UInt8(ascii: ":") }
+            return (name.text, Array(pair.dropFirst(name.count + 1)))
+        }
+        let passing = list == .health ? target["passing"] : nil
+        guard let flag = passing.map({ $0.isEmpty ? true : Target.flag($0) }) ?? false else {
+            throw Reply(400, "Invalid value for ?passing")
+        }
+        isPassingOnly = flag
+        filter = try Filter(list == .services ? nil : target["filter"], example: list.example)
+    }
+
+    var read: IndexedRead {
+        let service = name.escaping("/")
+        return IndexedRead(
+            subject: list.isOfOneService ? .service(service) : .catalog,
+            right: Right(.services, .read, list.isOfOneService ? Key([Key.separator] + service) : .root), render: render)
+    }
+
+    private func render(_ state: StateMachine) -> Reply {
+        var catalog = Catalog(state, datacenter: datacenter)
+        let services = catalog.services(named: list.isOfOneService ? name : nil).filter { selects($0.node) }
+        var tagged: [CatalogService] { services.filter { tags.allSatisfy($0.has) } }
+        var nodes: [CatalogNode] { catalog.nodes(of: services).filter(selects) }
+        var named: CatalogNode? { nodes.first { $0.name.folded == name.folded } }
+        var onNode: [CatalogService] { services.filter { $0.node.name.folded == name.folded } }
+        switch list {
+        case .health: return reply(tagged.filter { !isPassingOnly || $0.status == .passing }, \.healthJSON)
+        case .service: return reply(tagged, \.flatJSON)
+        case .checksOfService: return reply(services.flatMap(\.checks), \.json)
+        case .nodes: return reply(nodes, \.json)
+        case .checksOfNode: return reply((named?.checks ?? []) + onNode.flatMap(\.checks), \.json)
+        case .checksInState:
+            let all = nodes.flatMap(\.checks) + services.flatMap(\.checks)
+            let state = name.text
+            return reply(all.filter { state == "any" || state == $0.status.consulName }, \.json)
+        case .node:
+            let listed = onNode.map { (name: $0.id.text, value: $0.json) }.filter { filter.holds(for: $0.value) }
+            return Reply(named.map { ["Node": $0.json, "Services": .map(listed)] } ?? .null)
+        case .services:
+            let names = Dictionary(grouping: services, by: \.name).sorted { $0.key.lexicographicallyPrecedes($1.key) }
+            let members = names.map { name, instances in
+                (name.text, JSON(strings: Set(instances.flatMap(\.tags)).sorted { $0.lexicographicallyPrecedes($1) }))
+            }
+            return Reply(.map(members))
+        }
+    }
+
+    private func selects(_ node: CatalogNode) -> Bool { nodeMeta.allSatisfy { node.meta[$0.name].string == $0.value } }
+
+    private func reply<Element>(_ elements: [Element], _ json: @escaping (Element) -> JSON) -> Reply {
+        var writer = ByteWriter()
+        writer.writeList(elements.lazy.map(json).filter(filter.holds)) { writer, element in
+            if writer.count <= CallLimits.replyBytesMax { element.write(into: &writer) }
+        }
+        return writer.count <= CallLimits.replyBytesMax ? Reply(json: writer.bytes) : .replyTooLarge
+    }
+}

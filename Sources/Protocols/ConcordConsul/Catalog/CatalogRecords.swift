@@ -1,0 +1,228 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+import ConcordState
+
+struct CatalogNode: Sendable {
+    var id: [UInt8]
+    var name: [UInt8]
+    private(set) var address: [UInt8]
+    private let datacenter: String
+    private var taggedAddresses: JSON
+    private(set) var meta = CatalogNode.agentMeta
+    private var indexes = Indexes()
+    /// Whether the node stands for a machine that talks to the cluster, rather than for an external one.
+    private var hasAgent = true
+    private(set) var maintenance: [UInt8]?
+
+    static let agentMeta = JSON.map([("consul-network-segment", "")])
+
+    static func id(of address: [UInt8]) -> String { SipHash128.hash(address).uuid }
+
+    init(agentAt address: [UInt8], datacenter: String) {
+        id = Array(CatalogNode.id(of: address).utf8)
+        name = address
+        self.address = address
+        self.datacenter = datacenter
+        let family = address.contains(UInt8(ascii: ":")) ? "_ipv6" : "_ipv4"
+        taggedAddresses = .map(["lan", "lan" + family, "wan", "wan" + family].map { ($0, JSON(address)) })
+    }
+
+    /// Takes over what was registered about the node.
+    mutating func adopt(_ stored: ConsulNode) {
+        indexes = Indexes(created: stored.created, modified: stored.modified)
+        maintenance = stored.maintenance
+        guard let document = stored.document.map(JSON.init(stored:)) else { return }
+        hasAgent = name != address || ProbeAllowList.addressBytes(name.text) != nil
+        id = document["ID"].string ?? []
+        name = document["Node"].string ?? name
+        address = document["Address"].string ?? address
+        taggedAddresses = document["TaggedAddresses"].asMap
+        meta = document["Meta"].asMap
+    }
+
+    var checks: [CatalogCheck] {
+        var serf = CatalogCheck(id: Array(CatalogCheck.serfID.utf8), title: "Serf Health Status", node: name, indexes)
+        serf.output = "Agent alive and reachable"
+        let draining = maintenance.map { CatalogCheck(maintenanceOf: nil, reason: $0, node: name, indexes) }
+        return [draining, hasAgent ? serf : nil].compactMap { $0 }
+    }
+
+    func json(metaName: String = "Meta") -> JSON {
+        [
+            "ID": JSON(id), "Node": JSON(name), "Address": JSON(address), "Datacenter": JSON(datacenter),
+            "TaggedAddresses": taggedAddresses, metaName: meta,
+        ]
+    }
+
+    var json: JSON { json().adding(indexes.json) }
+}
+
+struct CatalogService: Sendable {
+    let node: CatalogNode
+    let id: [UInt8]
+    let name: [UInt8]
+    /// Empty stands for the node's.
+    private(set) var address: [UInt8] = []
+    let port: UInt16
+    private(set) var tags: [[UInt8]] = []
+    private(set) var weights: (passing: UInt32, warning: UInt32) = (1, 1)
+    /// In the order of their ids.
+    private(set) var checks: [CatalogCheck] = []
+    private var meta = JSON.null
+    private var taggedAddresses = JSON.null
+    private var overridesTags = JSON.bool(false)
+    private var indexes = Indexes()
+
+    init(named name: [UInt8], port: UInt16, on node: CatalogNode) {
+        self.node = node
+        id = name
+        self.name = name
+        self.port = port
+    }
+
+    /// A native instance has the id `NAME:ID`.
+    init(_ registered: RegisteredInstance, _ document: JSON, _ health: InstanceHealth?, created: Revision, on node: CatalogNode) {
+        let (view, own) = (registered.instance, health?.origin == nil ? .null : document["consul"])
+        self.node = node
+        id = health?.origin?.serviceID ?? registered.service + ":".utf8 + view.id
+        name = own["Service"].string ?? registered.service
+        address = own["Address"].string ?? node.address
+        port = document["port"].integer() ?? 0
+        tags = document["tags"].elements.compactMap(\.string)
+        weights = (document["weight"].integer() ?? 1, own["Warning"].integer() ?? 1)
+        meta = document["metadata"].asMap
+        taggedAddresses = own["TaggedAddresses"].asMap
+        if !own.isNull { overridesTags = own["EnableTagOverride"] }
+        indexes = Indexes(created: created, modified: view.revision)
+
+        let prefix = Array("service:".utf8) + id
+        var found = (health?.checks ?? []).map { CatalogCheck($0, prefix: prefix, isInPanic: view.isInPanic, node: node.name, indexes) }
+        // Fabio skips a service without a check.
+        if found.isEmpty, own.isNull { found = [CatalogCheck(id: prefix, title: "Registered", node: node.name, indexes)] }
+        if view.isDraining, health?.origin?.maintenance != nil || node.maintenance == nil {
+            found.append(CatalogCheck(maintenanceOf: id, reason: health?.origin?.maintenance ?? [], node: node.name, indexes))
+        }
+        for position in found.indices { found[position].service = (id, name, tags) }
+        checks = found.sorted { $0.id.folded.lexicographicallyPrecedes($1.id.folded) }
+    }
+
+    /// The worst status of its own checks and its node's.
+    var status: CheckStatus { (node.checks + checks).reduce(.passing) { max($0, $1.status) } }
+
+    func has(tag: [UInt8]) -> Bool { tags.contains { $0.folded == tag.folded } }
+
+    private var weightsJSON: JSON { ["Passing": JSON(weights.passing), "Warning": JSON(weights.warning)] }
+
+    private static let noProxy: JSON = ["MeshGateway": [:], "Expose": [:]]
+
+    /// The service as `/v1/agent/services` has it.
+    var agentJSON: JSON { common(meta: .map(meta.members)) }
+
+    /// The service as `/v1/catalog/node` has it.
+    var json: JSON { common(meta: meta).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json) }
+
+    private func common(meta: JSON) -> JSON {
+        let all: JSON = [
+            "ID": JSON(id), "Service": JSON(name), "Tags": JSON(strings: tags), "Address": JSON(address),
+            "TaggedAddresses": taggedAddresses, "Meta": meta, "Port": JSON(port), "Weights": weightsJSON,
+            "EnableTagOverride": overridesTags,
+        ]
+        return all.omittingNull("TaggedAddresses")
+    }
+
+    var healthJSON: JSON { ["Node": node.json, "Service": json, "Checks": .array((node.checks + checks).map(\.json))] }
+
+    /// The service with its node, as `/v1/catalog/service` has it.
+    var flatJSON: JSON {
+        let own: JSON = [
+            "ServiceKind": "", "ServiceID": JSON(id), "ServiceName": JSON(name), "ServiceTags": JSON(strings: tags),
+            "ServiceAddress": JSON(address), "ServiceTaggedAddresses": taggedAddresses, "ServiceWeights": weightsJSON,
+            "ServiceMeta": .map(meta.members), "ServicePort": JSON(port), "ServiceEnableTagOverride": overridesTags,
+            "ServiceProxy": CatalogService.noProxy, "ServiceConnect": [:],
+        ]
+        return node.json(metaName: "NodeMeta").adding(own.omittingNull("ServiceTaggedAddresses")).adding(indexes.json)
+    }
+
+    /// Has an entry in every list and map, so that it shows what a filter may select.
+    static let example = {
+        var service = CatalogService(named: [], port: 0, on: CatalogNode(agentAt: [], datacenter: ""))
+        service.tags = [[]]
+        service.meta = CatalogNode.agentMeta
+        service.taggedAddresses = .map([("lan", ["Address": "", "Port": 0])])
+        service.checks = service.node.checks
+        service.checks[0].service.tags = service.tags
+        return service
+    }()
+}
+
+struct CatalogCheck: Sendable {
+    static let serfID = "serfHealth"
+
+    let id: [UInt8]
+    private(set) var status = CheckStatus.passing
+    fileprivate var service: (id: [UInt8], name: [UInt8], tags: [[UInt8]]) = ([], [], [])
+    fileprivate var output: JSON = ""
+    private let title: JSON
+    private let node: [UInt8]
+    private let indexes: Indexes
+    private var notes: JSON = ""
+    private var type: JSON = ""
+
+    fileprivate init(id: [UInt8], title: JSON, node: [UInt8], _ indexes: Indexes) {
+        self.id = id
+        self.title = title
+        self.node = node
+        self.indexes = indexes
+    }
+
+    /// - Parameter prefix: the start of a native check's id.
+    fileprivate init(_ check: HealthCheck, prefix: [UInt8], isInPanic: Bool, node: [UInt8], _ indexes: Indexes) {
+        let definition = check.definition
+        let label = JSON(stored: definition.label)
+        self.init(
+            id: label["ID"].string ?? prefix + ":".utf8 + definition.name.utf8,
+            title: label.isNull ? JSON(definition.name) : label["Name"], node: node, indexes)
+        status = isInPanic && !check.status.isGood ? .passing : check.status
+        notes = JSON(label["Notes"].string ?? [])
+        output = check.hasResult ? JSON(check.reason) : JSON(label["Output"].string ?? [])
+        type = label.isNull ? JSON(definition.probe?.kindName ?? "ttl") : label["Type"]
+    }
+
+    /// - Parameter serviceID: `nil` for the node.
+    fileprivate init(maintenanceOf serviceID: [UInt8]?, reason: [UInt8], node: [UInt8], _ indexes: Indexes) {
+        self.init(
+            id: serviceID.map { "_service_maintenance:".utf8 + $0 } ?? Array("_node_maintenance".utf8),
+            title: serviceID == nil ? "Node Maintenance Mode" : "Service Maintenance Mode", node: node, indexes)
+        let subject = serviceID == nil ? "node" : "service"
+        let standard = "Maintenance mode is enabled for this \(subject), but no reason was provided. This is a default message."
+        status = .failing
+        notes = reason.isEmpty ? JSON(standard) : JSON(reason)
+        type = "maintenance"
+    }
+
+    var json: JSON {
+        let own: JSON = [
+            "Node": JSON(node), "CheckID": JSON(id), "Name": title, "Status": JSON(status.consulName), "Notes": notes,
+            "Output": output, "ServiceID": JSON(service.id), "ServiceName": JSON(service.name),
+            "ServiceTags": JSON(strings: service.tags), "Type": type, "Definition": [:],
+        ]
+        return own.adding(indexes.json)
+    }
+}
+
+private struct Indexes {
+    var created = Revision.zero
+    var modified = Revision.zero
+
+    var json: JSON { ["CreateIndex": JSON(created.consulIndex), "ModifyIndex": JSON(modified.consulIndex)] }
+}
+
+extension JSON {
+    /// Go writes an empty map as `null`.
+    fileprivate var asMap: JSON { members.isEmpty ? .null : .map(members) }
+
+    fileprivate func integer<Number: FixedWidthInteger>() -> Number? {
+        if case .number(let text) = self { Number(text) } else { nil }
+    }
+}

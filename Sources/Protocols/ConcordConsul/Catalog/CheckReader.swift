@@ -1,0 +1,147 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+
+/// A check in a registration.
+struct CheckReader {
+    private let fields: Fields
+    private let id: [UInt8]
+    private let title: [UInt8]
+
+    init(_ fields: Fields, id: [UInt8], title: [UInt8]) throws(Reply) {
+        self.fields = fields
+        self.id = try id.asName("a check's ID")
+        self.title = title
+    }
+
+    /// Returns the name of the native check that has this id, which is the id itself if that is a valid name.
+    static func name(of id: [UInt8]) -> [UInt8] {
+        guard !CheckDefinition.isName(id.text) else { return id }
+        let readable = id.prefix(40).map { CheckDefinition.isName([$0].text) ? $0 : UInt8(ascii: "_") }
+        return readable + "-".utf8 + HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(id))).utf8
+    }
+
+    /// The check of a service that has none. It fails only while the machine does not answer at all.
+    static func fallback(for serviceID: [UInt8], host: String, port: UInt16) -> CheckDefinition {
+        var probe = Probe(kind: .tcp, host: host, port: port, timeoutMilliseconds: HealthLimits.defaultTimeoutMilliseconds)
+        probe.acceptsRefusal = true
+        let id = Array("service:".utf8) + serviceID + ":reachable".utf8
+        var check = CheckDefinition(name: name(of: id).text, source: .probed(probe, ProbeSchedule()), initialStatus: .passing)
+        check.label = (["ID": JSON(id), "Name": "Machine is reachable", "Type": "tcp"] as JSON).encoded
+        return check
+    }
+
+    /// Adds a check of the catalog, which keeps the status that its registration states.
+    func addStatedCheck(to registration: inout ConsulRegistration) throws(Reply) {
+        let shown: JSON = ["Type": JSON(try fields.bytes("Type")), "Output": JSON(try fields.bytes("Output"))]
+        try add(.reported(ttlMilliseconds: nil), showing: shown, to: &registration)
+    }
+
+    func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(Reply) {
+        let leftOut = [
+            ("Docker", ["DockerContainerID"]), ("script", ["Args", "ScriptArgs", "Script"]),
+            ("alias", ["AliasNode", "AliasService"]), ("UDP", ["UDP"]), ("H2PING", ["H2PING"]),
+        ]
+        if let kind = leftOut.first(where: { $0.1.contains(where: fields.isSet) }) { throw .unsupported("\(kind.0) checks") }
+        let (ttl, interval) = (try fields.milliseconds("TTL"), try fields.milliseconds("Interval"))
+        let source: CheckDefinition.Source
+        if let probe = try probe(reader) {
+            guard interval > 0, ttl == 0 else {
+                throw Reply(400, "Invalid check: HTTP, TCP and gRPC checks need an Interval above 0, and no TTL")
+            }
+            let schedule = ProbeSchedule(
+                intervalMilliseconds: max(interval, HealthLimits.intervalMilliseconds.lowerBound),
+                fall: max(try fields.number("FailuresBeforeCritical"), 1), rise: max(try fields.number("SuccessBeforePassing"), 1))
+            source = .probed(probe, schedule)
+        } else {
+            guard ttl > 0 else { throw Reply(400, "Invalid check: TTL must be > 0 for TTL checks") }
+            source = .reported(ttlMilliseconds: max(ttl, HealthLimits.ttlMilliseconds.lowerBound))
+        }
+        let type = if case .probed(let probe, _) = source { probe.kindName } else { "ttl" }
+        try add(source, showing: ["Type": JSON(type)], to: &registration)
+
+        let removal = try fields.milliseconds("DeregisterCriticalServiceAfter")
+        guard removal > 0 else { return }
+        // Consul's minimum is a minute.
+        let bounded = min(max(removal, 60_000), HealthLimits.removeAfterMilliseconds.upperBound)
+        registration.removeAfterMilliseconds = min(registration.removeAfterMilliseconds ?? .max, bounded)
+    }
+
+    private func add(_ source: CheckDefinition.Source, showing shown: JSON, to registration: inout ConsulRegistration) throws(Reply) {
+        guard let status = try fields.first("Status").map(CheckStatus.init(consul:)) ?? .failing else {
+            throw Reply(400, "Status for checks must be 'passing', 'warning' or 'critical'")
+        }
+        var check = CheckDefinition(name: CheckReader.name(of: id).text, source: source, initialStatus: status)
+        guard check.isWellFormed else {
+            throw Reply(400, "Invalid check: a TTL may be 24h at most, an Interval 1h, and a count of results 16")
+        }
+        let label: JSON = ["ID": JSON(id), "Name": JSON(title), "Notes": JSON(try fields.bytes("Notes"))]
+        check.label = try label.adding(shown).stored(as: "the check", bytesMax: ConsulLimits.documentBytesMax / 4)
+        registration.checks.removeAll { $0.name == check.name }
+        registration.checks.append(check)
+        guard registration.checks.count <= HealthLimits.checksPerInstanceMax else {
+            throw Reply(400, "a service may have \(HealthLimits.checksPerInstanceMax) checks at most")
+        }
+    }
+
+    // MARK: Probes
+
+    private func probe(_ reader: RegistrationReader) throws(Reply) -> Probe? {
+        guard var probe = try givenProbe() else { return nil }
+        // The caller means its own machine, where an agent would run.
+        if probe.host.lowercased() == "localhost" || Catalog.isLoopback(probe.host) && !Catalog.isLoopback(reader.node) {
+            if probe.tls?.serverName == nil { probe.tls?.serverName = probe.host }
+            probe.host = reader.node
+        }
+        guard let cause = reader.refusal(ofHost: probe.host, port: probe.port) else { return probe }
+        let target = AuthorityText.text(address: probe.host, port: probe.port)
+        throw Reply(400, "Invalid check: \(id.quoted) may not probe \(target): \(cause)")
+    }
+
+    private func givenProbe() throws(Reply) -> Probe? {
+        let targets = try ["HTTP", "TCP", "GRPC"].map(fields.bytes).map(CheckReader.normalized)
+        guard let kind = targets.firstIndex(where: { !$0.isEmpty }) else { return nil }
+        let method = try fields.first("Method")?.text ?? "GET"
+        guard kind != 0 || ["GET", "HEAD"].contains(method) && !fields.isSet("Body") else {
+            throw .unsupported("HTTP checks with a body, or with other methods than GET and HEAD")
+        }
+        let (asked, limits) = (try fields.milliseconds("Timeout"), HealthLimits.timeoutMilliseconds)
+        let timeout = min(max(asked == 0 ? 10_000 : asked, limits.lowerBound), limits.upperBound)
+        let serverName = try fields.first("TLSServerName")?.text
+        let tls = Probe.TLS(serverName: serverName, verifies: !(try fields.flag("TLSSkipVerify")))
+        let usesTLS = try fields.flag("GRPCUseTLS")
+        var headers: [String: String] = [:]
+        for (name, values) in try fields.map("Header") {
+            headers[name] = try Fields(["Header": values]).strings("Header").map(\.text).joined(separator: ", ")
+        }
+        do {
+            return switch kind {
+            case 0: try Probe(http: targets[0], isHead: method == "HEAD", headers: headers, tls: tls, timeoutMilliseconds: timeout)
+            case 1: try Probe(tcp: targets[1], timeoutMilliseconds: timeout)
+            default: try Probe(grpc: targets[2], tls: usesTLS ? tls : nil, timeoutMilliseconds: timeout)
+            }
+        } catch {
+            throw Reply(400, "Invalid check: \(error.detail)")
+        }
+    }
+
+    /// Go also takes an IPv4 address in brackets, as Fabio sends it, and a port without a host.
+    private static func normalized(_ target: [UInt8]) -> String {
+        if target.first == UInt8(ascii: ":") { return "localhost" + target.text }
+        guard let open = target.firstIndex(of: UInt8(ascii: "[")), let close = target[open...].firstIndex(of: UInt8(ascii: "]")),
+            open == 0 || target[..<open].suffix(3).equals("://"), !target[open..<close].contains(UInt8(ascii: ":"))
+        else { return target.text }
+        return (target[..<open] + target[open + 1..<close] + target[(close + 1)...]).text
+    }
+}
+
+extension CheckStatus {
+    init?(consul name: [UInt8]) {
+        guard let status = [CheckStatus.passing, .warning, .failing].first(where: { $0.consulName == name.text }) else {
+            return nil
+        }
+        self = status
+    }
+
+    var consulName: String { isGood ? name : "critical" }
+}

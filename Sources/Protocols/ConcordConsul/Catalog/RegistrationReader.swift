@@ -1,0 +1,190 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordModel
+import ConcordState
+
+/// Turns the bodies of registrations into operations.
+struct RegistrationReader: Sendable {
+    /// The caller's node.
+    let node: String
+    let allowList: ProbeAllowList
+
+    /// Reads `PUT /v1/agent/service/register`.
+    func agentService(_ fields: Fields) throws(Reply) -> ConsulRegistration {
+        let service = try ServiceReader(fields, nameMember: "Name")
+        guard !service.name.isEmpty else { throw Reply(400, "Missing service name") }
+        var registration = ConsulRegistration(node: Array(node.utf8))
+        try service.add(to: &registration, nodeAddress: Array(node.utf8), byAgent: true)
+
+        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in try Fields(json, named: "a check") }
+        let checks = given.filter { !$0.isEmpty }
+        for (position, check) in checks.enumerated() {
+            let suffix = checks.count > 1 ? ":\(position + 1)" : ""
+            let id = try check.first("CheckID") ?? "service:".utf8 + service.id + suffix.utf8
+            let title = try check.first("Name") ?? "Service '".utf8 + service.name + "' check".utf8
+            try CheckReader(check, id: id, title: title).addAgentCheck(to: &registration, self)
+        }
+        // Without an agent, nothing else would notice that the machine has died.
+        let host = service.address.isEmpty ? node : service.address.text
+        if service.port > 0, refusal(ofHost: host, port: service.port) == nil {
+            registration.fallback = CheckReader.fallback(for: service.id, host: host, port: service.port)
+        }
+        return registration
+    }
+
+    /// Reads `PUT /v1/agent/check/register`.
+    func agentCheck(_ fields: Fields) throws(Reply) -> ConsulRegistration {
+        guard let title = try fields.first("Name") else { throw Reply(400, "Missing check name") }
+        var registration = ConsulRegistration(node: Array(node.utf8))
+        try CheckReader(fields, id: try fields.first("ID") ?? title, title: title).addAgentCheck(to: &registration, self)
+        guard let serviceID = try fields.first("ServiceID") else { throw .unsupported("node-wide checks; name a ServiceID") }
+        registration.serviceID = try serviceID.asName("ServiceID")
+        return registration
+    }
+
+    /// Reads `PUT /v1/catalog/register`.
+    /// - Parameter kept: the node, if it exists and is to stay as it is.
+    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(Reply) -> ConsulRegistration {
+        var registration = ConsulRegistration(node: try node.asName("Node"))
+        let given = try fields.first("Address")
+        guard let address = kept?.address ?? given else {
+            throw Reply(500, "Must provide address if SkipNodeUpdate is not set or the node is new")
+        }
+        try address.checkHost()
+        if kept == nil {
+            let (tagged, meta) = (try fields.stringMap("TaggedAddresses"), try fields.stringMap("NodeMeta"))
+            let document: JSON = [
+                "ID": JSON(try fields.bytes("ID")), "Node": JSON(node), "Address": JSON(address),
+                "TaggedAddresses": tagged.isEmpty ? .null : .map(tagged), "Meta": meta.isEmpty ? .null : .map(meta),
+            ]
+            registration.nodeDocument = try document.stored(as: "the node")
+        }
+        if !fields["Service"].isNull {
+            let service = try ServiceReader(Fields(fields["Service"], named: "Service"), nameMember: "Service")
+            guard !service.name.isEmpty else { throw Reply(500, "Must provide service name") }
+            try service.add(to: &registration, nodeAddress: address, byAgent: false)
+        }
+        for json in try fields.list("Checks") + (fields["Check"].isNull ? [] : [fields["Check"]]) {
+            let check = try Fields(json, named: "a check")
+            guard let id = try check.first("CheckID", "Name") else { throw Reply(500, "Must provide check ID or name") }
+            guard let serviceID = try check.first("ServiceID") else { throw .unsupported("node-wide checks; name a ServiceID") }
+            guard serviceID == registration.serviceID ?? serviceID else {
+                throw .unsupported("checks of several services in one registration")
+            }
+            registration.serviceID = try serviceID.asName("ServiceID")
+            try CheckReader(check, id: id, title: try check.bytes("Name")).addStatedCheck(to: &registration)
+        }
+        return registration
+    }
+
+    /// Returns why a target must not be probed, if it must not.
+    func refusal(ofHost host: String, port: UInt16) -> String? {
+        allowList.isEmpty ? "concordd was started without --probe-allow" : allowList.refusal(ofHost: host, port: port)
+    }
+}
+
+/// A service in a registration.
+private struct ServiceReader {
+    let name: [UInt8]
+    let id: [UInt8]
+    let address: [UInt8]
+    let port: UInt16
+    private let fields: Fields
+
+    init(_ fields: Fields, nameMember: String) throws(Reply) {
+        self.fields = fields
+        name = try fields.bytes(nameMember)
+        id = try fields.first("ID") ?? name
+        address = try fields.bytes("Address")
+        port = try fields.number("Port")
+    }
+
+    /// The document is that of a native instance, with one more member for what only Consul's API shows.
+    func add(to registration: inout ConsulRegistration, nodeAddress: [UInt8], byAgent: Bool) throws(Reply) {
+        let hasSidecar = !(try Fields(fields["Connect"], named: "Connect")["SidecarService"].isNull)
+        guard !hasSidecar, !["Kind", "Proxy", "Connect"].contains(where: fields.isSet) else {
+            throw .unsupported("the service mesh")
+        }
+        guard !fields.isSet("Namespace") else { throw .unsupported("namespaces") }
+        let (tags, meta) = (try fields.strings("Tags"), try fields.stringMap("Meta"))
+        guard !["0.0.0.0", "::", "[::]"].contains(address.text) else {
+            throw Reply(byAgent ? 400 : 500, "Invalid service address")
+        }
+        if !address.isEmpty { try address.checkHost() }
+        if byAgent { try ServiceReader.check(meta: meta) }
+        let given = try Fields(fields["Weights"].isNull ? ["Passing": 1, "Warning": 1] : fields["Weights"], named: "Weights")
+        let weights: (passing: UInt16, warning: UInt16) = (try given.number("Passing"), try given.number("Warning"))
+        guard weights.passing > 0 else { throw Reply(400, "Invalid Weights: Passing must be greater than 0") }
+
+        let own: JSON = [
+            "Service": JSON(name), "Address": JSON(address), "TaggedAddresses": try taggedAddresses(byAgent: byAgent),
+            "Warning": JSON(weights.warning), "EnableTagOverride": .bool(try fields.flag("EnableTagOverride")),
+        ]
+        let document: JSON = [
+            "address": JSON(address.isEmpty ? nodeAddress : address), "consul": own, "metadata": .map(meta),
+            "port": JSON(port), "tags": JSON(strings: tags), "weight": JSON(weights.passing),
+        ]
+        let key = ServiceInstanceKey(
+            service: try name.asName("the service's name").escaping("/"),
+            id: try id.asName("ID").escaping("%/") + "@".utf8 + registration.node.folded.escaping("%/@"))
+        guard max(key.service.count, key.id.count) <= NodePath.nameBytesMax else {
+            throw Reply(400, "a service's name, and its ID with its node, may have \(NodePath.nameBytesMax) bytes at most")
+        }
+        registration.serviceID = id
+        registration.instance = .init(key, document: try document.stored(as: "the service"))
+    }
+
+    /// An agent adds the service's own address under two tags.
+    private func taggedAddresses(byAgent: Bool) throws(Reply) -> JSON {
+        var tagged = try fields.map("TaggedAddresses").map { member throws(Reply) -> (name: String, value: JSON) in
+            let given = try Fields(member.value, named: "a tagged address")
+            return (member.name, ["Address": JSON(try given.bytes("Address")), "Port": JSON(try given.number("Port") as UInt16)])
+        }
+        if byAgent, let count = ProbeAllowList.addressBytes(address.text)?.count {
+            for name in ["lan", "wan"].map({ $0 + (count == 4 ? "_ipv4" : "_ipv6") }) where !tagged.contains(where: { $0.name == name }) {
+                tagged.append((name, ["Address": JSON(address), "Port": JSON(port)]))
+            }
+        }
+        return tagged.isEmpty ? .null : .map(tagged)
+    }
+
+    private static func check(meta: JSON.Members) throws(Reply) {
+        let isValid = meta.allSatisfy { name, value in
+            (1...128).contains(name.utf8.count) && !name.hasPrefix("consul-") && value.string?.count ?? 0 <= 512
+                && name.utf8.allSatisfy { $0.isASCIIDigit || (0x61...0x7A).contains($0 | 0x20) || "-_".utf8.contains($0) }
+        }
+        guard !isValid || meta.count > 64 else { return }
+        throw Reply(
+            400,
+            "Invalid Service Meta: there may be 64 pairs, each with a value of up to 512 bytes and a key of 1 to 128 "
+                + "letters, digits, - and _ that does not start with consul-")
+    }
+}
+
+extension [UInt8] {
+    /// Returns the bytes if they can name a node, a service or a check.
+    func asName(_ what: String) throws(Reply) -> [UInt8] {
+        guard ConsulLimits.isName(self), UTF8Text.isValid(self), !contains(where: { $0 < 0x20 || $0 == 0x7F }) else {
+            throw Reply(400, "\(what) must be a text of at most \(ConsulLimits.textBytesMax) bytes without control characters")
+        }
+        return self
+    }
+
+    func escaping(_ characters: String) -> [UInt8] {
+        flatMap { characters.utf8.contains($0) ? Array(("%" + String($0, radix: 16, uppercase: true)).utf8) : [$0] }
+    }
+
+    /// Addresses end up in URLs and in the configurations of proxies.
+    fileprivate func checkHost() throws(Reply) {
+        guard !AddressLiteral.isHost(self[...]) else { return }
+        throw Reply(400, "Invalid address \(quoted): it must be an IP address without brackets, or a host's name")
+    }
+}
+
+extension JSON {
+    func stored(as what: String, bytesMax: Int = ConsulLimits.documentBytesMax) throws(Reply) -> [UInt8] {
+        let bytes = encoded
+        guard bytes.count <= bytesMax else { throw Reply(413, "\(what) is too large, max size: \(bytesMax) bytes") }
+        return bytes
+    }
+}

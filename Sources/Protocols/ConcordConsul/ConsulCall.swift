@@ -1,0 +1,252 @@
+import ConcordAPI
+import ConcordBytes
+import ConcordEndpoints
+import ConcordGateway
+import ConcordHTTP
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+/// One request of a Consul client. The files in `Calls` are extensions of it.
+///
+/// A call waits for one thing at a time, and goes on in a closure. A `Reply` that a step throws ends the call.
+final class ConsulCall {
+    let frontEnd: ConsulFrontEnd
+    let request: HTTPRequest
+    let target: Target
+    let exchange: HTTPExchange
+    let principal: Principal
+    private let route: Route
+    /// What a blocking query waits to exceed, and until when. The index is 0 for other calls.
+    private(set) var knownIndex: UInt64 = 0
+    private(set) var waitsUntil: UInt64 = 0
+    private var isAudited = false
+
+    init(_ request: HTTPRequest, _ route: Route, _ target: Target, _ exchange: HTTPExchange, _ frontEnd: ConsulFrontEnd) {
+        self.frontEnd = frontEnd
+        self.request = request
+        self.route = route
+        self.target = target
+        self.exchange = exchange
+        var bearer = BearerReader()
+        let token = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }.first { !$0.isEmpty }
+        principal =
+            token.map(TokenText.principal) ?? bearer.principal(of: request)
+            ?? frontEnd.gateway.caller(exchange.channel.certificate, onPort: "consul")
+        frontEnd.callsCount += 1
+    }
+
+    deinit { frontEnd.callsCount -= 1 }
+
+    var gateway: Gateway { frontEnd.gateway }
+    var settings: ConsulSettings { frontEnd.settings }
+
+    /// The key, name or id that follows the route's path.
+    var name: [UInt8] { Array(target.path.dropFirst(route.path.utf8CodeUnitCount)) }
+
+    /// The caller's node, which is its address. A loopback caller stands for the member's machine.
+    var node: String {
+        exchange.channel.origin.address.flatMap { Catalog.isLoopback($0) ? nil : $0 } ?? settings.ownHost
+    }
+
+    /// Whether this member's state will do while there is no leader.
+    var allowsStale: Bool { target.has("stale") && !gateway.member.access.isCatchingUp }
+
+    func start() {
+        attempt { () throws(Reply) in
+            try admit()
+            if let missing = route.missing, name.isEmpty { throw Reply(400, missing) }
+            try dispatch(route.action)
+        }
+    }
+
+    private func admit() throws(Reply) {
+        if let token = gateway.trackedToken(of: principal, on: exchange.channel),
+            gateway.delay(for: token, isRenewal: route.action == .renewSession) != nil
+        {
+            throw Reply(429, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second")
+        }
+        if gateway.member.awaitsFirstToken, request.method != .get {
+            // A member that has just started may not know yet that the cluster has tokens.
+            throw gateway.member.isReady ? ConsulCall.lacksFirstToken : .noLeader
+        }
+        guard request.body.count <= ConsulLimits.valueBytesMax else { throw .bodyTooLarge(request.body.count) }
+        guard target["ns"]?.isEmpty ?? true, request.headers.first("x-consul-namespace")?.isEmpty ?? true else {
+            throw .unsupported("namespaces")
+        }
+        try check(datacenter: target["dc"] ?? [])
+        guard request.method == .get else { return }
+        guard !target.has("stale") || !target.has("consistent") else {
+            throw Reply(400, "Cannot specify ?stale with ?consistent, conflicting semantics.")
+        }
+        let wait = target["wait"].flatMap { $0.isEmpty ? nil : $0 }.map(GoDuration.nanoseconds) ?? 0
+        guard let asked = wait.map(GoDuration.milliseconds) else { throw Reply(400, "Invalid wait time") }
+        guard let index = target["index"].flatMap({ $0.isEmpty ? nil : $0[...] }).map(DecimalText.number) ?? 0 else {
+            throw Reply(400, "Invalid index")
+        }
+        guard index > 0 else { return }
+        let milliseconds = asked == 0 ? CallLimits.waitMillisecondsMax : min(asked, CallLimits.waitMillisecondsMax)
+        knownIndex = index
+        waitsUntil = gateway.now + milliseconds + gateway.randomNumber() % (milliseconds / 16 + 1)
+    }
+
+    private static let lacksFirstToken = Reply(
+        403, "Permission denied: the cluster has no token yet; run 'concord token init' on a member's machine")
+
+    func check(datacenter: [UInt8]) throws(Reply) {
+        guard datacenter.isEmpty || datacenter.elementsEqual(settings.datacenter.utf8) else {
+            throw Reply(500, "No path to datacenter: Concord does not support other datacenters than \(settings.datacenter)")
+        }
+    }
+
+    // MARK: Steps
+
+    /// Runs one step of the call.
+    func attempt(_ step: () throws(Reply) -> Void) {
+        do { try step() } catch { respond(error) }
+    }
+
+    /// Goes on with a state that includes every write that was complete before now.
+    func afterBarrier(_ body: @escaping (StateMachine) throws(Reply) -> Void) {
+        let isOptional = request.method == .get && allowsStale
+        let step = { [self] (state: StateMachine) in attempt { () throws(Reply) in try body(state) } }
+        if isOptional, !gateway.member.isReady { return frontEnd.barriers.appendReady(self, step) }
+        if gateway.member.isInOutage { return respond(.noLeader) }
+        frontEnd.barriers.append(self, isOptional: isOptional, step)
+    }
+
+    /// - Parameter right: `nil` if any right will do.
+    func require(_ right: Right?, in state: StateMachine) throws(Reply) {
+        if gateway.member.awaitsFirstToken { throw ConsulCall.lacksFirstToken }
+        guard let denial = state.denial(ofConsul: right, to: principal, clock: gateway.member.access.clock) else { return }
+        throw Reply(denial, of: principal)
+    }
+
+    /// Does some work here if it is small, and otherwise beside the event loop.
+    func compute<Value: Sendable>(
+        isLarge: Bool, _ work: @escaping @Sendable () throws(Reply) -> Value,
+        then finish: @escaping (Value) throws(Reply) -> Void
+    ) throws(Reply) {
+        guard isLarge else { return try finish(work()) }
+        guard !frontEnd.jobs.isFull else { throw .overloaded }
+        frontEnd.jobs.append(while: { [self] in isOpen }, { _ in { Result(catching: work) } }) { [self] result in
+            attempt { () throws(Reply) in try finish(result.get()) }
+        }
+    }
+
+    /// Answers from the state, without an index and without blocking.
+    func respond(from state: StateMachine, bytes: Int, _ render: @escaping @Sendable (StateMachine) -> Reply) throws(Reply) {
+        guard bytes > settings.inlineBytes else { return respond(read: render(state)) }
+        guard !frontEnd.jobs.isFull else { throw .overloaded }
+        frontEnd.jobs.append(while: { [self] in isOpen }, { state in { render(state) } }) { [self] in respond(read: $0) }
+    }
+
+    /// Parses the body, and goes on with what `read` makes of it.
+    func withBody<Value: Sendable>(
+        _ read: @escaping @Sendable (JSON) throws(Reply) -> Value, then finish: @escaping (Value) throws(Reply) -> Void
+    ) throws(Reply) {
+        let body = request.body.isEmpty && route.action == .createSession ? Array("{}".utf8) : request.body
+        let work: @Sendable () throws(Reply) -> Value = { () throws(Reply) in
+            let parsed = Result { () throws(Problem) in try JSON(parsing: body) }
+            return try read(parsed.mapError { Reply(400, "Request decode failed: \($0.detail)") }.get())
+        }
+        try compute(isLarge: body.count > CallLimits.inlineBodyBytes, work, then: finish)
+    }
+
+    /// Passes a request to the replica, and ends the call if it fails. A write goes on if its client leaves.
+    /// - Parameter notFound: the reply if its subject does not exist.
+    func submit(
+        _ body: ReplicaRequest.Body, notFound: Reply? = nil, then finish: @escaping (ReplicaReply.Result) throws(Reply) -> Void
+    ) {
+        frontEnd.submit(body, for: self) { [self] result in
+            let failure = failure(of: result, notFound: notFound)
+            if case .write(let operation, _, _) = body { audit(operation, result, failure) }
+            guard failure == nil, let result else { return respond(failure ?? .overloaded) }
+            attempt { () throws(Reply) in try finish(result) }
+        }
+    }
+
+    func write(_ operation: ConsulOperation, notFound: Reply? = nil, answering reply: Reply) {
+        submit(.write(.consul(operation), .none), notFound: notFound) { [self] _ in respond(reply) }
+    }
+
+    private func failure(of result: ReplicaReply.Result?, notFound: Reply?) -> Reply? {
+        switch result {
+        case nil: return gateway.member.isReady ? .overloaded : .noLeader
+        case .failed(let failure): return Reply(failure, of: principal)
+        case .outcome(let outcome):
+            guard case .refused(let refusal) = outcome.verdict else { return nil }
+            let lacksCheck = [ServiceRule.noSuchCheck, .checkIsProbed].contains { $0.rawValue == refusal.number }
+            let isMissing = refusal.code == .notFound || refusal.code == .serviceRule && lacksCheck
+            return (isMissing ? notFound : nil) ?? Reply(refusal, of: principal)
+        default: return nil
+        }
+    }
+
+    // MARK: The response
+
+    func respond(_ reply: Reply) {
+        if reply.status == 403, gateway.isAuditing, !isAudited, isOpen { gateway.audit(auditEntry(failure: reply)) }
+        exchange.respond(reply.response)
+    }
+
+    /// A read can be refused if there is no memory for its response.
+    func respond(read reply: Reply, index: UInt64? = nil) {
+        gateway.dropSlowReaders()
+        guard reply.response.body.count <= OverloadLimits.smallBytes || !gateway.exceedsResponseBytes else {
+            gateway.metrics.countRefusal(.responseBytes)
+            return respond(.overloaded)
+        }
+        respond(
+            reply.addingIndex(
+                index ?? gateway.member.status.revision.consulIndex, leaderlessMilliseconds: gateway.leaderlessMilliseconds))
+    }
+
+    /// The audit log gets keys and names, but no values, queries or session secrets.
+    private func auditEntry(failure: Reply?) -> AuditEntry {
+        let hidesName = [.destroySession, .renewSession, .readSession].contains(route.action)
+        let path = "\(route.path)" + (hidesName ? "" : name.prefix(CallLimits.auditedKeyBytesMax).text)
+        var entry = AuditEntry(
+            principal: principal, on: exchange.channel, method: "consul \(request.method.name)", path: TokenText.redacted(path))
+        entry.result = failure.map { $0.status == 403 ? "forbidden" : "failed" } ?? "ok"
+        entry.isDenial = failure?.status == 403
+        return entry
+    }
+
+    private func audit(_ operation: Operation, _ result: ReplicaReply.Result?, _ failure: Reply?) {
+        guard gateway.isAuditing else { return }
+        isAudited = true
+        var entry = auditEntry(failure: failure)
+        if case .failed(.outcomeUnknown) = result { entry.result = "unknown" }
+        if case .outcome(let outcome) = result, case .applied(let results) = outcome.verdict {
+            entry.revision = outcome.revision
+            if results.first?.status == .consulChanged, results.first?.number == 0 { entry.result = "conflict" }
+        }
+        if case .consul(let operation) = operation, !entry.isDenial { entry.details = operation.auditDetails }
+        gateway.audit(entry)
+    }
+}
+
+extension ConsulCall: QueuedCall {
+    var isOpen: Bool { exchange.isOpen }
+
+    func check(_ state: StateMachine) { if gateway.member.isDiverged { respond(.noLeader) } }
+
+    func timeOut() { respond(.noLeader) }
+}
+
+extension ConsulOperation {
+    fileprivate var auditDetails: [String] {
+        switch self {
+        case .transaction(let steps):
+            steps.filter(\.verb.isWrite).map { "\($0.verb.name) \($0.key.prefix(CallLimits.auditedKeyBytesMax).text)" }
+        case .register(let registration):
+            ["node \(registration.node.text)" + (registration.serviceID.map { ", service \($0.text)" } ?? "")]
+                + registration.checks.map { "check \($0.name) \($0.probe?.shownTarget ?? "report")" }
+        case .deregister(let node, nil), .maintain(let node, _, _): ["node \(node.text)"]
+        case .deregister(let node, .service(let name)?), .deregister(let node, .check(let name)?):
+            ["\(name.text) on node \(node.text)"]
+        case .createSession, .destroySession: []
+        }
+    }
+}

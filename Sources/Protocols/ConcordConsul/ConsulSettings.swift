@@ -1,0 +1,40 @@
+package import ConcordAPI
+
+/// The settings of Consul's API that are fixed at startup.
+package struct ConsulSettings: Sendable {
+    package var datacenter = "dc1"
+    package var sessionMillisecondsMin: UInt64 = 10_000
+    /// The node of a caller on the member's own machine.
+    package var ownHost = "127.0.0.1"
+    package var probeAllowList = ProbeAllowList.none
+    /// A read of more bytes runs on the worker thread. These take about a millisecond. The simulator lowers both.
+    package var inlineBytes = 128 << 10
+    /// The events that are read between two looks at the clock.
+    package var scanStride = 1000
+
+    package init() {}
+
+    /// The release of Consul whose behaviour is followed.
+    static let version = "1.7.3"
+}
+
+/// The limits of the front end. `ConsulLimits` has those of the state.
+enum CallLimits {
+    /// The default and the longest `wait`, to which up to a sixteenth is added at random.
+    static let waitMillisecondsMax: UInt64 = 300_000
+    /// Blocked queries time out together at most this often, because finding them takes a pass over all.
+    static let sweepMilliseconds: UInt64 = 20
+    /// The rest of a port's connections are reserved for other requests.
+    static let blockedMax = 8000
+    static let sessionMillisecondsMax: UInt64 = 86_400_000
+    /// A larger body is parsed on the worker thread.
+    static let inlineBodyBytes = 32 << 10
+    static let jsonDepthMax = 16
+    static let filterDepthMax = 32
+    /// Consul has no pages, so a reply is built whole.
+    static let replyBytesMax = 192 << 20
+    /// The replies that are kept for the next equal query while nobody waits for them.
+    static let cachedRepliesMax = 10_000
+    static let cachedBytesMax = 32 << 20
+    static let auditedKeyBytesMax = 256
+}

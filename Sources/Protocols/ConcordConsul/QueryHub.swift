@@ -1,0 +1,288 @@
+import ConcordEndpoints
+import ConcordGateway
+import ConcordModel
+import ConcordState
+
+/// A read that has an index, and so may block.
+struct IndexedRead: Sendable {
+    let subject: ConsulSubject
+    let right: Right
+    let render: @Sendable (StateMachine) -> Reply
+}
+
+/// Answers the reads that have an index. Equal reads share one `View`, which keeps their reply until its subject
+/// changes, and holds those that are blocked.
+final class QueryHub {
+    private struct Answer: Sendable {
+        let change: ConsulChange
+        let reply: Reply
+
+        init(_ read: IndexedRead, _ state: StateMachine) {
+            change = state.lastChange(of: read.subject)
+            reply = read.render(state)
+        }
+    }
+
+    private final class View: RangeWatch {
+        let identity: [UInt8]
+        let read: IndexedRead
+        let lower: Key
+        let upper: Key
+        let serial: UInt64
+        /// What the state shows as far as the history has been scanned; `nil` if that is unknown.
+        var answer: Answer?
+        /// Counts the changes of the subject.
+        var version: UInt64 = 0
+        var isRendering = false
+        var isQueued = false
+        /// The calls that have passed their read barrier, and are to be answered or blocked.
+        var pending: ArraySlice<ConsulCall> = []
+        /// Calls with an answer from the worker, which was current after they arrived but is no more.
+        var outdated: ArraySlice<(call: ConsulCall, answer: Answer)> = []
+        var blocked: [ObjectIdentifier: (order: UInt64, call: ConsulCall)] = [:]
+
+        init(_ identity: [UInt8], _ read: IndexedRead, serial: UInt64) {
+            self.identity = identity
+            self.read = read
+            self.serial = serial
+            let range = read.subject.range
+            lower = Key(range.lower)
+            upper = Key(range.upper)
+        }
+
+        var isUnused: Bool { pending.isEmpty && outdated.isEmpty && blocked.isEmpty && !isRendering }
+        var bytes: Int { identity.count * 4 + (answer?.reply.response.body.count ?? 0) }
+    }
+
+    private let gateway: Gateway
+    private let jobs: JobQueue
+    private let settings: ConsulSettings
+    private var views: [[UInt8]: View] = [:]
+    private var index: RangeIndex<View>
+    private var queue: ArraySlice<View> = []
+    private var lastSerial: UInt64 = 0
+    /// What the views have gained since the unused ones were last dropped.
+    private var added = (count: 0, bytes: 0)
+    /// The views have seen all events up to the revision, and this many after it.
+    private var scanned = (revision: Revision.zero, events: 0)
+    /// The catalog shows the members, whose changes take no revision.
+    private var members: [ClusterMember] = []
+    private var nextSweep = UInt64.max
+    private var isStopping = false
+    private var wasInOutage = false
+    private(set) var blockedCount = 0
+
+    init(_ gateway: Gateway, jobs: JobQueue, _ settings: ConsulSettings) {
+        self.gateway = gateway
+        self.jobs = jobs
+        self.settings = settings
+        index = RangeIndex(gateway)
+    }
+
+    var nextDeadline: UInt64 {
+        guard queue.isEmpty, scanned.events == 0 || blockedCount == 0 else { return 0 }
+        guard blockedCount > 0 else { return .max }
+        return min(nextSweep, gateway.member.isInOutage ? .max : gateway.member.outageAt ?? .max)
+    }
+
+    /// Takes a call that has passed its read barrier.
+    func add(_ call: ConsulCall, _ read: IndexedRead, _ state: StateMachine) {
+        // Nobody has waited for the events so far, so it may be cheaper to forget the replies than to read those.
+        if queue.isEmpty, blockedCount == 0, jobs.isIdle, state.eventsCount(after: scanned.revision) ?? .max > settings.scanStride {
+            dropUnused()
+            scanned = (state.revision, 0)
+        }
+        let identity = call.target.identity
+        let view = views[identity] ?? makeView(identity, read)
+        view.pending.append(call)
+        enqueue(view)
+    }
+
+    private func makeView(_ identity: [UInt8], _ read: IndexedRead) -> View {
+        lastSerial += 1
+        let view = View(identity, read, serial: lastSerial)
+        views[identity] = view
+        index.insert(view)
+        added.count += 1
+        return view
+    }
+
+    /// Lets no query wait any longer.
+    func stop() {
+        isStopping = true
+        for view in index.all { unblock(view) { _ in true } }
+    }
+
+    // MARK: A turn
+
+    func serve(_ state: StateMachine) {
+        guard blockedCount > 0 || !queue.isEmpty else { return }
+        let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
+        var mayWork: Bool { gateway.environment.nanoseconds() <= end }
+        if members != state.members.members || gateway.member.isDiverged {
+            members = state.members.members
+            index.all.forEach(invalidate)
+        }
+        while !scan(state) {
+            guard mayWork else { return }
+        }
+        if gateway.now >= nextSweep || gateway.member.isInOutage && !wasInOutage { sweep() }
+        wasInOutage = gateway.member.isInOutage
+        while let view = queue.first {
+            if !serveNext(of: view, state) {
+                queue.removeFirst()
+                view.isQueued = false
+            }
+            guard mayWork else { break }
+        }
+        if queue.isEmpty { queue = [] }
+        if added.count > CallLimits.cachedRepliesMax || added.bytes > CallLimits.cachedBytesMax { dropUnused() }
+    }
+
+    /// - Returns: whether the views have seen all events.
+    private func scan(_ state: StateMachine) -> Bool {
+        guard scanned.revision != state.revision else { return true }
+        let changes = state.consulChanges(after: scanned.revision, skipped: scanned.events, limit: settings.scanStride)
+        var touched = changes == nil ? index.all : []
+        for key in changes?.keys ?? [] { index.forEach(holding: key) { touched.append($0) } }
+        touched.forEach(invalidate)
+        let isComplete = changes?.isComplete ?? true
+        scanned = isComplete ? (state.revision, 0) : (scanned.revision, scanned.events + settings.scanStride)
+        return isComplete
+    }
+
+    private func invalidate(_ view: View) {
+        view.version += 1
+        if let answer = view.answer.take(), answer.reply.response.body.count > OverloadLimits.outputBytesMax {
+            gateway.discard(answer)
+        }
+        unblock(view) { _ in true }
+        if view.isUnused { remove(view) }
+    }
+
+    private func remove(_ view: View) {
+        guard views[view.identity] === view else { return }
+        views[view.identity] = nil
+        index.remove(view)
+    }
+
+    private func dropUnused() {
+        for view in index.all where view.isUnused { remove(view) }
+        added = (0, 0)
+    }
+
+    private func enqueue(_ view: View) {
+        guard !view.isQueued else { return }
+        view.isQueued = true
+        queue.append(view)
+    }
+
+    // MARK: Answers
+
+    /// Answers or blocks one call, or starts to render the reply.
+    /// - Returns: false if there is nothing more to do for the view now.
+    private func serveNext(of view: View, _ state: StateMachine) -> Bool {
+        if let (call, answer) = view.outdated.popFirst() {
+            if view.outdated.isEmpty { view.outdated = [] }
+            if !settle(call, with: answer, of: view, state) { view.pending.append(call) }
+            return true
+        }
+        guard !view.pending.isEmpty, !view.isRendering else { return false }
+        if view.answer == nil {
+            guard state.size(of: view.read.subject, limit: settings.inlineBytes) <= settings.inlineBytes else {
+                renderOnWorker(view)
+                return false
+            }
+            keep(Answer(view.read, state), in: view)
+        }
+        let call = view.pending.removeFirst()
+        if view.pending.isEmpty { view.pending = [] }
+        if let answer = view.answer, !settle(call, with: answer, of: view, state) { block(call, in: view) }
+        return true
+    }
+
+    private func keep(_ answer: Answer, in view: View) {
+        view.answer = answer
+        added.bytes += view.bytes
+    }
+
+    private func renderOnWorker(_ view: View) {
+        view.isRendering = true
+        // The job's state suffices for the calls that are there when it starts.
+        var started = (version: UInt64(0), callsCount: 0)
+        let prepare: (StateMachine) -> @Sendable () -> Answer? = { state in
+            view.pending.removeAll { !$0.isOpen }
+            started = (view.version, view.pending.count)
+            return { [read = view.read, isWanted = !view.pending.isEmpty] in isWanted ? Answer(read, state) : nil }
+        }
+        jobs.append(while: { true }, prepare) { [self] answer in
+            view.isRendering = false
+            enqueue(view)
+            guard let answer else { return }
+            guard view.version != started.version else { return keep(answer, in: view) }
+            view.outdated += view.pending.prefix(started.callsCount).map { ($0, answer) }
+            view.pending.removeFirst(started.callsCount)
+        }
+    }
+
+    /// - Returns: false if the call must wait for a change.
+    private func settle(_ call: ConsulCall, with answer: Answer, of view: View, _ state: StateMachine) -> Bool {
+        call.check(state)
+        // A token may have been revoked while the call was blocked.
+        if call.isOpen { call.attempt { () throws(Reply) in try call.require(view.read.right, in: state) } }
+        guard call.isOpen else { return true }
+        let index = answer.change.index(after: call.knownIndex)
+        let isOld = index <= call.knownIndex && call.knownIndex <= state.revision.consulIndex
+        if isOld, mustFail(call) {
+            call.respond(.noLeader)
+        } else if isOld, gateway.now < call.waitsUntil, !isStopping, answer.reply.status < 405 {
+            guard blockedCount >= CallLimits.blockedMax, !call.exchange.isBlocked else { return false }
+            gateway.metrics.countRefusal(.waits)
+            call.respond(.overloaded)
+        } else {
+            call.respond(read: answer.reply, index: index)
+        }
+        return true
+    }
+
+    // MARK: Blocked calls
+
+    /// A lock's holder learns of trouble only through its blocked read.
+    private func mustFail(_ call: ConsulCall) -> Bool { gateway.member.isInOutage && !call.allowsStale }
+
+    private func block(_ call: ConsulCall, in view: View) {
+        lastSerial += 1
+        let id = ObjectIdentifier(call)
+        view.blocked[id] = (lastSerial, call)
+        blockedCount += 1
+        nextSweep = min(nextSweep, max(call.waitsUntil, gateway.now + CallLimits.sweepMilliseconds))
+        call.exchange.isBlocked = true
+        call.exchange.onClose = { [unowned self, weak view] in
+            if view?.blocked.removeValue(forKey: id) != nil { blockedCount -= 1 }
+        }
+    }
+
+    /// Has the chosen calls looked at again.
+    private func unblock(_ view: View, where isChosen: (ConsulCall) -> Bool) {
+        let chosen = view.blocked.values.filter { isChosen($0.call) }.sorted { $0.order < $1.order }
+        guard !chosen.isEmpty else { return }
+        for (_, call) in chosen {
+            view.blocked[ObjectIdentifier(call)] = nil
+            view.pending.append(call)
+        }
+        blockedCount -= chosen.count
+        enqueue(view)
+    }
+
+    private func sweep() {
+        var next = UInt64.max
+        for view in index.all where !view.blocked.isEmpty {
+            unblock(view) { call in
+                if gateway.now >= call.waitsUntil || mustFail(call) { return true }
+                next = min(next, call.waitsUntil)
+                return false
+            }
+        }
+        nextSweep = max(next, gateway.now + CallLimits.sweepMilliseconds)
+    }
+}

@@ -1,0 +1,179 @@
+import ConcordBytes
+
+/// The expression of `?filter`, which selects among the elements of a reply.
+indirect enum Filter: Sendable {
+    enum Test: Sendable {
+        case equals([UInt8])
+        case contains([UInt8])
+        case isEmpty
+    }
+
+    case all([Filter])
+    case any([Filter])
+    case not(Filter)
+    /// A negated test through a list holds if it fails for any element, so it is not the same as `not`.
+    case match(selector: [String], Test, isNegated: Bool)
+
+    /// - Parameter example: an element in which every list and map has one entry. It decides what may be selected.
+    init(_ text: [UInt8]?, example: @autoclosure () -> JSON) throws(Reply) {
+        self = .all([])
+        guard let text, !text.isEmpty else { return }
+        var parser = Parser(rest: text[...], example: example())
+        self = try parser.disjunction(depth: 0)
+        guard parser.isAtEnd else { throw parser.unexpected }
+    }
+
+    func holds(for element: JSON) -> Bool {
+        switch self {
+        case .all(let parts): parts.allSatisfy { $0.holds(for: element) }
+        case .any(let parts): parts.contains { $0.holds(for: element) }
+        case .not(let inner): !inner.holds(for: element)
+        case .match(let selector, let test, let isNegated): test.holds(at: selector[...], in: element, isNegated: isNegated)
+        }
+    }
+}
+
+extension Filter.Test {
+    fileprivate func holds(at selector: ArraySlice<String>, in value: JSON, isNegated: Bool) -> Bool {
+        guard let name = selector.first else { return (holds(for: value) ?? false) != isNegated }
+        guard case .array(let elements) = value else {
+            return holds(at: selector.dropFirst(), in: value[name], isNegated: isNegated)
+        }
+        return elements.contains { holds(at: selector, in: $0, isNegated: isNegated) }
+    }
+
+    /// Returns `nil` if the test does not apply to this type of value.
+    private func holds(for value: JSON) -> Bool? {
+        switch (self, value) {
+        case (.equals(let wanted), .string(let bytes)): bytes == wanted
+        case (.equals(let wanted), .number(let text)): Int64(wanted.text).map { $0 == Int64(text) }
+        case (.equals(let wanted), .bool(let flag)): Target.flag(wanted).map { $0 == flag }
+        case (.contains(let part), .string(let bytes)): part.isEmpty || bytes.firstRange(of: part) != nil
+        case (.contains(let wanted), .array(let elements)) where elements.first?.members.isEmpty ?? true:
+            elements.contains { $0.string == wanted }
+        case (.contains(let name), .map(let members)): members.contains { $0.name.utf8.elementsEqual(name) }
+        case (.isEmpty, .array(let elements)): elements.isEmpty
+        case (.isEmpty, .map(let members)): members.isEmpty
+        case (.isEmpty, .null): true
+        default: nil
+        }
+    }
+
+    fileprivate func applies(at selector: ArraySlice<String>, in example: JSON) -> Bool {
+        guard let name = selector.first else { return !example.isNull && holds(for: example) != nil }
+        return switch example {
+        case .array(let elements): elements.contains { applies(at: selector, in: $0) }
+        case .map(let members): members.contains { applies(at: selector.dropFirst(), in: $0.value) }
+        default: applies(at: selector.dropFirst(), in: example[name])
+        }
+    }
+}
+
+private struct Parser {
+    var rest: ArraySlice<UInt8>
+    let example: JSON
+
+    var isAtEnd: Bool { rest.allSatisfy { $0 <= 0x20 } }
+
+    var unexpected: Reply { failure(isAtEnd ? "the filter ends too early" : "unexpected \(rest.prefix(20).quoted)") }
+
+    private func failure(_ text: String) -> Reply { Reply(500, "Failed to create boolean expression evaluator: " + text) }
+
+    mutating func disjunction(depth: Int) throws(Reply) -> Filter {
+        var alternatives: [Filter] = []
+        repeat {
+            var parts: [Filter] = []
+            repeat { parts.append(try negation(depth: depth)) } while take(word: "and")
+            alternatives.append(.all(parts))
+        } while take(word: "or")
+        return .any(alternatives)
+    }
+
+    private mutating func negation(depth: Int) throws(Reply) -> Filter {
+        guard depth < CallLimits.filterDepthMax else { throw failure("the filter is nested too deeply") }
+        if take(word: "not") { return .not(try negation(depth: depth + 1)) }
+        guard take("(") else { return try match() }
+        let inner = try disjunction(depth: depth + 1)
+        guard take(")") else { throw unexpected }
+        return inner
+    }
+
+    private mutating func match() throws(Reply) -> Filter {
+        let first = try operand()
+        var selector = first.selector
+        let test: Filter.Test
+        var isNegated = take("!=")
+        if isNegated || take("==") {
+            test = .equals(try operand().value)
+        } else if take(word: "is") {
+            isNegated = take(word: "not")
+            guard take(word: "empty") else { throw unexpected }
+            test = .isEmpty
+        } else {
+            isNegated = take(word: "not")
+            if take(word: "matches") { throw Reply.unsupported("the operator 'matches' in a filter") }
+            let isReversed = take(word: "in")
+            guard isReversed || take(word: "contains") else { throw unexpected }
+            let second = try operand()
+            if isReversed { selector = second.selector }
+            test = .contains(isReversed ? first.value : second.value)
+        }
+        guard !selector.isEmpty, test.applies(at: selector[...], in: example) else {
+            throw failure("Selector \(selector.joined(separator: ".").utf8.quoted) is not valid, or not for this test")
+        }
+        return .match(selector: selector, test, isNegated: isNegated)
+    }
+
+    /// A bare word can be a selector or a value. A number or a string is no selector.
+    private mutating func operand() throws(Reply) -> (selector: [String], value: [UInt8]) {
+        rest = rest.drop { $0 <= 0x20 }
+        if let literal = try string() { return ([], literal) }
+        guard let first = rest.first, (0x61...0x7A).contains(first | 0x20) else {
+            let number = take { $0.isASCIIDigit || "-.".utf8.contains($0) }
+            guard Double(number.text) != nil else { throw unexpected }
+            return ([], Array(number))
+        }
+        var names = [take(while: Parser.isWordByte).text]
+        while rest.first == UInt8(ascii: ".") || rest.first == UInt8(ascii: "[") {
+            if rest.popFirst() == UInt8(ascii: ".") {
+                names.append(take(while: Parser.isWordByte).text)
+                guard names.last != "" else { throw unexpected }
+            } else {
+                guard let name = try string(), take("]") else { throw unexpected }
+                names.append(name.text)
+            }
+        }
+        return (names, Array(names.joined(separator: ".").utf8))
+    }
+
+    private mutating func string() throws(Reply) -> [UInt8]? {
+        guard let quote = rest.first, "\"`".utf8.contains(quote) else { return nil }
+        rest.removeFirst()
+        let content = Array(take { $0 != quote })
+        let value = quote == UInt8(ascii: "`") ? content : JSON(stored: [quote] + content + [quote]).string
+        guard rest.popFirst() == quote, let value else { throw unexpected }
+        return value
+    }
+
+    private static func isWordByte(_ byte: UInt8) -> Bool {
+        byte.isASCIIDigit || (0x61...0x7A).contains(byte | 0x20) || byte == UInt8(ascii: "_")
+    }
+
+    private mutating func take(while belongs: (UInt8) -> Bool) -> ArraySlice<UInt8> {
+        let taken = rest.prefix(while: belongs)
+        rest = rest.dropFirst(taken.count)
+        return taken
+    }
+
+    private mutating func take(_ token: StaticString) -> Bool {
+        rest = rest.drop { $0 <= 0x20 }
+        guard rest.starts(with: token) else { return false }
+        rest = rest.dropFirst(token.utf8CodeUnitCount)
+        return true
+    }
+
+    private mutating func take(word: StaticString) -> Bool {
+        rest = rest.drop { $0 <= 0x20 }
+        return rest.prefix(while: Parser.isWordByte).equals(word) && take(word)
+    }
+}

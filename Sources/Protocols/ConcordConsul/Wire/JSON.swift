@@ -1,0 +1,123 @@
+import ConcordAPI
+import ConcordBytes
+
+/// A JSON value. Strings are bytes, so that two spellings of one character stay different.
+enum JSON: Sendable {
+    typealias Members = [(name: String, value: JSON)]
+
+    case null
+    case bool(Bool)
+    /// The text of the number, because flags need all 64 bits.
+    case number(String)
+    case string([UInt8])
+    case array([JSON])
+    case object(Members)
+    /// An object whose names are data, so that a filter may ask for any.
+    case map(Members)
+
+    init(_ bytes: some Sequence<UInt8>) { self = .string(Array(bytes)) }
+
+    init(_ text: String) { self.init(text.utf8) }
+
+    init(_ number: some BinaryInteger) { self = .number("\(number)") }
+
+    init(strings: [[UInt8]]) { self = .array(strings.map(JSON.string)) }
+
+    var string: [UInt8]? { if case .string(let bytes) = self { bytes } else { nil } }
+
+    var elements: [JSON] { if case .array(let elements) = self { elements } else { [] } }
+
+    var members: Members {
+        switch self {
+        case .object(let members), .map(let members): members
+        case .null, .bool, .number, .string, .array: []
+        }
+    }
+
+    var isNull: Bool { if case .null = self { true } else { false } }
+
+    subscript(name: String) -> JSON { members.last { $0.name == name }?.value ?? .null }
+
+    func adding(_ others: JSON) -> JSON { .object(members + others.members) }
+
+    /// Leaves out one member if it is null, as Go does for an empty field with `omitempty`.
+    func omittingNull(_ name: String) -> JSON { .object(members.filter { $0.name != name || !$0.value.isNull }) }
+
+    var encoded: [UInt8] {
+        var writer = ByteWriter()
+        write(into: &writer)
+        return writer.bytes
+    }
+
+    func write(into writer: inout ByteWriter) {
+        switch self {
+        case .null: writer.writeRaw("null")
+        case .bool(let flag): writer.writeRaw(flag ? "true" : "false")
+        case .number(let text): writer.bytes += text.utf8
+        case .string(let bytes): writer.writeJSONStringLossy(bytes)
+        case .array(let elements): writer.writeList(elements) { $1.write(into: &$0) }
+        case .object(let members), .map(let members):
+            writer.writeList(members, brackets: "{}") { writer, member in
+                writer.writeJSONStringLossy(Array(member.name.utf8))
+                writer.write(UInt8(ascii: ":"))
+                member.value.write(into: &writer)
+            }
+        }
+    }
+
+    /// Like Go's decoder, this ignores what follows the first value.
+    init(parsing bytes: [UInt8]) throws(Problem) {
+        var cursor = try JSONCursor(bytes)
+        try self.init(&cursor, depthMax: CallLimits.jsonDepthMax)
+    }
+
+    /// Reads a document that this module or the native API has written.
+    init(stored bytes: [UInt8]) { self = (try? JSON(parsing: bytes)) ?? .null }
+
+    private init(_ cursor: inout JSONCursor, depthMax: Int) throws(Problem) {
+        guard depthMax > 0 else { throw Problem(.invalidRequest, "the JSON is nested too deeply") }
+        switch cursor.peek() {
+        case UInt8(ascii: "{"):
+            var members: Members = []
+            try cursor.members { name, cursor throws(Problem) in
+                members.append((name.text, try JSON(&cursor, depthMax: depthMax - 1)))
+            }
+            self = .object(members)
+        case UInt8(ascii: "["):
+            var elements: [JSON] = []
+            try cursor.elements { cursor throws(Problem) in elements.append(try JSON(&cursor, depthMax: depthMax - 1)) }
+            self = .array(elements)
+        case UInt8(ascii: "\""): self = .string(try cursor.string())
+        case UInt8(ascii: "t"), UInt8(ascii: "f"): self = .bool(try cursor.bool())
+        default: self = cursor.take("null") ? .null : .number(try cursor.numberOrString())
+        }
+    }
+}
+
+extension JSON: ExpressibleByDictionaryLiteral, ExpressibleByStringLiteral, ExpressibleByIntegerLiteral {
+    init(dictionaryLiteral members: (String, JSON)...) { self = .object(members) }
+    init(stringLiteral text: String) { self.init(text) }
+    init(integerLiteral number: Int) { self.init(number) }
+}
+
+extension ByteWriter {
+    /// Writes elements one by one, so that a long list never exists as a `JSON`.
+    mutating func writeList<Element>(
+        _ elements: some Sequence<Element>, brackets: String = "[]", _ write: (inout ByteWriter, Element) -> Void
+    ) {
+        bytes += brackets.utf8.prefix(1)
+        let start = count
+        for element in elements {
+            if count > start { self.write(UInt8(ascii: ",")) }
+            write(&self, element)
+        }
+        bytes += brackets.utf8.suffix(1)
+    }
+}
+
+extension Collection<UInt8> {
+    var text: String { String(decoding: self, as: UTF8.self) }
+
+    /// The bytes in quotation marks, for a message.
+    var quoted: String { JSON(prefix(1024)).encoded.text }
+}

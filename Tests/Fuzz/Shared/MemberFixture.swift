@@ -108,9 +108,11 @@ struct MemberFixture: ~Copyable {
         }
     }
 
-    /// Nothing may stay counted for a channel that is gone.
-    mutating func close(_ channel: Channel) {
-        gateway.close(channel)
+    mutating func close(_ channel: Channel) { close([channel]) }
+
+    /// Nothing may stay counted once all channels are gone.
+    mutating func close(_ channels: [Channel]) {
+        for channel in channels { gateway.close(channel) }
         settle()
         precondition(gateway.buffered.requests == 0 && gateway.buffered.responses == 0, "a closed channel holds memory")
         precondition(!gateway.isWatching, "a closed channel has watches")

@@ -63,6 +63,11 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 414_400)).problems.isEmpty)
     }
 
+    @Test(arguments: [2_000_009_478, 2_000_013_448] as [UInt64])
+    func `a run does not wait for a member whose addition survives only in a replaced entry`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()
@@ -109,6 +114,6 @@ import Testing
         #expect(
             gaps.contains { $0.hasPrefix("never: \(Sometimes.sevenMembers.rawValue)") }
                 == (coverage[.sevenMembers] == 0))
-        #expect(Coverage().gaps.count == Sometimes.allCases.count - (Sometimes.ofTenants + Sometimes.ofEtcd).count)
+        #expect(Coverage().gaps.count == Sometimes.allCases.count - (Sometimes.ofTenants + Sometimes.ofEtcd + Sometimes.ofConsul).count)
     }
 }

@@ -18,7 +18,7 @@ import Testing
         "ConcordHTTP": ["ConcordBytes"],
         "ConcordHTTP2": ["CConcordHTTP2", "ConcordBytes"],
         "ConcordProbe": ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"],
-        "ConcordDNS": ["ConcordAPI"],
+        "ConcordDNS": ["ConcordAPI", "ConcordBytes"],
         "ConcordZooKeeper": [
             "ConcordRaft",
             "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes",
@@ -27,6 +27,10 @@ import Testing
         "ConcordEtcd": [
             "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordHTTP2", "ConcordBackup", "ConcordReplica",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
+        ],
+        "ConcordConsul": [
+            "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState",
+            "ConcordRaft", "ConcordModel", "ConcordBytes",
         ],
         "ConcordConsole": [],
         "ConcordEndpoints": [
@@ -42,7 +46,7 @@ import Testing
             "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica",
             "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe", "CConcordOpenAPI", "ConcordEtcd",
+            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe", "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul",
         ],
         // HTTP, Linux and Bytes are used only on Linux, with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],
@@ -62,7 +66,7 @@ import Testing
         "ConcordSimulator": [
             "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
             "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd", "ConcordHTTP",
-            "ConcordHTTP2", "ConcordAPI",
+            "ConcordHTTP2", "ConcordAPI", "ConcordConsul",
         ],
         // The checker must not share code, and therefore bugs, with the system it checks.
         "ConcordChecker": [],

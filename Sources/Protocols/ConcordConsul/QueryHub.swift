@@ -231,8 +231,10 @@ final class QueryHub {
         // A token may have been revoked while the call was blocked.
         if call.isOpen { call.attempt { () throws(Reply) in try call.require(view.read.right, in: state) } }
         guard call.isOpen else { return true }
-        let index = answer.change.index(after: call.knownIndex)
-        let isOld = index <= call.knownIndex && call.knownIndex <= state.revision.consulIndex
+        // An index from the future was given by another cluster, and counts as none.
+        let known = call.knownIndex <= state.revision.consulIndex ? call.knownIndex : 0
+        let index = answer.change.index(after: known)
+        let isOld = index <= known
         if isOld, mustFail(call) {
             call.respond(.noLeader)
         } else if isOld, gateway.now < call.waitsUntil, !isStopping, answer.reply.status < 405 {

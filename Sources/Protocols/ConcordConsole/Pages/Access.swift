@@ -75,8 +75,8 @@ let accessJS: StaticString = #"""
     }
 
     function parseRight(line) {
-      const [, etcdLevel, prefix] = line.match(/^etcd:(\w+):(.*)$/) ?? [];
-      if (etcdLevel) return { scope: 'etcd', level: etcdLevel, prefix };
+      const [, keys, keysLevel, prefix] = line.match(/^(etcd|consul):(\w+):(.*)$/) ?? [];
+      if (keys) return { scope: keys, level: keysLevel, prefix };
       const [, scope, level, path] = line.match(/^(\w+):(\w+)(?::(\/.*))?$/) ?? [];
       if (!scope) throw invalid(`"${line}" is neither SCOPE:LEVEL nor SCOPE:LEVEL:/PREFIX/.`);
       return { scope, level, prefix: path?.replace(/\/?$/, '/') };
@@ -100,7 +100,7 @@ let accessJS: StaticString = #"""
         title: role ? ['Edit role ', text(role.name)] : 'New role', action: role ? 'Save' : 'Create',
         content: [
           !role && field('Name', name), field('Rights, one a line', rights),
-          h('p.muted', 'The levels are read, write and admin. The scopes kv, locks, services, topics and etcd take a ',
+          h('p.muted', 'The levels are read, write and admin. The scopes kv, locks, services, topics, etcd and consul take a ',
             'prefix; leases, cluster, backups and auth take none.'),
         ],
         async submit() {

@@ -300,6 +300,11 @@ package struct ClusterInvariants {
         configurations.possible(committed: committed.map(\.rawValue))
     }
 
+    /// The newest configuration that is committed or may still be.
+    var latestConfiguration: Configuration? {
+        configurations.possible(committed: committed.map(\.rawValue), includesReplaced: false).last
+    }
+
     /// Everything that was committed, in order.
     var committedEntries: [Entry] {
         committed.indices.compactMap { entry($0, committed[$0]) }

@@ -218,7 +218,7 @@ extension ClusterSimulation {
     var isAtRest: Bool {
         guard let healing, healing.stage == .served, clientsAreDone, tenantsAreDone, etcd.clients.allSatisfy(\.isDone)
         else { return false }
-        guard membershipChangesAreSettled, healthIsSettled else { return false }
+        guard membershipChangesAreSettled, healthIsSettled, consul.clients.allSatisfy(\.isDone) else { return false }
         let quorum = remainingMembers(healing.quorum)
         guard leasesHaveEnded(at: quorum) else { return false }
         let running = quorum.map { members[$0].running }
@@ -252,6 +252,7 @@ extension ClusterSimulation {
         for number in clients.indices { clients[number].giveUpPostponed(&seen) }
         endBursts()
         checkMessages()
+        if plan.hasConsulClients { return checkConsulClients() }
         guard plan.hasTreeClients else { return plan.hasTenants ? checkTenants() : checkEtcdClients() }
         let limits = CheckLimits(configurationsMax: ClusterSimulation.configurationsMax)
         let (operations, coordinationModel) = replayCommitted()

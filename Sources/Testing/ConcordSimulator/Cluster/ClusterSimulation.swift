@@ -31,6 +31,7 @@ package final class ClusterSimulation {
         case poller(Int)
         case tenant(Int)
         case etcd(EtcdWorkload.Event)
+        case consulClient(Int)
         case health(HealthEvent)
         case leasesMustHaveEnded
         case fault(PlannedFault)
@@ -60,6 +61,7 @@ package final class ClusterSimulation {
     var coordination: CoordinationWorkload
     var tenants: TenantWorkload
     var etcd: EtcdWorkload
+    var consul: ConsulWorkload
     var health: HealthWorkload
     /// Burst requests awaiting a response.
     var bursts: [RequestID: BurstRequest] = [:]
@@ -109,6 +111,7 @@ package final class ClusterSimulation {
             seed: plan.seed, isIdle: !plan.hasTreeClients || plan.hasHealthChecks, hasJobs: plan.jobThreshold != nil)
         tenants = TenantWorkload(requests: TenantRequests(seed: plan.seed))
         etcd = EtcdWorkload(requests: EtcdRequests(seed: plan.seed))
+        consul = ConsulWorkload(requests: ConsulRequests(seed: plan.seed))
         health = HealthWorkload(seed: plan.seed, members: plan.members)
         var members: [SimulatedMember] = []
         for position in 0..<all {
@@ -124,6 +127,7 @@ package final class ClusterSimulation {
             membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
         if plan.hasTenants { startTenants() }
         if plan.hasEtcdClients { startEtcdClients() }
+        if plan.hasConsulClients { startConsulClients() }
         if plan.hasTreeClients { clients = SimulatedClient.all(of: plan.workload, random: &random) }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
@@ -149,7 +153,7 @@ package final class ClusterSimulation {
     }
 
     /// The number of answers that clients recorded.
-    package var operationsCount: Int { seen.operations.count + tenants.observations.count + etcd.calls.count }
+    package var operationsCount: Int { seen.operations.count + tenants.observations.count + etcd.calls.count + consul.calls.count }
 
     /// Runs to the end and checks what the clients saw.
     package func run() {
@@ -235,6 +239,7 @@ package final class ClusterSimulation {
         case .poller(let number): runPoller(number)
         case .tenant(let number): runTenant(number)
         case .etcd(let event): run(event)
+        case .consulClient(let number): runConsulClient(number)
         case .health(let event): run(event)
         case .leasesMustHaveEnded: checkLeasesHaveEnded()
         case .fault(let fault): if healing == nil { inject(fault) }

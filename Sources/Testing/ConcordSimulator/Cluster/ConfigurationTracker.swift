@@ -108,7 +108,8 @@ struct ConfigurationTracker {
     }
 
     /// Returns the last committed configuration, and later ones in any log that contains it.
-    func possible(committed: [UInt64]) -> [Configuration] {
+    /// - Parameter includesReplaced: false leaves out those in whose place another entry is committed.
+    func possible(committed: [UInt64], includesReplaced: Bool = true) -> [Configuration] {
         func isCommitted(_ mark: Mark) -> Bool {
             mark.index <= committed.count && committed[Int(mark.index) - 1] == mark.term
         }
@@ -119,7 +120,8 @@ struct ConfigurationTracker {
             guard last == nil || chain.contains(where: { $0.index == last?.index && $0.term == last?.term }) else {
                 continue
             }
-            found += chain.filter { $0.index > last?.index ?? 0 }.map(\.configuration)
+            let later = chain.filter { $0.index > last?.index ?? 0 && (includesReplaced || $0.index > committed.count) }
+            found += later.map(\.configuration)
         }
         return found
     }

@@ -126,9 +126,17 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case etcdLeaseExpired = "an etcd lease expired"
     case etcdLockPassedOn = "an etcd lock was granted to an older claim"
 
+    case consulQueryWoken = "a blocked Consul query was woken by a change"
+    case consulQueryTimedOut = "a blocked Consul query timed out"
+    case consulIndexGuessed = "the last change of a Consul subject had left the history"
+    case consulSessionExpired = "a Consul session expired with a key"
+    case consulLockDelayed = "a Consul lock was refused for its lock delay"
+    case consulTransactionFailed = "several steps of a Consul transaction failed"
+
     /// The situations that only runs with tenants can reach.
-    package static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack }.dropLast(ofEtcd.count))
-    package static let ofEtcd = Array(allCases.drop { $0 != .etcdReadInJob })
+    package static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack }.prefix { $0 != .etcdReadInJob })
+    package static let ofEtcd = Array(allCases.drop { $0 != .etcdReadInJob }.dropLast(ofConsul.count))
+    package static let ofConsul = Array(allCases.drop { $0 != .consulQueryWoken })
 }
 
 /// Coverage counters for one run or for many.

@@ -38,6 +38,7 @@ package struct SwarmSummary: Sendable {
     private var responses = ResponseCoverage()
     private var tenantSeeds = 0
     private var etcdSeeds = 0
+    private var consulSeeds = 0
 
     package init() {}
 
@@ -45,6 +46,7 @@ package struct SwarmSummary: Sendable {
         seeds += 1
         if SimulationPlan.tenantSeeds.contains(result.seed) { tenantSeeds += 1 }
         if SimulationPlan.etcdSeeds.contains(result.seed) { etcdSeeds += 1 }
+        if SimulationPlan.consulSeeds.contains(result.seed) { consulSeeds += 1 }
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
         responses.merge(result.responses)
@@ -55,6 +57,7 @@ package struct SwarmSummary: Sendable {
 
     /// Descriptions of what the seeds failed to cover.
     package var gaps: [String] {
+        guard consulSeeds == 0 else { return coverage.gaps(among: Sometimes.ofConsul) }
         guard etcdSeeds == 0 else { return coverage.gaps(among: Sometimes.ofEtcd) }
         guard tenantSeeds > 0 else { return coverage.gaps + responses.gaps }
         return coverage.gaps(among: Sometimes.ofTenants)

@@ -51,9 +51,13 @@ package struct SimulationPlan: Sendable {
     /// In these seeds, etcd's clients do the same. They speak to the front ends, in bytes.
     package static let etcdSeeds: Range<UInt64> = 2_000_000_000..<3_000_000_000
 
+    /// The same for Consul's clients.
+    package static let consulSeeds: Range<UInt64> = 3_000_000_000..<4_000_000_000
+
     var hasTenants: Bool { SimulationPlan.tenantSeeds.contains(seed) }
     var hasEtcdClients: Bool { SimulationPlan.etcdSeeds.contains(seed) }
-    var hasTreeClients: Bool { !hasTenants && !hasEtcdClients }
+    var hasConsulClients: Bool { SimulationPlan.consulSeeds.contains(seed) }
+    var hasTreeClients: Bool { !hasTenants && !hasEtcdClients && !hasConsulClients }
 
     package init(seed: UInt64) {
         self.seed = seed
@@ -64,8 +68,8 @@ package struct SimulationPlan: Sendable {
         // These faults are excluded because a permanently lost member would have to be tolerable in every later
         // configuration.
         if classes.contains(.membership) { classes.subtract([.wipe, .bitRot, .badMemory]) }
-        let hasTenants = SimulationPlan.tenantSeeds.contains(seed) || SimulationPlan.etcdSeeds.contains(seed)
-        // Tenants and etcd's clients need a high feature level, and compare the stored outcomes that memory corruption alters.
+        let hasTenants = (SimulationPlan.tenantSeeds.lowerBound..<SimulationPlan.consulSeeds.upperBound).contains(seed)
+        // All these clients need a high feature level, and compare the stored outcomes that memory corruption alters.
         if hasTenants { classes.subtract([.upgrade, .badMemory]) }
         // A few runs outlast the ten-minute retention of idempotency records.
         let isLong = random.chance(percent: 2) && !hasTenants

@@ -108,7 +108,7 @@ extension ClusterSimulation {
         transmit(of: client)
     }
 
-    private func shortenHistory(to revisions: UInt64, at member: SimulatedMember) {
+    func shortenHistory(to revisions: UInt64, at member: SimulatedMember) {
         guard !member.isPaused, healing == nil else { return }
         etcd.historyRevisions = nil
         lastRequest += 1

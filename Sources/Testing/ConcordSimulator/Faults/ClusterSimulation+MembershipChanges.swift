@@ -197,7 +197,7 @@ extension ClusterSimulation {
 
     /// Returns the members of the healed quorum that are in the latest configuration.
     func remainingMembers(_ quorum: Set<Int>) -> [Int] {
-        guard plan.classes.contains(.membership), let last = invariants.possibleConfigurations.last else {
+        guard plan.classes.contains(.membership), let last = invariants.latestConfiguration else {
             return quorum.sorted()
         }
         return quorum.sorted().filter { position in

@@ -25,7 +25,7 @@ extension ClusterSimulation {
             randomBytes: { [unowned self] count in (0..<count).map { _ in UInt8(etcd.requests.random.below(256)) } })
         let now = member.clock.milliseconds(now)
         member.ingress = MemberIngress(
-            port: SimulatedIngress(status: status, environment: environment, budgets: etcd.budgets, now: now))
+            port: SimulatedIngress(status: status, environment: environment, budgets: etcd.budgets, consul: consul.settings, now: now))
     }
 
     func beginIngressTurn(of member: SimulatedMember) {
@@ -48,7 +48,7 @@ extension ClusterSimulation {
             reply.id = id
             port.gateway.deliver(reply)
         }
-        port.endTurn(running.withReplica { $0.state }, send: readEtcdOutput)
+        port.endTurn(running.withReplica { $0.state }, send: plan.hasConsulClients ? readConsulOutput : readEtcdOutput)
         port.gateway.notices = []
         guard !port.gateway.jobs.isEmpty, member.ingress?.hasJobScheduled == false else { return }
         member.ingress?.hasJobScheduled = true

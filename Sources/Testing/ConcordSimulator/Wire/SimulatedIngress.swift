@@ -1,3 +1,4 @@
+package import ConcordConsul
 import ConcordAPI
 import ConcordBytes
 import ConcordEndpoints
@@ -13,16 +14,23 @@ package final class SimulatedIngress {
     private let queues = ChannelQueues()
     private var channelsCount: UInt64 = 0
 
-    package init(status: StatusView, environment: Gateway.Environment, budgets: EtcdBudgets, now: UInt64) {
+    /// - Parameter consul: makes this the port of Consul's API instead.
+    package init(status: StatusView, environment: Gateway.Environment, budgets: EtcdBudgets, consul: ConsulSettings? = nil, now: UInt64) {
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: now)
-        http = HTTPFrontEnd(Endpoints(settings: EndpointSettings(version: "simulated", build: "simulated")), gateway)
+        let service = consul.map { [gateway] in ConsulFrontEnd(settings: $0, gateway) }
+        let endpoints = Endpoints(settings: EndpointSettings(version: "simulated", build: "simulated"))
+        http = HTTPFrontEnd(endpoints, gateway, service: service)
+        gateway.add(http)
+        if let service {
+            gateway.add(service)
+            return
+        }
         var settings = EtcdSettings { password, salt, _ in SHA256.digest((salt + password)[...]) }
         settings.progressMilliseconds = 200
         settings.budgets = budgets
         let etcd = EtcdFrontEnd(settings: settings, gateway)
         http.guest = HTTPGuest(
             etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
-        gateway.add(http)
         gateway.add(etcd)
     }
 

@@ -1,6 +1,6 @@
 package import ConcordBytes
 package import ConcordGateway
-import ConcordHTTP
+package import ConcordHTTP
 import ConcordHTTP2
 
 /// A client's end of a channel. It speaks gRPC, or HTTP/1.1 with one request at a time.
@@ -40,10 +40,7 @@ package final class WireConnection {
         -> Int32?
     {
         guard let session else {
-            let body = messages.map(\.json).joined()
-            let head =
-                "POST /v3/\(method.json) HTTP/1.1\r\nHost: 10.0.0.2\r\nContent-Length: \(body.utf8.count)\r\n\r\n"
-            inFlight.append(Array((head + body).utf8))
+            send("POST", "/v3/" + method.json, body: messages.map(\.json).joined())
             return 0
         }
         let head = [
@@ -55,11 +52,21 @@ package final class WireConnection {
         return session.request(headers: head + metadata, body: messages.flatMap(\.framed))
     }
 
+    package func send(_ method: String, _ target: String, body: String = "") {
+        let head = "\(method) \(target) HTTP/1.1\r\nHost: 10.0.0.2\r\nContent-Length: \(body.utf8.count)\r\n\r\n"
+        inFlight.append(Array((head + body).utf8))
+    }
+
+    /// Takes the channel's output, and returns the HTTP/1.1 response that it completes.
+    package func readResponse() -> HTTPResponse? {
+        input.append(channel.output.take(channel.output.count))
+        return if case .response(let response) = parser.parse(&input) { response } else { nil }
+    }
+
     /// Takes the channel's output.
     package func read() -> [(stream: Int32, event: Event)] {
-        let bytes = channel.output.take(channel.output.count)
-        guard let session else { return readJSON(bytes).map { (0, $0) } }
-        session.receive(bytes)
+        guard let session else { return readJSON().map { (0, $0) } }
+        session.receive(channel.output.take(channel.output.count))
         session.send(into: &inFlight)
         var events: [(stream: Int32, event: Event)] = []
         for (id, event) in session.takeEvents() {
@@ -81,9 +88,8 @@ package final class WireConnection {
     }
 
     /// A stream is read only once it has ended.
-    private func readJSON(_ bytes: [UInt8]) -> [Event] {
-        input.append(bytes)
-        guard case .response(let response) = parser.parse(&input) else { return [] }
+    private func readJSON() -> [Event] {
+        guard let response = readResponse() else { return [] }
         var events: [Event] = []
         for line in response.body.split(separator: 0x0A) {
             guard let document = WireMessage(json: Array(line)) else {

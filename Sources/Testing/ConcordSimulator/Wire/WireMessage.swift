@@ -137,7 +137,7 @@ package struct WireMessage {
             var inner = WireMessage()
             try inner.readObject(&cursor)
             fields.append((0, name, .message(inner)))
-        } else {
+        } else if !cursor.take("null"), !cursor.take("false") {
             fields.append((0, name, cursor.take("true") ? .number(1) : .text(try cursor.numberOrString())))
         }
     }

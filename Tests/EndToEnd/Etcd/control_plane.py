@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from clusters import conda_program
 from launcher import LOOPBACK, Member, Process, check, run, trusting, until, urls
+from parts import conda_program
 
 PORT = 6443
 SERVER = f"https://{LOOPBACK}:{PORT}"

@@ -7,8 +7,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from clusters import ETCD_PROGRAMS, HERE, Concord, Server, install_etcd, isolated, start
+from clusters import ETCD_PROGRAMS, HERE, Concord, Server, install_etcd
 from launcher import PROGRAMS, ROOT, needs, run, virtual_environment
+from parts import isolated, start
 
 BUILD = ROOT / ".build/etcd-suites"
 ZOOKEEPER_SUITES = HERE.parent / "ZooKeeper/Suites"

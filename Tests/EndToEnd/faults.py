@@ -4,8 +4,7 @@ import signal
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from clusters import Server
-from launcher import Member, run
+from launcher import M, Member, run
 
 
 def add_host(name: str, number: int) -> tuple[str, list[str]]:
@@ -19,7 +18,7 @@ def add_host(name: str, number: int) -> tuple[str, list[str]]:
     return host, ["ip", "netns", "exec", name]
 
 
-def members_in_namespaces(server: Server) -> list[Member]:
+def members_in_namespaces(server: type[M]) -> list[M]:
     """The caller's namespace routes between the hosts, and reaches them all even during a partition."""
     run("mount", "-t", "tmpfs", "none", "/run")
     Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
@@ -43,6 +42,14 @@ def cut_off(host: str, others: Sequence[str]) -> Iterator[None]:
     change("add")
     yield
     change("del")
+
+
+@contextlib.contextmanager
+def without(victim: Member) -> Iterator[None]:
+    """Kills the member, and waits at the end until it is ready again."""
+    victim.process.kill()
+    yield
+    victim.start()
 
 
 @contextlib.contextmanager

@@ -8,27 +8,32 @@ import pwd
 import shutil
 import signal
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Self
 
-from clusters import conda_program
 from faults import add_host
-from launcher import Member, Process, check, needs, until, urls, virtual_environment
+from launcher import Process, check, needs, until, virtual_environment
+from parts import conda_program
 
 
 class Instance(abc.ABC):
     """Runs on a host of its own, and stores numbers."""
 
-    LEASE_SECONDS: ClassVar[int]
     PORT: ClassVar[int]
     process: Process
 
-    def __init__(self, name: str, number: int) -> None:
+    def __init__(self, name: str, number: int, installation: Path, settings: Mapping[str, object]) -> None:
         self.name, self.home = name, Path.cwd() / name
+        self.installation, self.settings = installation, settings
         self.host, self.wrapper = add_host(name, number)
         self.environment = {"PATH": "/usr/bin:/bin:/usr/sbin:/sbin", "HOME": str(self.home), "LANG": "C.UTF-8"}
         self.home.mkdir()
+
+    @classmethod
+    def pair(cls, installation: Path, settings: Mapping[str, object]) -> list[Self]:
+        """`settings` is the part of the configuration that names the coordination service."""
+        return [cls("first", 10, installation, settings), cls("second", 11, installation, settings)]
 
     def ask(self, method: str, target: str, body: Any = None, token: str = "", seconds: float = 2) -> tuple[int, Any]:
         """Returns the status and the body of a reply. The status is 0 if there is no reply."""
@@ -43,12 +48,8 @@ class Instance(abc.ABC):
     def kill(self) -> None:
         self.process.kill()
 
-    @staticmethod
     @abc.abstractmethod
-    def install() -> Path: ...
-
-    @abc.abstractmethod
-    def start(self, members: Sequence[Member]) -> None: ...
+    def start(self) -> None: ...
 
     @abc.abstractmethod
     def is_active(self) -> bool: ...
@@ -72,31 +73,30 @@ class Patroni(Instance):
     PYTHON = "/usr/bin/python3"
 
     @staticmethod
-    def install() -> Path:
+    def install(name: str, *pinned: str) -> Path:
         needs("postgresql")
         needs("python3-venv", unless=Patroni.PYTHON)
-        pinned = ["patroni==4.1.0", "python-etcd==0.4.5", "psycopg2-binary==2.9.10"]
-        return virtual_environment("patroni-etcd", *pinned, python=Patroni.PYTHON)
+        return virtual_environment(name, *pinned, "psycopg2-binary==2.9.10", python=Patroni.PYTHON)
 
     @property
     def programs(self) -> Path:
         return max(Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent
 
-    def start(self, members: Sequence[Member]) -> None:
+    def start(self) -> None:
         # The user postgres may be unable to read the repository.
         os.umask(0o022)
         packages = Path.cwd() / "packages"
         if not packages.exists():
             Path.cwd().chmod(0o755)
-            shutil.copytree(next(self.install().glob("lib/*/site-packages")), packages)
+            shutil.copytree(next(self.installation.glob("lib/*/site-packages")), packages)
         user = pwd.getpwnam("postgres")
         os.chown(self.home, user.pw_uid, user.pw_gid)
-        (self.home / "patroni.yml").write_text(json.dumps(self.configuration(members)))
+        (self.home / "patroni.yml").write_text(json.dumps(self.configuration()))
         words = [*self.wrapper, "setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups"]
         words += [self.PYTHON, "-m", "patroni", "patroni.yml"]
         self.process = Process(self.name, words, cwd=self.home, env={**self.environment, "PYTHONPATH": str(packages)})
 
-    def configuration(self, members: Sequence[Member]) -> dict[str, object]:
+    def configuration(self) -> dict[str, object]:
         address, api = f"{self.host}:5432", f"{self.host}:{self.PORT}"
         postgresql = {
             "listen": address, "connect_address": address, "data_dir": f"{self.home}/data",
@@ -107,8 +107,7 @@ class Patroni(Instance):
                            "dynamic_shared_memory_type": "mmap"}}
         return {
             "scope": "trial", "name": self.name, "watchdog": {"mode": "off"}, "postgresql": postgresql,
-            "etcd3": {"hosts": [f"{member.host}:{member.port}" for member in members]},
-            "restapi": {"listen": api, "connect_address": api},
+            "restapi": {"listen": api, "connect_address": api}, **self.settings,
             "bootstrap": {"dcs": {"ttl": self.LEASE_SECONDS, "loop_wait": 2, "retry_timeout": 6},
                           "initdb": ["data-checksums", "no-sync"]}}
 
@@ -140,7 +139,6 @@ class Patroni(Instance):
 class Vault(Instance):
     """Keeps its data in the service too."""
 
-    LEASE_SECONDS = 15
     PORT = 8200
     # The instances share the key and the root token that the first one made.
     secrets: ClassVar[dict[str, Any]] = {}
@@ -149,13 +147,12 @@ class Vault(Instance):
     def install() -> Path:
         return conda_program("vault", "2.0.1")
 
-    def start(self, members: Sequence[Member]) -> None:
+    def start(self) -> None:
         address = f"{self.host}:{self.PORT}"
-        storage = {"address": urls(members), "ha_enabled": "true", "lock_timeout": f"{self.LEASE_SECONDS}s"}
         (self.home / "vault.json").write_text(json.dumps({
-            "storage": {"etcd": storage}, "listener": {"tcp": {"address": address, "tls_disable": True}},
+            **self.settings, "listener": {"tcp": {"address": address, "tls_disable": True}},
             "api_addr": f"http://{address}", "disable_mlock": True}))
-        words = [*self.wrapper, self.install(), "server", "-config=vault.json"]
+        words = [*self.wrapper, self.installation, "server", "-config=vault.json"]
         self.process = Process(self.name, words, cwd=self.home, env=self.environment)
         until(lambda: self.ask("GET", "/v1/sys/seal-status")[0] == 200, f"{self.name} listens", 60)
         is_first = not self.secrets

@@ -96,11 +96,12 @@ def catalog(members: Sequence[Server]) -> None:
 
 
 def maintenance() -> None:
-    for flag, listed, databases in [("-service=web1", "web1", ["db"]), ("", HERE, [])]:
+    for flag, listed, databases in [("-service=web1", ["Service:", "ID: web1"], ["db"]),
+                                    ("", ["Node:", f"Name: {HERE}"], [])]:
         command(f"maint -enable -reason=repairs {flag}")
         expect_passing("web", "ID", [])
         expect_passing("db", "ID", databases)
-        check(listed in command("maint").split(), f"consul maint does not list {listed}: {command('maint')}")
+        expect("maint", *listed, "Reason: repairs")
         command(f"maint -disable {flag}")
         expect_passing("web", "ID", ["web1"])
         expect_passing("db", "ID", ["db"])

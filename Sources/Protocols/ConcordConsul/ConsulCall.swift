@@ -22,14 +22,17 @@ final class ConsulCall {
     private(set) var waitsUntil: UInt64 = 0
     private var isAudited = false
 
-    init(_ request: HTTPRequest, _ route: Route, _ target: Target, _ exchange: HTTPExchange, _ frontEnd: ConsulFrontEnd) {
+    init(_ request: HTTPRequest, _ route: Route, _ target: Target, _ exchange: HTTPExchange, _ frontEnd: ConsulFrontEnd)
+    {
         self.frontEnd = frontEnd
         self.request = request
         self.route = route
         self.target = target
         self.exchange = exchange
         var bearer = BearerReader()
-        let token = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }.first { !$0.isEmpty }
+        let token = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }.first {
+            !$0.isEmpty
+        }
         principal =
             token.map(TokenText.principal) ?? bearer.principal(of: request)
             ?? frontEnd.gateway.caller(exchange.channel.certificate, onPort: "consul")
@@ -74,11 +77,16 @@ final class ConsulCall {
         guard target["ns"]?.isEmpty ?? true, request.headers.first("x-consul-namespace")?.isEmpty ?? true else {
             throw .unsupported("namespaces")
         }
-        try check(datacenter: target["dc"] ?? [])
-        guard request.method == .get else { return }
-        guard !target.has("stale") || !target.has("consistent") else {
-            throw Reply(400, "Cannot specify ?stale with ?consistent, conflicting semantics.")
-        }
+        if route.action.takesConsistency { try checkConsistency() }
+        if route.action.takesWait { try readWait() }
+    }
+
+    func checkConsistency() throws(Reply) {
+        guard target.has("stale"), target.has("consistent") else { return }
+        throw Reply(400, "Cannot specify ?stale with ?consistent, conflicting semantics.")
+    }
+
+    func readWait() throws(Reply) {
         let wait = target["wait"].flatMap { $0.isEmpty ? nil : $0 }.map(GoDuration.nanoseconds) ?? 0
         guard let asked = wait.map(GoDuration.milliseconds) else { throw Reply(400, "Invalid wait time") }
         guard let index = target["index"].flatMap({ $0.isEmpty ? nil : $0[...] }).map(DecimalText.number) ?? 0 else {
@@ -93,11 +101,14 @@ final class ConsulCall {
     private static let lacksFirstToken = Reply(
         403, "Permission denied: the cluster has no token yet; run 'concord token init' on a member's machine")
 
-    func check(datacenter: [UInt8]) throws(Reply) {
-        guard datacenter.isEmpty || datacenter.elementsEqual(settings.datacenter.utf8) else {
-            throw Reply(500, "No path to datacenter: Concord does not support other datacenters than \(settings.datacenter)")
-        }
+    func refusal(ofDatacenter name: [UInt8]) -> Reply? {
+        guard !name.isEmpty, !name.elementsEqual(settings.datacenter.utf8) else { return nil }
+        return Reply(
+            500, "No path to datacenter: Concord does not support other datacenters than \(settings.datacenter)")
     }
+
+    /// Consul notices another datacenter only when it passes a call on, so every other fault comes first.
+    var datacenterRefusal: Reply? { route.action.takesDatacenter ? refusal(ofDatacenter: target["dc"] ?? []) : nil }
 
     // MARK: Steps
 
@@ -108,6 +119,7 @@ final class ConsulCall {
 
     /// Goes on with a state that includes every write that was complete before now.
     func afterBarrier(_ body: @escaping (StateMachine) throws(Reply) -> Void) {
+        if let datacenterRefusal { return respond(datacenterRefusal) }
         let isOptional = request.method == .get && allowsStale
         let step = { [self] (state: StateMachine) in attempt { () throws(Reply) in try body(state) } }
         if isOptional, !gateway.member.isReady { return frontEnd.barriers.appendReady(self, step) }
@@ -118,7 +130,9 @@ final class ConsulCall {
     /// - Parameter right: `nil` if any right will do.
     func require(_ right: Right?, in state: StateMachine) throws(Reply) {
         if gateway.member.awaitsFirstToken { throw ConsulCall.lacksFirstToken }
-        guard let denial = state.denial(ofConsul: right, to: principal, clock: gateway.member.access.clock) else { return }
+        guard let denial = state.denial(ofConsul: right, to: principal, clock: gateway.member.access.clock) else {
+            return
+        }
         throw Reply(denial, of: principal)
     }
 
@@ -135,10 +149,13 @@ final class ConsulCall {
     }
 
     /// Answers from the state, without an index and without blocking.
-    func respond(from state: StateMachine, bytes: Int, _ render: @escaping @Sendable (StateMachine) -> Reply) throws(Reply) {
+    func respond(from state: StateMachine, bytes: Int, _ render: @escaping @Sendable (StateMachine) -> Reply)
+        throws(Reply)
+    {
         guard bytes > settings.inlineBytes else { return respond(read: render(state)) }
         guard !frontEnd.jobs.isFull else { throw .overloaded }
-        frontEnd.jobs.append(while: { [self] in isOpen }, { state in { render(state) } }) { [self] in respond(read: $0) }
+        frontEnd.jobs.append(while: { [self] in isOpen }, { state in { render(state) } }) { [self] in respond(read: $0)
+        }
     }
 
     /// Parses the body, and goes on with what `read` makes of it.
@@ -156,8 +173,10 @@ final class ConsulCall {
     /// Passes a request to the replica, and ends the call if it fails. A write goes on if its client leaves.
     /// - Parameter notFound: the reply if its subject does not exist.
     func submit(
-        _ body: ReplicaRequest.Body, notFound: Reply? = nil, then finish: @escaping (ReplicaReply.Result) throws(Reply) -> Void
+        _ body: ReplicaRequest.Body, notFound: Reply? = nil,
+        then finish: @escaping (ReplicaReply.Result) throws(Reply) -> Void
     ) {
+        if let datacenterRefusal { return respond(datacenterRefusal) }
         frontEnd.submit(body, for: self) { [self] result in
             let failure = failure(of: result, notFound: notFound)
             if case .write(let operation, _, _) = body { audit(operation, result, failure) }
@@ -199,7 +218,8 @@ final class ConsulCall {
         }
         respond(
             reply.addingIndex(
-                index ?? gateway.member.status.revision.consulIndex, leaderlessMilliseconds: gateway.leaderlessMilliseconds))
+                index ?? gateway.member.status.revision.consulIndex,
+                leaderlessMilliseconds: gateway.leaderlessMilliseconds))
     }
 
     /// The audit log gets keys and names, but no values, queries or session secrets.
@@ -207,7 +227,8 @@ final class ConsulCall {
         let hidesName = [.destroySession, .renewSession, .readSession].contains(route.action)
         let path = "\(route.path)" + (hidesName ? "" : name.prefix(CallLimits.auditedKeyBytesMax).text)
         var entry = AuditEntry(
-            principal: principal, on: exchange.channel, method: "consul \(request.method.name)", path: TokenText.redacted(path))
+            principal: principal, on: exchange.channel, method: "consul \(request.method.name)",
+            path: TokenText.redacted(path))
         entry.result = failure.map { $0.status == 403 ? "forbidden" : "failed" } ?? "ok"
         entry.isDenial = failure?.status == 403
         return entry

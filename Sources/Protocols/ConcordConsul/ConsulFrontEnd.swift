@@ -105,6 +105,7 @@ extension ConsulFrontEnd: FrontEnd {
     }
 
     package func writeMetrics(to page: inout MetricsText) {
-        page.add(.gauge, "concord_consul_blocked_queries", queries.blockedCount, "Consul queries that wait for a change.")
+        page.add(
+            .gauge, "concord_consul_blocked_queries", queries.blockedCount, "Consul queries that wait for a change.")
     }
 }

@@ -20,6 +20,7 @@ AGENT_AUDITS = [SERVICES, CHECKS]
 class Catalog:
     def __init__(self, dice: Dice, state: State) -> None:
         self.dice, self.state = dice, state
+        self.last_registration: Request | None = None
         self.weights = {self.register_service: 4, self.deregister_service: 1.2, self.register_check: 1.5,
                         self.deregister_check: 0.8, self.update_check: 4, self.maintain_service: 1.2,
                         self.read_agent: 4, self.register: 4, self.deregister: 1.5, self.read_service: 12,
@@ -62,15 +63,20 @@ class Catalog:
 
     def register_service(self) -> Request:
         dice = self.dice
+        if self.last_registration and dice.chance(0.15):
+            return self.last_registration
         body = self.service()
         body["Name"] = self.name(body)
+        if (old := self.state[SERVICES].get(body.get("ID"))) and dice.chance(0.6):
+            body |= {"Name": old["Service"], "Tags": old["Tags"]}
         checks = [self.ttl_check() | present(CheckID=dice.maybe(0.3, check), Name=dice.maybe(0.3, "is alive"))
                   for check in dice.sample(CHECK_IDS[:3], dice.choice([0, 1, 1, 1, 2]))]
         if checks and dice.chance(0.02):
             checks[0] = dice.choice([{"TCP": f"{LOOPBACK}:1"}, {"Name": "no kind"}])
         body |= {"Check": checks[0]} if len(checks) == 1 and dice.chance(0.7) else present(Checks=checks or None)
         parameters = query(**{"replace-existing-checks": dice.maybe(0.25, "", "true", "false")})
-        return Request("PUT", "agent/service/register", "", parameters, body, AGENT_AUDITS)
+        self.last_registration = Request("PUT", "agent/service/register", "", parameters, body, AGENT_AUDITS)
+        return self.last_registration
 
     def deregister_service(self) -> Request:
         return Request("PUT", "agent/service/deregister/", self.subject(SERVICES, IDS), audits=AGENT_AUDITS)
@@ -122,7 +128,7 @@ class Catalog:
 
     def register(self) -> Request:
         dice = self.dice
-        node = self.node()
+        node = self.node().lower()
         body = present(
             Node=node, Address=dice.mostly(["10.1.0.1", "10.1.0.1", "10.1.0.2", "node.example"], [""], 0.03),
             ID=dice.maybe(0.01, "malformed"), Datacenter=dice.mostly([None, "dc1"], ["elsewhere"], 0.02),

@@ -8,7 +8,8 @@ from compare_requests import KEYS, SESSIONS, Dice, Request, State, escaped, inde
 from launcher import LOOPBACK
 
 VALUE_BYTES_MAX = 512 * 1024
-STEPS_MAX = 128
+# Consul takes the first number of steps, and Concord refuses the second.
+STEP_COUNTS = [64, 129]
 NAMES = ["a", "a/", "a/b", "a/b/c", "a/c", "ab", "b", "A"]
 ODD_NAMES = ["", "a b", "a+b", "a%2Fb", "a?b#c", "é/ü", "😀", '"<&>\\', "a-b-c", ".a", "a..b", "a//b", "a/../b",
              "a/./b", "a/..", "a//", "a\tb", "long" * 250]
@@ -118,7 +119,7 @@ class Keys:
         keys = [self.key() for _ in range(3)]
         steps = [self.step(self.dice.choice(keys)) for _ in range(self.dice.mostly([1, 1, 2, 2, 3, 4], [0, 8, 20]))]
         if self.dice.chance(0.004):
-            steps = [{"KV": {"Verb": "set", "Key": keys[0]}}] * self.dice.choice([STEPS_MAX, STEPS_MAX + 1])
+            steps = [{"KV": {"Verb": "set", "Key": keys[0]}}] * self.dice.choice(STEP_COUNTS)
         elif self.dice.chance(0.002):
             steps.append({"KV": {"Verb": "set", "Key": keys[0], "Value": "AAAA" * (VALUE_BYTES_MAX // 3 + 1)}})
         return Request("PUT", "txn", body=steps, audits=[KEYS])
@@ -147,3 +148,13 @@ class Keys:
         node = self.dice.mostly([LOOPBACK, *NODES], ["", "nowhere", NODES[0].upper()], 0.15)
         route, subject = self.dice.choice([("info/", self.session()), ("list", ""), ("node/", node)])
         return Request("GET", f"session/{route}", subject)
+
+
+def rewritten_keys(request: Request, state: State) -> set[str]:
+    """Returns the keys to which a transaction gives the value and the flags that they have."""
+    if request.route != "txn":
+        return set()
+    steps = [step["kv"] for step in request.folded or [] if isinstance(step["kv"], dict)]
+    written = [(step["key"], step.get("value") or None, step.get("flags") or 0) for step in steps
+               if step["verb"] in ("set", "cas", "lock")]
+    return {entry["Key"] for entry in state[KEYS] or [] if (entry["Key"], entry["Value"], entry["Flags"]) in written}

@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 from compare_http import Reply
 
 # A pattern must match all of "ROUTE PLACE". A place is a path such as `[db-1 web].Service.Port`, in which the elements
-# of lists and maps are in brackets. Where there is no pattern, the generators avoid the case.
+# of lists and maps are in brackets. Another status is followed by Concord's text. Where there is no pattern, the
+# generators avoid the case.
 ALLOWED = [
     ("Nodes have other ids, and services other hashes.",
      r"(catalog/(nodes|service/) \[[^]]*\]|\S+ .*\.Node(\[.*\])?)\.ID|agent/service/ \.ContentHash"),
@@ -25,6 +26,25 @@ ALLOWED = [
      r"\S+ (\[127\.0\.0\.1[^]]*\](\.Node)?|\.Node\[127\.0\.0\.1\])\.(Meta|NodeMeta|TaggedAddresses)\b.*"),
     ("`serfHealth` has another output, because there is no gossip.", r"\S+ .* serfHealth\]\.Output"),
     ("There is no service mesh, so its empty fields may be absent.", r"\S+ .*\.(Service)?(Proxy|Connect|Kind)\b.*"),
+    ("A refused read has no index and no word about the leader.", r"\S+ header x-consul-\w+ of an error"),
+    ("`?passing` keeps the order. Consul moves the last instance into each gap.", r"health/service/\?passing order"),
+    ("A step that changes nothing returns the key's `ModifyIndex`. Consul returns one that the key does not get.",
+     r"txn \S+\.ModifyIndex of an unchanged key"),
+    ("`agent/checks` refuses a wrong selector even if no check gets as far as that part of the filter.",
+     r"agent/checks status 500, not 200: .* is not valid, or not for this test"),
+    ("Every route refuses `ns`.", r"\S+ status 400, not \d+: Concord does not support namespaces"),
+    ("A body that is too large gets 413, whatever else is wrong.", r"\S+ status 413, not [345]\d\d: Request body.*"),
+    ("`catalog/register` refuses the weights that an agent refuses.",
+     r"catalog/register status 400, not \d+: (Invalid Weights: |.* Passing must be .* to 65535).*"),
+    ("A `LockDelay` that is neither a text nor a number is refused. Consul ignores it.",
+     r"session/create status 400, not \d+: .* LockDelay must be a whole number .*"),
+    ("A port must be below 65,536, and an address must be an IP address or a host's name.", None),
+    ("A service has at most 8 checks.", None),
+    ("A transaction takes 128 steps, not 64.", None),
+    ("Deregistering a node does not end its sessions.", None),
+    ("A check whose definition changes starts anew. Consul keeps its status and output.", None),
+    ("A check shows its service's present name and tags. Consul keeps those from the check's registration.", None),
+    ("A node has one spelling. Consul keeps with each service and check the one that it was registered with.", None),
     ("A caller's node is in the catalog only while it has a service.", None),
     ("No agent undoes a `catalog/register` or `catalog/deregister` of its own node.", None),
     ("The maintenance of a node is that of each of its services.", None),
@@ -103,6 +123,8 @@ class Comparison:
         self.concord_index: dict[int, int] = {}
         self.consul_index: dict[int, int] = {}
         self.route = ""
+        # The keys to which the present transaction gives the values that they have already.
+        self.rewritten: set[str] = set()
 
     def for_consul(self, text: bytes) -> bytes:
         return INDEX.sub(rb"\1", text)
@@ -114,7 +136,9 @@ class Comparison:
     def differences(self, route: str, expected: Reply, actual: Reply) -> list[Difference]:
         self.route = route
         if expected.status != actual.status:
-            return [Difference(f"status {actual.status}, not {expected.status}", expected.body, actual.body)]
+            place = f"status {actual.status}, not {expected.status}"
+            is_known = is_allowed(route, f"{place}: {actual.body[:200].decode(errors='replace')}")
+            return [] if is_known else [Difference(place, expected.body, actual.body)]
         if route == "session/create" and (ours := UUID.search(actual.body)) and (theirs := UUID.search(expected.body)):
             self.sessions.append(theirs[0].decode())
             self.concord_session[theirs[0]] = ours[0]
@@ -147,7 +171,7 @@ class Comparison:
             else:
                 continue
             if not agrees:
-                yield Difference(f"header {name}", value, other)
+                yield Difference(f"header {name}{' of an error' if expected.status in (400, 500) else ''}", value, other)
 
     def walk(self, place: str, expected: Any, actual: Any, found: list[Difference]) -> None:
         if type(expected) is not type(actual):
@@ -170,6 +194,11 @@ class Comparison:
                     found: list[Difference]) -> None:
         if place == ".Node":
             place += f"[{label(expected)}]"
+        if expected.get("Key") in self.rewritten and actual.get("ModifyIndex") in self.consul_index:
+            index = self.consul_index[actual["ModifyIndex"]]
+            if expected["ModifyIndex"] > index:
+                found.append(Difference(f"{place}.ModifyIndex of an unchanged key", expected["ModifyIndex"], index))
+                expected = expected | {"ModifyIndex": index}
         is_map = place == ".Services" or (not place and self.route.endswith(("/services", "/checks")))
         for name in expected | actual:
             inner = f"{place}[{name}]" if is_map else f"{place}.{name}"

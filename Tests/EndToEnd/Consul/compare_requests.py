@@ -42,6 +42,13 @@ class Request(NamedTuple):
     def content(self) -> bytes:
         return self.body if isinstance(self.body, bytes) else json.dumps(self.body).encode()
 
+    @property
+    def folded(self) -> Any:
+        """The body with its names in lower case, or `None` if it is not sent as JSON."""
+        if isinstance(self.body, bytes):
+            return None
+        return json.loads(self.content, object_hook=lambda fields: {name.lower(): fields[name] for name in fields})
+
     def __str__(self) -> str:
         return f"{self.method} {self.target[:200]} {repr(self.content[:400])[2:-1]}".strip()
 

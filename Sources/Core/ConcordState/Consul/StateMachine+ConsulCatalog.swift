@@ -34,7 +34,9 @@ extension StateMachine {
         // The catalog states the status of a check without a TTL anew with each registration.
         var kept = old
         kept?.value.health?.checks.removeAll { check in
-            guard let stated = registration.checks.first(where: { $0.name == check.definition.name }) else { return false }
+            guard let stated = registration.checks.first(where: { $0.name == check.definition.name }) else {
+                return false
+            }
             return stated.source == .reported(ttlMilliseconds: nil) && stated.initialStatus != check.status
         }
         var health = health(of: merged, replacing: kept, change)
@@ -52,7 +54,8 @@ extension StateMachine {
     }
 
     private func merge(_ registration: ConsulRegistration, with old: InstanceValue?) -> InstanceRegistration {
-        let surviving = (registration.replacesChecks ? [] : old?.health?.checks ?? []).map(\.definition).filter { check in
+        let surviving = (registration.replacesChecks ? [] : old?.health?.checks ?? []).map(\.definition).filter {
+            check in
             check.probe?.acceptsRefusal != true && !registration.checks.contains { $0.name == check.name }
         }
         var merged = InstanceRegistration(
@@ -133,7 +136,8 @@ extension StateMachine {
             tree.remove(Key(key), change)
         }
         for key in tree.services.instances(on: node.name) {
-            guard tree.nodes.record(key.bytes)?.modifyRevision != change.revision, var instance = instance(at: key) else {
+            guard tree.nodes.record(key.bytes)?.modifyRevision != change.revision, var instance = instance(at: key)
+            else {
                 continue
             }
             if changesDraining {
@@ -154,7 +158,9 @@ extension ServiceIndex {
         }
     }
 
-    func instance(with part: ConsulPart, on node: [UInt8]) -> Key? { keys(ServiceIndex.prefix(of: part, on: node)).first }
+    func instance(with part: ConsulPart, on node: [UInt8]) -> Key? {
+        keys(ServiceIndex.prefix(of: part, on: node)).first
+    }
 
     func instances(on node: [UInt8]) -> [Key] { keys(ServiceIndex.prefix(of: nil, on: node)) }
 

@@ -17,7 +17,9 @@ extension ConsulCall {
 
     // MARK: Writes
 
-    func register(_ read: @escaping @Sendable (RegistrationReader, Fields) throws(Reply) -> ConsulRegistration) throws(Reply) {
+    func register(_ read: @escaping @Sendable (RegistrationReader, Fields) throws(Reply) -> ConsulRegistration)
+        throws(Reply)
+    {
         let replaces = target["replace-existing-checks"].map { $0.isEmpty || $0.text == "true" } ?? false
         try withBody { [reader] json throws(Reply) in
             var registration = try read(reader, Fields(json))
@@ -30,8 +32,8 @@ extension ConsulCall {
     }
 
     func registerInCatalog() throws(Reply) {
-        try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
-            try check(datacenter: try fields.bytes("Datacenter"))
+        try withBody(RegistrationReader.catalogFields) { [self] fields throws(Reply) in
+            if let refusal = refusal(ofDatacenter: try fields.bytes("Datacenter")) { throw refusal }
             guard let name = try fields.first("Node") else { throw Reply(500, "Must provide node") }
             guard try fields.flag("SkipNodeUpdate") else { return try registerInCatalog(fields, name, keeping: nil) }
             afterBarrier { [self] state throws(Reply) in
@@ -54,10 +56,12 @@ extension ConsulCall {
 
     func deregisterInCatalog() throws(Reply) {
         try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
-            try check(datacenter: try fields.bytes("Datacenter"))
-            guard let node = try fields.first("Node") else { throw Reply(500, "Must provide node") }
             let check = try fields.first("CheckID").map { ConsulPart.check(CheckReader.name(of: $0)) }
-            let service = try fields.first("ServiceID").map { id throws(Reply) in ConsulPart.service(id: try id.asName("ServiceID")) }
+            let service = try fields.first("ServiceID").map { id throws(Reply) in
+                ConsulPart.service(id: try id.asName("ServiceID"))
+            }
+            if let refusal = refusal(ofDatacenter: try fields.bytes("Datacenter")) { throw refusal }
+            guard let node = try fields.first("Node") else { throw Reply(500, "Must provide node") }
             write(.deregister(node: try node.asName("Node"), service ?? check), answering: Reply(.bool(true)))
         }
     }
@@ -112,7 +116,8 @@ extension ConsulCall {
             example: list == .checks ? CatalogService.example.checks[0].json : CatalogService.example.agentJSON)
         afterBarrier { [self] state throws(Reply) in
             try require(Right(.services, .read), in: state)
-            try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) { state in
+            try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) {
+                state in
                 var catalog = Catalog(state, datacenter: datacenter)
                 let services = catalog.services(state.consulInstances(on: node))
                 let members: JSON.Members
@@ -125,7 +130,9 @@ extension ConsulCall {
                     return Reply(json.adding(["ContentHash": JSON(hash)]))
                 case .services: members = services.map { ($0.id.text, $0.agentJSON) }
                 case .checks:
-                    let checks = catalog.node(node).checks.filter { $0.id.text != CatalogCheck.serfID } + services.flatMap(\.checks)
+                    let checks =
+                        catalog.node(node).checks.filter { $0.id.text != CatalogCheck.serfID }
+                        + services.flatMap(\.checks)
                     members = checks.map { ($0.id.text, $0.json) }
                 }
                 return Reply(.map(members.filter { filter.holds(for: $0.value) }))
@@ -135,6 +142,7 @@ extension ConsulCall {
 
     /// Answers with what this member knows, even without a leader.
     func describe(_ render: @escaping (StateMachine) -> JSON) {
+        if let datacenterRefusal { return respond(datacenterRefusal) }
         let answer = { [self] (state: StateMachine) throws(Reply) in
             try require(nil, in: state)
             respond(Reply(render(state)))

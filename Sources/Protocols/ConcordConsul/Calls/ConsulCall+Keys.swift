@@ -75,14 +75,18 @@ extension ConsulCall {
         }
     }
 
-    func transact(_ transaction: Transaction) {
-        guard transaction.hasWrites else { return answerReads(transaction) }
+    func transact(_ transaction: Transaction) throws(Reply) {
+        guard transaction.hasWrites else { return try answerReads(transaction) }
         apply(transaction.steps) { [self] result throws(Reply) in
-            try compute(isLarge: result.bytes > settings.inlineBytes, { transaction.reply(result) }) { [self] in respond($0) }
+            try compute(isLarge: result.bytes > settings.inlineBytes, { transaction.reply(result) }) { [self] in
+                respond($0)
+            }
         }
     }
 
-    private func answerReads(_ transaction: Transaction) {
+    private func answerReads(_ transaction: Transaction) throws(Reply) {
+        try checkConsistency()
+        try readWait()
         afterBarrier { [self] state throws(Reply) in
             try require(nil, in: state)
             var bytes = 0

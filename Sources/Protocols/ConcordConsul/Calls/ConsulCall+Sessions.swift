@@ -18,8 +18,11 @@ extension ConsulCall {
             guard node != caller else { return create(session) }
             afterBarrier { [self] state throws(Reply) in
                 try require(Right(.leases, .write), in: state)
-                guard Catalog(state, datacenter: settings.datacenter).mayHaveNode(node) else {
-                    throw Reply(500, "Missing node registration")
+                let catalog = Catalog(state, datacenter: settings.datacenter)
+                guard catalog.mayHaveNode(node) else { throw Reply(500, "Missing node registration") }
+                guard catalog.node(node).hasAgent || JSON(stored: session.document)["NodeChecks"].elements.isEmpty
+                else {
+                    throw Reply(500, "Missing check '\(CatalogCheck.serfID)' registration")
                 }
                 create(session)
             }
@@ -64,7 +67,9 @@ extension ConsulCall {
         read(
             IndexedRead(subject: .sessions, right: Right(.leases, .read)) { state in
                 var writer = ByteWriter()
-                let listed = state.consulSessions.lazy.map(\.json).filter { node == nil || $0["Node"].string?.folded == node?.folded }
+                let listed = state.consulSessions.lazy.map(\.json).filter {
+                    node == nil || $0["Node"].string?.folded == node?.folded
+                }
                 writer.writeList(listed) { $1.write(into: &$0) }
                 return Reply(json: writer.bytes)
             })

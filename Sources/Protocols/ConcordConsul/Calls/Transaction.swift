@@ -8,13 +8,17 @@ struct Transaction: Sendable {
     /// The session of each step as the client wrote it, for messages.
     private var sessions: [[UInt8]] = []
     private(set) var hasWrites = false
+    /// The errors of the steps that lack a key or a known verb, by their positions.
+    private var faults: [Int: String] = [:]
+
+    private static let lacksKey = "Must provide key"
 
     init(_ json: JSON) throws(Reply) {
         let operations = try Fields(["body": json]).list("body")
         guard operations.count <= ConsulLimits.stepsMax else {
-            throw Reply(413, "Transaction contains too many operations (\(operations.count) > \(ConsulLimits.stepsMax))")
+            throw Reply(
+                413, "Transaction contains too many operations (\(operations.count) > \(ConsulLimits.stepsMax))")
         }
-        var (withoutKey, unknown) = ([(Int, String)](), [(Int, String)]())
         for operation in operations {
             let kinds = try Fields(operation, named: "an operation")
             guard !kinds["KV"].isNull else {
@@ -27,13 +31,14 @@ struct Transaction: Sendable {
             let name = try fields.bytes("Verb")
             let verb = ConsulStep.Verb.allCases.first { $0.name.utf8.elementsEqual(name) }
             let step = try Transaction.step(verb ?? .get, fields)
-            if step.key.isEmpty, verb != .deleteTree { withoutKey.append((steps.count, "Must provide key")) }
-            if verb == nil { unknown.append((steps.count, "unknown KV verb \(name.quoted)")) }
-            steps.append(step)
+            if verb == nil { faults[steps.count] = "unknown KV verb \(name.quoted)" }
+            if step.key.isEmpty, verb != .deleteTree { faults[steps.count] = Transaction.lacksKey }
+            // No key has the index 0, so this step fails, and the failures of the others are still found.
+            let failing = ConsulStep(.checkIndex, step.key.isEmpty ? [0] : step.key, index: 0)
+            steps.append(faults[steps.count] == nil ? step : failing)
             sessions.append(try fields.bytes("Session"))
             hasWrites = hasWrites || step.verb.isWrite
         }
-        guard withoutKey.isEmpty, unknown.isEmpty else { throw reply(errors: withoutKey.isEmpty ? unknown : withoutKey) }
     }
 
     private static func step(_ verb: ConsulStep.Verb, _ fields: Fields) throws(Reply) -> ConsulStep {
@@ -55,7 +60,13 @@ struct Transaction: Sendable {
     func reply(_ result: ConsulResult) -> Reply {
         switch result {
         case .failures(let failures):
-            return reply(errors: failures.map { ($0.step, $0.reason.text(for: steps[$0.step], session: sessions[$0.step])) })
+            // Consul looks for missing keys together with the lock delays, and then reports nothing else.
+            let withoutKey = faults.filter { $0.value == Transaction.lacksKey }.map { (step: $0.key, text: $0.value) }
+            let others = failures.filter { withoutKey.isEmpty || $0.reason == .lockDelay }.map { failure in
+                let text = failure.reason.text(for: steps[failure.step], session: sessions[failure.step])
+                return (step: failure.step, text: faults[failure.step] ?? text)
+            }
+            return reply(errors: (withoutKey + others).sorted { $0.step < $1.step })
         case .entries(let entries) where result.bytes <= CallLimits.replyBytesMax:
             var writer = ByteWriter()
             writer.writeRaw(#"{"Results":"#)

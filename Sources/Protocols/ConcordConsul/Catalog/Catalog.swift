@@ -65,14 +65,16 @@ package struct Catalog {
         let own = members.map {
             CatalogService(named: Catalog.memberService, port: $0.hostAndPort.port, on: node(of: $0))
         }
-        return (own + services(state.consulInstances(of: name?.escaping("/")))).sortedByNode()
+        return (own + services(state.consulInstances(of: name?.escaping("/")))).sortedByNode(\.node.name, \.id)
     }
 
     mutating func services(_ instances: [RegisteredInstance]) -> [CatalogService] {
         instances.compactMap { registered in
             let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
             let (document, health) = (JSON(stored: registered.instance.document), registered.instance.health)
-            guard let address = document["address"].string, let created = state.node(key)?.createRevision else { return nil }
+            guard let address = document["address"].string, let created = state.node(key)?.createRevision else {
+                return nil
+            }
             var node = CatalogNode(agentAt: address, datacenter: datacenter)
             if let name = health?.origin?.node {
                 node = known[name.folded] ?? self.node(name)
@@ -97,13 +99,16 @@ package struct Catalog {
         }
     }
 
-    package func addresses(ofNode name: [UInt8]) -> [Address] { mayHaveNode(name) ? [(node(name).address[...], 0, 1)] : [] }
+    package func addresses(ofNode name: [UInt8]) -> [Address] {
+        mayHaveNode(name) ? [(node(name).address[...], 0, 1)] : []
+    }
 }
 
-extension [CatalogService] {
-    fileprivate func sortedByNode() -> [CatalogService] {
-        map { (key: $0.node.name.folded + [0] + $0.id.folded, service: $0) }
-            .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.service)
+extension Array {
+    /// Consul lists services and checks in this order.
+    func sortedByNode(_ node: (Element) -> [UInt8], _ id: (Element) -> [UInt8]) -> [Element] {
+        map { (key: node($0).folded + [0] + id($0).folded, element: $0) }
+            .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.element)
     }
 }
 

@@ -52,7 +52,8 @@ struct CatalogQuery: Sendable {
         let service = name.escaping("/")
         return IndexedRead(
             subject: list.isOfOneService ? .service(service) : .catalog,
-            right: Right(.services, .read, list.isOfOneService ? Key([Key.separator] + service) : .root), render: render)
+            right: Right(.services, .read, list.isOfOneService ? Key([Key.separator] + service) : .root), render: render
+        )
     }
 
     private func render(_ state: StateMachine) -> Reply {
@@ -65,13 +66,13 @@ struct CatalogQuery: Sendable {
         switch list {
         case .health: return reply(tagged.filter { !isPassingOnly || $0.status == .passing }, \.healthJSON)
         case .service: return reply(tagged, \.flatJSON)
-        case .checksOfService: return reply(services.flatMap(\.checks), \.json)
+        case .checksOfService: return reply(checks: services.flatMap(\.checks))
         case .nodes: return reply(nodes, \.json)
-        case .checksOfNode: return reply((named?.checks ?? []) + onNode.flatMap(\.checks), \.json)
+        case .checksOfNode: return reply(checks: (named?.checks ?? []) + onNode.flatMap(\.checks))
         case .checksInState:
             let all = nodes.flatMap(\.checks) + services.flatMap(\.checks)
             let state = name.text
-            return reply(all.filter { state == "any" || state == $0.status.consulName }, \.json)
+            return reply(checks: all.filter { state == "any" || state == $0.status.consulName })
         case .node:
             let listed = onNode.map { (name: $0.id.text, value: $0.json) }.filter { filter.holds(for: $0.value) }
             return Reply(named.map { ["Node": $0.json, "Services": .map(listed)] } ?? .null)
@@ -85,6 +86,8 @@ struct CatalogQuery: Sendable {
     }
 
     private func selects(_ node: CatalogNode) -> Bool { nodeMeta.allSatisfy { node.meta[$0.name].string == $0.value } }
+
+    private func reply(checks: [CatalogCheck]) -> Reply { reply(checks.sortedByNode(\.node, \.id), \.json) }
 
     private func reply<Element>(_ elements: [Element], _ json: @escaping (Element) -> JSON) -> Reply {
         var writer = ByteWriter()

@@ -12,7 +12,7 @@ struct CatalogNode: Sendable {
     private(set) var meta = CatalogNode.agentMeta
     private var indexes = Indexes()
     /// Whether the node stands for a machine that talks to the cluster, rather than for an external one.
-    private var hasAgent = true
+    private(set) var hasAgent = true
     private(set) var maintenance: [UInt8]?
 
     static let agentMeta = JSON.map([("consul-network-segment", "")])
@@ -82,7 +82,10 @@ struct CatalogService: Sendable {
     }
 
     /// A native instance has the id `NAME:ID`.
-    init(_ registered: RegisteredInstance, _ document: JSON, _ health: InstanceHealth?, created: Revision, on node: CatalogNode) {
+    init(
+        _ registered: RegisteredInstance, _ document: JSON, _ health: InstanceHealth?, created: Revision,
+        on node: CatalogNode
+    ) {
         let (view, own) = (registered.instance, health?.origin == nil ? .null : document["consul"])
         self.node = node
         id = health?.origin?.serviceID ?? registered.service + ":".utf8 + view.id
@@ -91,20 +94,25 @@ struct CatalogService: Sendable {
         port = document["port"].integer() ?? 0
         tags = document["tags"].elements.compactMap(\.string)
         weights = (document["weight"].integer() ?? 1, own["Warning"].integer() ?? 1)
-        meta = document["metadata"].asMap
+        meta = own["HasMeta"].isNull ? document["metadata"].asMap : .map(document["metadata"].members)
         taggedAddresses = own["TaggedAddresses"].asMap
         if !own.isNull { overridesTags = own["EnableTagOverride"] }
         indexes = Indexes(created: created, modified: view.revision)
 
         let prefix = Array("service:".utf8) + id
-        var found = (health?.checks ?? []).map { CatalogCheck($0, prefix: prefix, isInPanic: view.isInPanic, node: node.name, indexes) }
+        var found = (health?.checks ?? []).map {
+            CatalogCheck($0, prefix: prefix, isInPanic: view.isInPanic, node: node.name, indexes)
+        }
         // Fabio skips a service without a check.
-        if found.isEmpty, own.isNull { found = [CatalogCheck(id: prefix, title: "Registered", node: node.name, indexes)] }
+        if found.isEmpty, own.isNull {
+            found = [CatalogCheck(id: prefix, title: "Registered", node: node.name, indexes)]
+        }
         if view.isDraining, health?.origin?.maintenance != nil || node.maintenance == nil {
-            found.append(CatalogCheck(maintenanceOf: id, reason: health?.origin?.maintenance ?? [], node: node.name, indexes))
+            found.append(
+                CatalogCheck(maintenanceOf: id, reason: health?.origin?.maintenance ?? [], node: node.name, indexes))
         }
         for position in found.indices { found[position].service = (id, name, tags) }
-        checks = found.sorted { $0.id.folded.lexicographicallyPrecedes($1.id.folded) }
+        checks = found.sortedByNode(\.node, \.id)
     }
 
     /// The worst status of its own checks and its node's.
@@ -120,7 +128,9 @@ struct CatalogService: Sendable {
     var agentJSON: JSON { common(meta: .map(meta.members)) }
 
     /// The service as `/v1/catalog/node` has it.
-    var json: JSON { common(meta: meta).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json) }
+    var json: JSON {
+        common(meta: meta).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json)
+    }
 
     private func common(meta: JSON) -> JSON {
         let all: JSON = [
@@ -164,7 +174,7 @@ struct CatalogCheck: Sendable {
     fileprivate var service: (id: [UInt8], name: [UInt8], tags: [[UInt8]]) = ([], [], [])
     fileprivate var output: JSON = ""
     private let title: JSON
-    private let node: [UInt8]
+    let node: [UInt8]
     private let indexes: Indexes
     private var notes: JSON = ""
     private var type: JSON = ""
@@ -195,7 +205,8 @@ struct CatalogCheck: Sendable {
             id: serviceID.map { "_service_maintenance:".utf8 + $0 } ?? Array("_node_maintenance".utf8),
             title: serviceID == nil ? "Node Maintenance Mode" : "Service Maintenance Mode", node: node, indexes)
         let subject = serviceID == nil ? "node" : "service"
-        let standard = "Maintenance mode is enabled for this \(subject), but no reason was provided. This is a default message."
+        let standard =
+            "Maintenance mode is enabled for this \(subject), but no reason was provided. This is a default message."
         status = .failing
         notes = reason.isEmpty ? JSON(standard) : JSON(reason)
         type = "maintenance"

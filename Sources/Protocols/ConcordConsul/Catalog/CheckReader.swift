@@ -23,10 +23,12 @@ struct CheckReader {
 
     /// The check of a service that has none. It fails only while the machine does not answer at all.
     static func fallback(for serviceID: [UInt8], host: String, port: UInt16) -> CheckDefinition {
-        var probe = Probe(kind: .tcp, host: host, port: port, timeoutMilliseconds: HealthLimits.defaultTimeoutMilliseconds)
+        var probe = Probe(
+            kind: .tcp, host: host, port: port, timeoutMilliseconds: HealthLimits.defaultTimeoutMilliseconds)
         probe.acceptsRefusal = true
         let id = Array("service:".utf8) + serviceID + ":reachable".utf8
-        var check = CheckDefinition(name: name(of: id).text, source: .probed(probe, ProbeSchedule()), initialStatus: .passing)
+        var check = CheckDefinition(
+            name: name(of: id).text, source: .probed(probe, ProbeSchedule()), initialStatus: .passing)
         check.label = (["ID": JSON(id), "Name": "Machine is reachable", "Type": "tcp"] as JSON).encoded
         return check
     }
@@ -42,7 +44,9 @@ struct CheckReader {
             ("Docker", ["DockerContainerID"]), ("script", ["Args", "ScriptArgs", "Script"]),
             ("alias", ["AliasNode", "AliasService"]), ("UDP", ["UDP"]), ("H2PING", ["H2PING"]),
         ]
-        if let kind = leftOut.first(where: { $0.1.contains(where: fields.isSet) }) { throw .unsupported("\(kind.0) checks") }
+        if let kind = leftOut.first(where: { $0.1.contains(where: fields.isSet) }) {
+            throw .unsupported("\(kind.0) checks")
+        }
         let (ttl, interval) = (try fields.milliseconds("TTL"), try fields.milliseconds("Interval"))
         let source: CheckDefinition.Source
         if let probe = try probe(reader) {
@@ -51,7 +55,8 @@ struct CheckReader {
             }
             let schedule = ProbeSchedule(
                 intervalMilliseconds: max(interval, HealthLimits.intervalMilliseconds.lowerBound),
-                fall: max(try fields.number("FailuresBeforeCritical"), 1), rise: max(try fields.number("SuccessBeforePassing"), 1))
+                fall: max(try fields.number("FailuresBeforeCritical"), 1),
+                rise: max(try fields.number("SuccessBeforePassing"), 1))
             source = .probed(probe, schedule)
         } else {
             guard ttl > 0 else { throw Reply(400, "Invalid check: TTL must be > 0 for TTL checks") }
@@ -67,7 +72,9 @@ struct CheckReader {
         registration.removeAfterMilliseconds = min(registration.removeAfterMilliseconds ?? .max, bounded)
     }
 
-    private func add(_ source: CheckDefinition.Source, showing shown: JSON, to registration: inout ConsulRegistration) throws(Reply) {
+    private func add(_ source: CheckDefinition.Source, showing shown: JSON, to registration: inout ConsulRegistration)
+        throws(Reply)
+    {
         guard let status = try fields.first("Status").map(CheckStatus.init(consul:)) ?? .failing else {
             throw Reply(400, "Status for checks must be 'passing', 'warning' or 'critical'")
         }
@@ -89,7 +96,8 @@ struct CheckReader {
     private func probe(_ reader: RegistrationReader) throws(Reply) -> Probe? {
         guard var probe = try givenProbe() else { return nil }
         // The caller means its own machine, where an agent would run.
-        if probe.host.lowercased() == "localhost" || Catalog.isLoopback(probe.host) && !Catalog.isLoopback(reader.node) {
+        if probe.host.lowercased() == "localhost" || Catalog.isLoopback(probe.host) && !Catalog.isLoopback(reader.node)
+        {
             if probe.tls?.serverName == nil { probe.tls?.serverName = probe.host }
             probe.host = reader.node
         }
@@ -116,7 +124,10 @@ struct CheckReader {
         }
         do {
             return switch kind {
-            case 0: try Probe(http: targets[0], isHead: method == "HEAD", headers: headers, tls: tls, timeoutMilliseconds: timeout)
+            case 0:
+                try Probe(
+                    http: targets[0], isHead: method == "HEAD", headers: headers, tls: tls, timeoutMilliseconds: timeout
+                )
             case 1: try Probe(tcp: targets[1], timeoutMilliseconds: timeout)
             default: try Probe(grpc: targets[2], tls: usesTLS ? tls : nil, timeoutMilliseconds: timeout)
             }
@@ -128,7 +139,8 @@ struct CheckReader {
     /// Go also takes an IPv4 address in brackets, as Fabio sends it, and a port without a host.
     private static func normalized(_ target: [UInt8]) -> String {
         if target.first == UInt8(ascii: ":") { return "localhost" + target.text }
-        guard let open = target.firstIndex(of: UInt8(ascii: "[")), let close = target[open...].firstIndex(of: UInt8(ascii: "]")),
+        guard let open = target.firstIndex(of: UInt8(ascii: "[")),
+            let close = target[open...].firstIndex(of: UInt8(ascii: "]")),
             open == 0 || target[..<open].suffix(3).equals("://"), !target[open..<close].contains(UInt8(ascii: ":"))
         else { return target.text }
         return (target[..<open] + target[open + 1..<close] + target[(close + 1)...]).text

@@ -16,7 +16,9 @@ struct RegistrationReader: Sendable {
         var registration = ConsulRegistration(node: Array(node.utf8))
         try service.add(to: &registration, nodeAddress: Array(node.utf8), byAgent: true)
 
-        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in try Fields(json, named: "a check") }
+        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in
+            try Fields(json, named: "a check")
+        }
         let checks = given.filter { !$0.isEmpty }
         for (position, check) in checks.enumerated() {
             let suffix = checks.count > 1 ? ":\(position + 1)" : ""
@@ -36,25 +38,44 @@ struct RegistrationReader: Sendable {
     func agentCheck(_ fields: Fields) throws(Reply) -> ConsulRegistration {
         guard let title = try fields.first("Name") else { throw Reply(400, "Missing check name") }
         var registration = ConsulRegistration(node: Array(node.utf8))
-        try CheckReader(fields, id: try fields.first("ID") ?? title, title: title).addAgentCheck(to: &registration, self)
-        guard let serviceID = try fields.first("ServiceID") else { throw .unsupported("node-wide checks; name a ServiceID") }
+        try CheckReader(fields, id: try fields.first("ID") ?? title, title: title).addAgentCheck(
+            to: &registration, self)
+        guard let serviceID = try fields.first("ServiceID") else {
+            throw .unsupported("node-wide checks; name a ServiceID")
+        }
         registration.serviceID = try serviceID.asName("ServiceID")
         return registration
     }
 
+    /// Checks the types in the body of `PUT /v1/catalog/register`. A wrong one gets 400, and any other fault 500.
+    static func catalogFields(_ json: JSON) throws(Reply) -> Fields {
+        let fields = try Fields(json)
+        _ = try (fields.first("ID", "Node", "Address"), fields.flag("SkipNodeUpdate"))
+        _ = try (fields.stringMap("TaggedAddresses"), fields.stringMap("NodeMeta"))
+        let service = try Fields(fields["Service"], named: "Service")
+        _ = try (ServiceReader(service, nameMember: "Service"), service.flag("EnableTagOverride"))
+        for check in try fields.list("Checks") + [fields["Check"]] {
+            _ = try Fields(check, named: "a check").first("Node", "CheckID", "Name", "Status", "Notes", "ServiceID")
+        }
+        return fields
+    }
+
     /// Reads `PUT /v1/catalog/register`.
     /// - Parameter kept: the node, if it exists and is to stay as it is.
-    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(Reply) -> ConsulRegistration {
+    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(Reply) -> ConsulRegistration
+    {
         var registration = ConsulRegistration(node: try node.asName("Node"))
         let given = try fields.first("Address")
         guard let address = kept?.address ?? given else {
             throw Reply(500, "Must provide address if SkipNodeUpdate is not set or the node is new")
         }
         try address.checkHost()
+        let id = try fields.bytes("ID")
+        guard id.isEmpty || ConsulSessionID(id) != nil else { throw Reply(500, "Bad node ID: it must be a UUID") }
         if kept == nil {
             let (tagged, meta) = (try fields.stringMap("TaggedAddresses"), try fields.stringMap("NodeMeta"))
             let document: JSON = [
-                "ID": JSON(try fields.bytes("ID")), "Node": JSON(node), "Address": JSON(address),
+                "ID": JSON(id), "Node": JSON(node), "Address": JSON(address),
                 "TaggedAddresses": tagged.isEmpty ? .null : .map(tagged), "Meta": meta.isEmpty ? .null : .map(meta),
             ]
             registration.nodeDocument = try document.stored(as: "the node")
@@ -67,7 +88,12 @@ struct RegistrationReader: Sendable {
         for json in try fields.list("Checks") + (fields["Check"].isNull ? [] : [fields["Check"]]) {
             let check = try Fields(json, named: "a check")
             guard let id = try check.first("CheckID", "Name") else { throw Reply(500, "Must provide check ID or name") }
-            guard let serviceID = try check.first("ServiceID") else { throw .unsupported("node-wide checks; name a ServiceID") }
+            guard (try check.first("Node") ?? node).folded == node.folded else {
+                throw Reply(500, "a check's Node does not match the registration's")
+            }
+            guard let serviceID = try check.first("ServiceID") else {
+                throw .unsupported("node-wide checks; name a ServiceID")
+            }
             guard serviceID == registration.serviceID ?? serviceID else {
                 throw .unsupported("checks of several services in one registration")
             }
@@ -89,6 +115,9 @@ private struct ServiceReader {
     let id: [UInt8]
     let address: [UInt8]
     let port: UInt16
+    private let tags: [[UInt8]]
+    private let meta: JSON.Members
+    private let weights: (passing: UInt16, warning: UInt16)
     private let fields: Fields
 
     init(_ fields: Fields, nameMember: String) throws(Reply) {
@@ -97,6 +126,11 @@ private struct ServiceReader {
         id = try fields.first("ID") ?? name
         address = try fields.bytes("Address")
         port = try fields.number("Port")
+        tags = try fields.strings("Tags")
+        meta = try fields.stringMap("Meta")
+        let given = try Fields(
+            fields["Weights"].isNull ? ["Passing": 1, "Warning": 1] : fields["Weights"], named: "Weights")
+        weights = (try given.number("Passing"), try given.number("Warning"))
     }
 
     /// The document is that of a native instance, with one more member for what only Consul's API shows.
@@ -106,19 +140,17 @@ private struct ServiceReader {
             throw .unsupported("the service mesh")
         }
         guard !fields.isSet("Namespace") else { throw .unsupported("namespaces") }
-        let (tags, meta) = (try fields.strings("Tags"), try fields.stringMap("Meta"))
         guard !["0.0.0.0", "::", "[::]"].contains(address.text) else {
             throw Reply(byAgent ? 400 : 500, "Invalid service address")
         }
         if !address.isEmpty { try address.checkHost() }
-        if byAgent { try ServiceReader.check(meta: meta) }
-        let given = try Fields(fields["Weights"].isNull ? ["Passing": 1, "Warning": 1] : fields["Weights"], named: "Weights")
-        let weights: (passing: UInt16, warning: UInt16) = (try given.number("Passing"), try given.number("Warning"))
+        try ServiceReader.check(meta: meta, status: byAgent ? 400 : 500)
         guard weights.passing > 0 else { throw Reply(400, "Invalid Weights: Passing must be greater than 0") }
 
         let own: JSON = [
             "Service": JSON(name), "Address": JSON(address), "TaggedAddresses": try taggedAddresses(byAgent: byAgent),
             "Warning": JSON(weights.warning), "EnableTagOverride": .bool(try fields.flag("EnableTagOverride")),
+            "HasMeta": fields["Meta"].isNull ? .null : .bool(true),
         ]
         let document: JSON = [
             "address": JSON(address.isEmpty ? nodeAddress : address), "consul": own, "metadata": .map(meta),
@@ -128,7 +160,8 @@ private struct ServiceReader {
             service: try name.asName("the service's name").escaping("/"),
             id: try id.asName("ID").escaping("%/") + "@".utf8 + registration.node.folded.escaping("%/@"))
         guard max(key.service.count, key.id.count) <= NodePath.nameBytesMax else {
-            throw Reply(400, "a service's name, and its ID with its node, may have \(NodePath.nameBytesMax) bytes at most")
+            throw Reply(
+                400, "a service's name, and its ID with its node, may have \(NodePath.nameBytesMax) bytes at most")
         }
         registration.serviceID = id
         registration.instance = .init(key, document: try document.stored(as: "the service"))
@@ -138,24 +171,30 @@ private struct ServiceReader {
     private func taggedAddresses(byAgent: Bool) throws(Reply) -> JSON {
         var tagged = try fields.map("TaggedAddresses").map { member throws(Reply) -> (name: String, value: JSON) in
             let given = try Fields(member.value, named: "a tagged address")
-            return (member.name, ["Address": JSON(try given.bytes("Address")), "Port": JSON(try given.number("Port") as UInt16)])
+            return (
+                member.name,
+                ["Address": JSON(try given.bytes("Address")), "Port": JSON(try given.number("Port") as UInt16)]
+            )
         }
         if byAgent, let count = ProbeAllowList.addressBytes(address.text)?.count {
-            for name in ["lan", "wan"].map({ $0 + (count == 4 ? "_ipv4" : "_ipv6") }) where !tagged.contains(where: { $0.name == name }) {
+            for name in ["lan", "wan"].map({ $0 + (count == 4 ? "_ipv4" : "_ipv6") })
+            where !tagged.contains(where: { $0.name == name }) {
                 tagged.append((name, ["Address": JSON(address), "Port": JSON(port)]))
             }
         }
         return tagged.isEmpty ? .null : .map(tagged)
     }
 
-    private static func check(meta: JSON.Members) throws(Reply) {
+    private static func check(meta: JSON.Members, status: Int) throws(Reply) {
         let isValid = meta.allSatisfy { name, value in
             (1...128).contains(name.utf8.count) && !name.hasPrefix("consul-") && value.string?.count ?? 0 <= 512
-                && name.utf8.allSatisfy { $0.isASCIIDigit || (0x61...0x7A).contains($0 | 0x20) || "-_".utf8.contains($0) }
+                && name.utf8.allSatisfy {
+                    $0.isASCIIDigit || (0x61...0x7A).contains($0 | 0x20) || "-_".utf8.contains($0)
+                }
         }
         guard !isValid || meta.count > 64 else { return }
         throw Reply(
-            400,
+            status,
             "Invalid Service Meta: there may be 64 pairs, each with a value of up to 512 bytes and a key of 1 to 128 "
                 + "letters, digits, - and _ that does not start with consul-")
     }
@@ -165,7 +204,8 @@ extension [UInt8] {
     /// Returns the bytes if they can name a node, a service or a check.
     func asName(_ what: String) throws(Reply) -> [UInt8] {
         guard ConsulLimits.isName(self), UTF8Text.isValid(self), !contains(where: { $0 < 0x20 || $0 == 0x7F }) else {
-            throw Reply(400, "\(what) must be a text of at most \(ConsulLimits.textBytesMax) bytes without control characters")
+            throw Reply(
+                400, "\(what) must be a text of at most \(ConsulLimits.textBytesMax) bytes without control characters")
         }
         return self
     }

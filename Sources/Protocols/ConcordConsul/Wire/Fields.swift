@@ -55,7 +55,9 @@ struct Fields: Sendable {
     /// A duration is Go's text for one, or a number of nanoseconds.
     func nanoseconds(_ name: String) throws(Reply) -> Int64 {
         guard let text = self[name].string else { return try number(name) }
-        guard let nanoseconds = GoDuration.nanoseconds(text) else { throw Fields.mismatch(name, "a duration such as 15s") }
+        guard let nanoseconds = GoDuration.nanoseconds(text) else {
+            throw Fields.mismatch(name, "a duration such as 15s")
+        }
         return nanoseconds
     }
 
@@ -70,7 +72,9 @@ struct Fields: Sendable {
 
     func strings(_ name: String) throws(Reply) -> [[UInt8]] {
         try list(name).map { element throws(Reply) in
-            guard let bytes = element.isNull ? [] : element.string else { throw Fields.mismatch(name, "a list of strings") }
+            guard let bytes = element.isNull ? [] : element.string else {
+                throw Fields.mismatch(name, "a list of strings")
+            }
             return bytes
         }
     }
@@ -84,7 +88,9 @@ struct Fields: Sendable {
 
     func stringMap(_ name: String) throws(Reply) -> JSON.Members {
         try map(name).map { member throws(Reply) in
-            guard member.value.isNull || member.value.string != nil else { throw Fields.mismatch(name, "a map of strings") }
+            guard member.value.isNull || member.value.string != nil else {
+                throw Fields.mismatch(name, "a map of strings")
+            }
             return (member.name, .string(member.value.string ?? []))
         }
     }

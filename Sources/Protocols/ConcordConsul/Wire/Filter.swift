@@ -28,7 +28,8 @@ indirect enum Filter: Sendable {
         case .all(let parts): parts.allSatisfy { $0.holds(for: element) }
         case .any(let parts): parts.contains { $0.holds(for: element) }
         case .not(let inner): !inner.holds(for: element)
-        case .match(let selector, let test, let isNegated): test.holds(at: selector[...], in: element, isNegated: isNegated)
+        case .match(let selector, let test, let isNegated):
+            test.holds(at: selector[...], in: element, isNegated: isNegated)
         }
     }
 }
@@ -77,7 +78,9 @@ private struct Parser {
 
     var unexpected: Reply { failure(isAtEnd ? "the filter ends too early" : "unexpected \(rest.prefix(20).quoted)") }
 
-    private func failure(_ text: String) -> Reply { Reply(500, "Failed to create boolean expression evaluator: " + text) }
+    private func failure(_ text: String) -> Reply {
+        Reply(500, "Failed to create boolean expression evaluator: " + text)
+    }
 
     mutating func disjunction(depth: Int) throws(Reply) -> Filter {
         var alternatives: [Filter] = []

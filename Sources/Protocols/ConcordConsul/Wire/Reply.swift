@@ -17,7 +17,8 @@ struct Reply: Error, Sendable {
     }
 
     init(_ status: Int, _ text: String = "") {
-        response = ServiceResponse(status: status, headers: text.isEmpty ? [] : Reply.textHeaders, body: Array(text.utf8))
+        response = ServiceResponse(
+            status: status, headers: text.isEmpty ? [] : Reply.textHeaders, body: Array(text.utf8))
     }
 
     init(json body: [UInt8], status: Int = 200) {
@@ -63,11 +64,16 @@ extension Reply {
     static let replyTooLarge = Reply(413, "the reply would be too large; ask for less at once")
 
     static func bodyTooLarge(_ count: Int?) -> Reply {
-        Reply(413, "Request body\(count.map { "(\($0) bytes)" } ?? "") too large, max size: \(ConsulLimits.valueBytesMax) bytes")
+        Reply(
+            413,
+            "Request body\(count.map { "(\($0) bytes)" } ?? "") too large, max size: \(ConsulLimits.valueBytesMax) bytes"
+        )
     }
 
     /// Refuses a part of Consul that is left out.
-    static func unsupported(_ what: String, status: Int = 400) -> Reply { Reply(status, "Concord does not support \(what)") }
+    static func unsupported(_ what: String, status: Int = 400) -> Reply {
+        Reply(status, "Concord does not support \(what)")
+    }
 
     init(_ denial: AccessDenial, of principal: Principal) {
         switch denial {

@@ -75,7 +75,8 @@ struct Route: Sendable {
         let (head, range) = (request.headers.head, request.pathRange)
         let first = all.firstIndex { route in
             let count = route.path.utf8CodeUnitCount
-            return (route.takesName ? range.count >= count : range.count == count) && head.has(route.path, at: range.lowerBound)
+            return (route.takesName ? range.count >= count : range.count == count)
+                && head.has(route.path, at: range.lowerBound)
         }
         guard let first else { return 0..<0 }
         return first..<first + (all[first].action == .readKeys ? 3 : 1)
@@ -91,7 +92,9 @@ struct Route: Sendable {
         if all.contains(where: { $0.takesName && (request.path + "/".utf8).equals($0.path) }) {
             return redirect(request, to: request.path + "/".utf8)
         }
-        if request.path.equals("/") || request.path.starts(with: "/ui") { return .unsupported("Consul's UI", status: 501) }
+        if request.path.equals("/") || request.path.starts(with: "/ui") {
+            return .unsupported("Consul's UI", status: 501)
+        }
         let part = leftOut.first { $0.paths.contains { request.path.starts(with: "/v1/\($0)".utf8) } }
         return part.map { .unsupported($0.name, status: 501) } ?? Reply(404)
     }
@@ -101,7 +104,10 @@ struct Route: Sendable {
     }
 
     private static let leftOut: [(name: String, paths: [String])] = [
-        ("the service mesh", ["connect/", "agent/connect/", "catalog/connect/", "health/connect/", "config", "discovery-chain/"]),
+        (
+            "the service mesh",
+            ["connect/", "agent/connect/", "catalog/connect/", "health/connect/", "config", "discovery-chain/"]
+        ),
         ("gossip and joining agents", ["agent/join/", "agent/leave", "agent/force-leave/", "operator/keyring"]),
         ("ACL management; use 'concord token' and 'concord role'", ["acl/", "agent/token/"]),
         ("namespaces", ["namespace"]),
@@ -114,4 +120,23 @@ struct Route: Sendable {
         ("this route of the agent", ["agent/health/", "agent/host", "agent/metrics", "agent/monitor", "agent/reload"]),
         ("this route; use /v1/catalog/node", ["catalog/node-services/"]),
     ]
+}
+
+// A route ignores the parameters that it does not take, even if they are malformed.
+extension Route.Action {
+    /// Whether the route takes `index` and `wait`.
+    var takesWait: Bool {
+        switch self {
+        case .readKeys, .putKey, .deleteKeys, .renewSession, .readSession, .listSessions, .sessionsOfNode: true
+        case .catalog, .agent(.service), .leader, .peers: true
+        default: false
+        }
+    }
+
+    /// Whether the route takes `stale` and `consistent`.
+    var takesConsistency: Bool { takesWait && self != .agent(.service) || self == .datacenters }
+
+    var takesDatacenter: Bool {
+        takesWait && self != .agent(.service) || [.transact, .createSession, .destroySession].contains(self)
+    }
 }

@@ -7,6 +7,7 @@ struct Target: Sendable {
 
     init(path: ArraySlice<UInt8>, query: ArraySlice<UInt8>) throws(Reply) {
         guard let decoded = Target.decoded(path) else { throw Reply(400, "the path has an invalid percent-encoding") }
+        guard Target.isPrintable(decoded) else { throw Reply(400, "the path has an unprintable character") }
         self.path = decoded
         // Go drops such a parameter, which would turn a conditional write into a plain one.
         for pair in query.split(separator: UInt8(ascii: "&")) {
@@ -17,6 +18,16 @@ struct Target: Sendable {
             }
             parameters.append((name[...], value))
         }
+    }
+
+    private static func isPrintable(_ path: [UInt8]) -> Bool {
+        path.allSatisfy { (0x20..<0x7F).contains($0) }
+            || path.text.unicodeScalars.allSatisfy { scalar in
+                switch scalar.properties.generalCategory {
+                case .control, .format, .privateUse, .lineSeparator, .paragraphSeparator, .spaceSeparator: scalar == " "
+                default: true
+                }
+            }
     }
 
     private static func decoded(_ text: ArraySlice<UInt8>) -> [UInt8]? {
@@ -46,7 +57,8 @@ struct Target: Sendable {
         let cleaned = [slash] + names.joined(separator: [slash]) + (path.last == slash && !names.isEmpty ? [slash] : [])
         guard cleaned != path else { return nil }
         return cleaned.flatMap { byte in
-            let isPlain = byte.isASCIIDigit || (0x61...0x7A).contains(byte | 0x20) || "-_.~/$&+,:;=@".utf8.contains(byte)
+            let isPlain =
+                byte.isASCIIDigit || (0x61...0x7A).contains(byte | 0x20) || "-_.~/$&+,:;=@".utf8.contains(byte)
             return isPlain ? [byte] : Array(((byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)).utf8)
         }
     }

@@ -1,4 +1,4 @@
-"""Requests that clear the way for one whose effect would differ on purpose, as the table of allowed differences says."""
+"""Requests that clear the way for one whose effect would show an allowed difference."""
 from collections.abc import Iterator
 from typing import Any
 

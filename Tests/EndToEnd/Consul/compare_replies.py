@@ -171,7 +171,8 @@ class Comparison:
             else:
                 continue
             if not agrees:
-                yield Difference(f"header {name}{' of an error' if expected.status in (400, 500) else ''}", value, other)
+                suffix = " of an error" if expected.status in (400, 500) else ""
+                yield Difference(f"header {name}{suffix}", value, other)
 
     def walk(self, place: str, expected: Any, actual: Any, found: list[Difference]) -> None:
         if type(expected) is not type(actual):

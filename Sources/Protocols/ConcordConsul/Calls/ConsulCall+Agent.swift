@@ -115,7 +115,8 @@ extension ConsulCall {
             list == .service ? nil : target["filter"],
             example: list == .checks ? CatalogService.example.checks[0].json : CatalogService.example.agentJSON)
         afterBarrier { [self] state throws(Reply) in
-            try require(Right(.services, .read), in: state)
+            let service = state.consulInstance(with: .service(id: id), on: node)?.service
+            try require(list == .service ? service.map(Right.init(toRead:)) : Right(.services, .read), in: state)
             try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) {
                 state in
                 var catalog = Catalog(state, datacenter: datacenter)

@@ -21,6 +21,10 @@ enum CatalogList: Sendable {
     }
 }
 
+extension Right {
+    init(toRead service: [UInt8]) { self.init(.services, .read, Key([Key.separator] + service)) }
+}
+
 struct CatalogQuery: Sendable {
     private let list: CatalogList
     /// The service, node or state in the path.
@@ -52,7 +56,7 @@ struct CatalogQuery: Sendable {
         let service = name.escaping("/")
         return IndexedRead(
             subject: list.isOfOneService ? .service(service) : .catalog,
-            right: Right(.services, .read, list.isOfOneService ? Key([Key.separator] + service) : .root), render: render
+            right: list.isOfOneService ? Right(toRead: service) : Right(.services, .read), render: render
         )
     }
 

@@ -86,9 +86,7 @@ struct CheckReader {
         check.label = try label.adding(shown).stored(as: "the check", bytesMax: ConsulLimits.documentBytesMax / 4)
         registration.checks.removeAll { $0.name == check.name }
         registration.checks.append(check)
-        guard registration.checks.count <= HealthLimits.checksPerInstanceMax else {
-            throw Reply(400, "a service may have \(HealthLimits.checksPerInstanceMax) checks at most")
-        }
+        guard registration.checks.count <= HealthLimits.checksPerInstanceMax else { throw .tooManyChecks }
     }
 
     // MARK: Probes

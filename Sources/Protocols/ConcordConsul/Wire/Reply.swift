@@ -61,6 +61,7 @@ extension Reply {
     static let noLeader = Reply(500, "No cluster leader")
     static let outcomeUnknown = Reply(500, "timed out; the write may or may not take effect")
     static let overloaded = Reply(429, "nothing happened: this member has too many requests; send it again later")
+    static let tooManyChecks = Reply(400, "a service may have \(HealthLimits.checksPerInstanceMax) checks at most")
     static let replyTooLarge = Reply(413, "the reply would be too large; ask for less at once")
 
     static func bodyTooLarge(_ count: Int?) -> Reply {
@@ -103,6 +104,8 @@ extension Reply {
         case .featureLevelTooLow:
             self.init(500, "Consul's API needs feature level \(ConsulLimits.featureLevel): upgrade all members first")
         case .tooLarge: self.init(413, "nothing happened: the request is too large for \(limit)")
+        case .limitExceeded where refusal.setting == nil && refusal.number == UInt64(HealthLimits.checksPerInstanceMax):
+            self = .tooManyChecks
         case .limitExceeded, .noSpace, .invalidRequest: self.init(500, "nothing happened, because of \(limit)")
         case .serviceRule where refusal.number == ServiceRule.instanceIsLeased.rawValue:
             self.init(500, "nothing happened: an instance of this name belongs to a lease of Concord's own API")

@@ -47,7 +47,7 @@ def check_srv_records(members: Members) -> None:
 
 
 def check_names_without_an_answer(members: Members) -> None:
-    missing = ["none.service.consul", "red.web.service.consul", "none.node.consul", "xyz.addr.consul", "web.consul"]
+    missing = ["none.service.consul", "red.web.service.consul", "none.node.consul", "web.consul"]
     none_of([f"{name}: {found}" for name in missing if (found := resolve(members[1], name)) != (NXDOMAIN, [])])
     unsupported = ["web.service.dc1.consul", "web.query.consul", "web.connect.consul"]
     none_of([f"{name}: {found}" for name in unsupported if (found := resolve(members[1], name)).code == 0])

@@ -17,7 +17,8 @@ def are_refused(members: Members, rows: Sequence[tuple[str, str, Any]], statuses
     complaints = []
     for pattern, line, body in rows:
         before = revision(members[0])
-        reply = Caller(members[1]).ask(*line.split(), body)
+        method, target = line.split()
+        reply = Caller(members[1]).ask(method, target, body)
         is_refusal = reply.status in statuses if statuses else reply.status >= 400 and reply.status != 503
         is_named = reply.headers.get_content_type() == "text/plain" and re.search(pattern, text(reply), re.IGNORECASE)
         changed = revision(members[0]) != before
@@ -48,9 +49,10 @@ def check_routes(members: Members) -> None:
 
 def check_kinds_of_checks(members: Members) -> None:
     Caller(members[1]).register("web")
-    kinds = [("script", {"Args": ["true"]}), ("script", {"Script": "true"}), ("script", {"ScriptArgs": ["true"]}),
-             ("docker", {"DockerContainerID": "none", "Args": ["true"]}), ("alias", {"AliasService": "web"}),
-             ("alias", {"AliasNode": FIRST}), ("UDP", {"UDP": f"{FIRST}:8000"})]
+    kinds: list[tuple[str, Any]] = [
+        ("script", {"Args": ["true"]}), ("script", {"Script": "true"}), ("script", {"ScriptArgs": ["true"]}),
+        ("docker", {"DockerContainerID": "none", "Args": ["true"]}), ("alias", {"AliasService": "web"}),
+        ("alias", {"AliasNode": FIRST}), ("UDP", {"UDP": f"{FIRST}:8000"})]
     rows: list[tuple[str, str, Any]] = [("node", "PUT agent/check/register", {"Name": "disk", "TTL": "1m"})]
     for pattern, fields in kinds:
         one = {**fields, "Interval": "10s"}
@@ -63,6 +65,8 @@ def check_kinds_of_checks(members: Members) -> None:
 def check_fields(members: Members) -> None:
     node, register = {"Node": "far", "Address": SECOND}, "PUT agent/service/register"
     proxy = {"Kind": "connect-proxy", "Port": 80, "Proxy": {"DestinationServiceName": "web"}}
+    steps: dict[str, Any] = {"Node": {"Node": node}, "Service": {"Node": FIRST, "Service": {"Service": "new"}},
+                             "Check": {"Check": {"Node": FIRST, "CheckID": "disk"}}}
     are_refused(members, [
         ("mesh|connect", register, {"Name": "new", **proxy}),
         ("mesh|connect", register, {"Name": "new", "Port": 80, "Connect": {"SidecarService": {}}}),
@@ -74,9 +78,8 @@ def check_fields(members: Members) -> None:
         ("check", "PUT session/create", {"Checks": ["serfHealth", "service:web"]}),
         ("check", "PUT session/create", {"NodeChecks": ["disk"]}),
         ("check", "PUT session/create", {"ServiceChecks": [{"ID": "service:web"}]}),
-        *[(f"catalog|{kind}", "PUT txn", [step("set", "key"), {kind: {"Verb": "set", **fields}}]) for kind, fields in
-          [("Node", {"Node": node}), ("Service", {"Node": FIRST, "Service": {"Service": "new"}}),
-           ("Check", {"Check": {"Node": FIRST, "CheckID": "disk"}})]],
+        *[(f"catalog|{kind}", "PUT txn", [step("set", "key"), {kind: {"Verb": "set", **fields}}])
+          for kind, fields in steps.items()],
         ("matches", "GET health/service/web?filter=" + quote('Service.ID matches "w.*"'), None),
         ("Colour", "GET health/service/web?filter=" + quote('Service.Colour == "red"'), None),
     ])

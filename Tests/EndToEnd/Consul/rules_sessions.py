@@ -1,5 +1,6 @@
 """A session lasts twice its TTL, and its end frees its keys at once and starts the lock delay."""
 import time
+from functools import partial
 
 from launcher import check, until
 from rules_support import Caller, Members, are_blocked, equal, index, revision, text
@@ -60,7 +61,7 @@ def check_only_the_end_of_a_session_starts_the_lock_delay(members: Members) -> N
     equal([other.acquire(key, successor) for key in ("kept", "deleted", "released")], [False, False, True],
           "acquiring right after the end")
     for key in ("kept", "deleted"):
-        until(lambda key=key: other.acquire(key, successor), f"the lock delay of {key} ends", 10)
+        until(partial(other.acquire, key, successor), f"the lock delay of {key} ends", 10)
         check(time.monotonic() - sent >= 2, f"the lock delay of {key} ended early")
     until(lambda: not other.holder("expired"), "the session expires")
     equal(other.acquire("expired", successor), False, "acquiring after an expiry")

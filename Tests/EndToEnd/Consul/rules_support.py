@@ -115,8 +115,11 @@ class Caller:
         host = LOOPBACK if self.address == LOOPBACK else self.member.host
         connection = http.client.HTTPConnection(host, self.member.port + 3, PATIENCE, (self.address, 0))
         with contextlib.closing(connection):
-            return ask(connection, method, target if target.startswith("/") else f"/v1/{target}",
-                       json.dumps(body) if isinstance(body, list) else body, self.headers)
+            reply = ask(connection, method, target if target.startswith("/") else f"/v1/{target}",
+                        json.dumps(body) if isinstance(body, list) else body, self.headers)
+        # `ask` does not read such a body, which would then look like an empty list.
+        check("Transfer-Encoding" not in reply.headers, f"the reply to {method} {target} is chunked")
+        return reply
 
     def begin(self, method: str, target: str, body: Any = None) -> Future[Reply]:
         def finish() -> None:

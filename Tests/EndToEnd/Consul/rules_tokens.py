@@ -40,7 +40,7 @@ def new_caller(members: Members, name: str, rights: str) -> Caller:
 def verdicts(caller: Caller, allowed: Sequence[Request] = (), refused: Sequence[Request] = ()) -> None:
     def complaints(requests: Sequence[Request], status: int) -> list[str]:
         pairs = [(request, None) if isinstance(request, str) else request for request in requests]
-        replies = [(line, body, caller.ask(*line.split(), body)) for line, body in pairs]
+        replies = [(line, body, caller.ask(line.split()[0], line.split()[1], body)) for line, body in pairs]
         return [f"expected {status}, got {reply.status}: {line} {body or ''}: {text(reply)}"
                 for line, body, reply in replies if reply.status != status]
 

@@ -10,7 +10,6 @@ from rules_support import (
     Caller,
     Members,
     add_instance,
-    becomes,
     equal,
     instances,
     revision,
@@ -118,12 +117,13 @@ def check_names_and_tags_ignore_case(members: Members) -> None:
           "the instances")
 
 
-def check_a_critical_service_is_removed(members: Members) -> None:
-    caller = Caller(members[1])
-    caller.register("doomed", Check={**ttl_check(), "DeregisterCriticalServiceAfter": "1s"})
-    check("remove_after" in instances(members[2], "doomed")[f"doomed@{FIRST}"], "the instance has no remove_after")
-    caller.put("agent/check/fail/service:doomed")
-    becomes(lambda: caller.health("doomed"), {}, "the instances")
+def check_deregistration_of_a_critical_service_is_remove_after(members: Members) -> None:
+    """Consul raises the time to a minute."""
+    for given, native in [("1h30m", "90m"), ("1s", "1m")]:
+        Caller(members[1]).register("doomed", Check={**ttl_check(), "DeregisterCriticalServiceAfter": given})
+        add_instance(members[0], "doomed/model", SECOND, checks=[{"name": "self", "report": True}], remove_after=native)
+        found = instances(members[2], "doomed", "?all")
+        equal(found[f"doomed@{FIRST}"]["remove_after"], found["model"]["remove_after"], f"remove_after for {given}")
 
 
 def check_the_members_are_the_service_consul(members: Members) -> None:

@@ -43,6 +43,11 @@ def check_every_read_has_the_headers(members: Members) -> None:
         check(reply.headers.get("X-Consul-LastContact", "").isdigit(), f"{target} lacks X-Consul-LastContact")
 
 
+def check_an_index_is_a_revision(members: Members) -> None:
+    Caller(members[1]).put("kv/first")
+    equal(Caller(members[1]).index("kv/first"), revision(members[0]), "the index of the newest key")
+
+
 def check_keys_wake_only_their_readers(members: Members) -> None:
     def noise() -> None:
         for key in ("app", "app0", "APP/key"):
@@ -107,7 +112,7 @@ def check_only_an_index_from_the_future_is_answered_at_once(members: Members) ->
     caller = Caller(members[1])
     caller.put("kv/past")
     caller.put("kv/present")
-    now = revision(members[0])
+    now = caller.index("kv/present")
     for target in ("kv/past", "kv/pa?recurse", "health/service/quiet"):
         for future in (now + 1_000_000, 2**64 - 1):
             equal(index(caller.block(target, future).result(PROMPT_SECONDS)), caller.index(target), target)
@@ -129,11 +134,11 @@ def check_a_small_history_loses_no_change(members: Members) -> None:
     deleted = revision(members[0])
     for number in range(3 * HISTORY_REVISIONS):
         caller.put("kv/churn", str(number))
-    equal(members[1].ask("GET", f"/v1/kv/?revision={deleted}").status, 410, "a read at the time of the deletions")
+    equal(members[1].ask("GET", f"/v1/kv?revision={deleted}").status, 410, "a read at the time of the deletions")
 
     times_out(caller, "kv/small/kept", caller.entry("small/kept")["ModifyIndex"])
     for target, after in seen.items():
-        now = revision(members[0])
+        now = caller.index("kv/churn")
         equal(index(caller.block(target, after).result(PROMPT_SECONDS)), now, f"{target} after a forgotten deletion")
         caller.put("kv/churn", target)
         times_out(caller, target, now)

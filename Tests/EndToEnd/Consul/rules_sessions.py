@@ -12,12 +12,12 @@ def check_all_keys_are_freed_in_one_revision(members: Members) -> None:
         for fields in ({}, {"TTL": "1s"}):
             keys = [f"{behavior}/{len(fields)}/{name}" for name in ("a", "a/", "a/b")]
             session = caller.holding(*keys, Behavior=behavior, **fields)
-            before = revision(members[0])
+            before, newest = revision(members[0]), caller.index(f"kv/{keys[-1]}")
             reads = [Caller(members[2]).block(f"kv/{key}", caller.index(f"kv/{key}")) for key in keys]
             if not fields:
                 caller.put(f"session/destroy/{session}")
             for reply in (read.result(10) for read in reads):
-                equal((reply.status, index(reply)), (200 if behavior == "release" else 404, before + 1), behavior)
+                equal((reply.status, index(reply)), (200 if behavior == "release" else 404, newest + 1), behavior)
                 check(behavior == "delete" or "Session" not in reply.body[0], f"the key is still held: {reply.body}")
             equal(caller.get(f"session/info/{session}"), [], "the ended session")
             equal(revision(members[0]), before + 1, "the revision after the end")
@@ -83,7 +83,7 @@ def check_keys_and_locks_are_separate_from_the_native_ones(members: Members) -> 
     caller = Caller(members[1])
     session = caller.holding("shared")
     read = caller.block("kv/shared", caller.index("kv/shared"))
-    equal(members[0].get("/v1/kv/?children&count")["count"], 0, "the number of native nodes")
+    equal(members[0].get("/v1/kv?children")["nodes"], [], "the native nodes")
     members[0].put("/shared", "native")
     members[0].call("POST", "/v1/locks/shared", {"lease": members[0].lease()})
     are_blocked({"the holder's read": read}, "after native writes")

@@ -28,7 +28,8 @@ def admin(members: Members) -> Caller:
 
 
 def new_token(members: Members, name: str, rights: str) -> str:
-    members[0].concord("role", "set", name, "--allow", rights)
+    parsed = [dict(zip(("scope", "level", "prefix"), right.split(":"), strict=False)) for right in rights.split(",")]
+    members[0].call("PUT", f"/v1/auth/roles/{name}", {"rights": parsed})
     members[0].concord("token", "create", name, "--role", name, "--out", f"{name}.token")
     return Path(f"{name}.token").read_text().strip()
 

@@ -1,9 +1,10 @@
-"""Sessions, locks and indexes survive a new leader and a restart of all members."""
+"""Sessions, locks and indexes survive a new leader, a leader's loss of its quorum, and a restart of all members."""
 import signal
 import time
 from collections.abc import Callable
 
 from launcher import check, start_all, until
+from rules_outage import outage
 from rules_support import Caller, Members, equal, index, leader
 
 
@@ -42,6 +43,10 @@ def check_the_death_of_the_leader(members: Members) -> None:
         victim.start()
 
     survives(members, "election", kill_leader)
+
+
+def check_a_leader_that_is_left_alone(members: Members) -> None:
+    outage(members, leader(members))
 
 
 def check_the_death_of_all_members(members: Members) -> None:

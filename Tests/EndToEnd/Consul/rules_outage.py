@@ -82,7 +82,3 @@ def check_a_member_that_stops_ends_its_blocked_reads(members: Members) -> None:
 
 def check_a_follower_that_is_left_alone(members: Members) -> None:
     outage(members, next(member for member in members if member is not leader(members)))
-
-
-def check_a_leader_that_is_left_alone(members: Members) -> None:
-    outage(members, leader(members))

@@ -11,18 +11,18 @@ DEFAULT_INTERVAL_SECONDS = 10
 def check_only_a_dead_machine_fails_the_implicit_check(members: Members) -> None:
     """FIRST listens, SECOND refuses connections, THIRD is gone, and OUTSIDE may not be probed."""
     reader, nodes = Caller(members[2]), (FIRST, SECOND, THIRD, OUTSIDE)
+    # A first result counts at once, whereas a later death takes several intervals to show.
+    set_address("del", THIRD)
     with socket.create_server((FIRST, 8000)):
         for node in nodes:
-            Caller(members[1], node).register("bare", Port=8000, Check=None)
-        equal(reader.health("bare"), {f"bare@{node}": "passing" for node in nodes}, "the health at first")
-        set_address("del", THIRD)
-        found = instances(members[0], "bare")
-        equal([[one["kind"] for one in found[f"bare@{node}"].get("checks", [])] for node in nodes],
+            Caller(members[1]).register("bare", ID=node, Address=node, Port=8000, Check=None)
+        found = instances(members[0], "bare", "?all")
+        equal([[one["kind"] for one in found[f"{node}@{FIRST}"].get("checks", [])] for node in nodes],
               [["tcp"], ["tcp"], ["tcp"], []], "the kinds of the checks")
         # Every instance has been probed after one interval.
         time.sleep(DEFAULT_INTERVAL_SECONDS + 0.5)
         becomes(lambda: reader.health("bare"),
-                {f"bare@{node}": "critical" if node == THIRD else "passing" for node in nodes}, "the health")
+                {f"{node}@{FIRST}": "critical" if node == THIRD else "passing" for node in nodes}, "the health")
     equal({one["Status"] for one in reader.get("health/state/any") if one["CheckID"] == "serfHealth"}, {"passing"},
           "the statuses of serfHealth")
 

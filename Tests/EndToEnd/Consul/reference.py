@@ -6,9 +6,9 @@ import sys
 from pathlib import Path
 from typing import NoReturn, Self
 
-from clusters import conda_program, isolated
 from compare_http import Connection
 from launcher import LOOPBACK, Member, Process, check, cluster, needs, start_all, until
+from parts import conda_program, isolated
 
 
 def consul_program() -> Path:

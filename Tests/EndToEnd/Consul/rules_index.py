@@ -43,9 +43,9 @@ def check_every_read_has_the_headers(members: Members) -> None:
         check(reply.headers.get("X-Consul-LastContact", "").isdigit(), f"{target} lacks X-Consul-LastContact")
 
 
-def check_an_index_is_a_revision(members: Members) -> None:
+def check_an_index_is_one_above_the_revision(members: Members) -> None:
     Caller(members[1]).put("kv/first")
-    equal(Caller(members[1]).index("kv/first"), revision(members[0]), "the index of the newest key")
+    equal(Caller(members[1]).index("kv/first"), revision(members[0]) + 1, "the index of the newest key")
 
 
 def check_keys_wake_only_their_readers(members: Members) -> None:

@@ -114,6 +114,8 @@ import Testing
         #expect(
             gaps.contains { $0.hasPrefix("never: \(Sometimes.sevenMembers.rawValue)") }
                 == (coverage[.sevenMembers] == 0))
-        #expect(Coverage().gaps.count == Sometimes.allCases.count - (Sometimes.ofTenants + Sometimes.ofEtcd + Sometimes.ofConsul).count)
+        #expect(
+            Coverage().gaps.count == Sometimes.allCases.count
+                - (Sometimes.ofTenants + Sometimes.ofEtcd + Sometimes.ofConsul).count)
     }
 }

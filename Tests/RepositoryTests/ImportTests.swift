@@ -46,7 +46,8 @@ import Testing
             "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica",
             "ConcordStorage",
             "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe", "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul",
+            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe", "CConcordOpenAPI", "ConcordEtcd",
+            "ConcordConsul",
         ],
         // HTTP, Linux and Bytes are used only on Linux, with the SocketTransport trait.
         "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],

@@ -80,7 +80,8 @@ extension StateMachine {
         for lease in ending.sorted(by: { $0.rawValue < $1.rawValue }) {
             let change = change(cause, wallMilliseconds: wallMilliseconds)
             let nodes = tree.leases.paths(of: lease, .node)
-            let session = nodes.last?.path.storage.first == Key.consulMark ? tree.consulSession(of: lease)?.session : nil
+            let session =
+                nodes.last?.path.storage.first == Key.consulMark ? tree.consulSession(of: lease)?.session : nil
             for node in nodes {
                 if let session { tree.take(node.path, from: session, change) } else { tree.remove(node.path, change) }
             }

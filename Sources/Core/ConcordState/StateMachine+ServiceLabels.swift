@@ -21,7 +21,9 @@ extension StateMachine {
     }
 
     /// Returns nothing if there are too many spellings.
-    private func prefixes(spelling label: [UInt8], readsDotsAsHyphens: Bool, where isUsed: ([UInt8]) -> Bool) -> [[UInt8]] {
+    private func prefixes(spelling label: [UInt8], readsDotsAsHyphens: Bool, where isUsed: ([UInt8]) -> Bool)
+        -> [[UInt8]]
+    {
         var prefixes = [ServiceInstanceKey.root]
         for byte in label + [Key.separator] {
             var spellings = [byte]

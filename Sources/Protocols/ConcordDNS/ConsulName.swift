@@ -37,7 +37,8 @@ extension DNSZone {
         guard let first = rest.first, let last = rest.last else { return .transport }
         switch kind {
         case "node": return .consul(.node(joined(rest)))
-        case "addr": return rest.count == 1 ? DNSService.address(labelled: first).map(Name.address) ?? .unknown : .unknown
+        case "addr":
+            return rest.count == 1 ? DNSService.address(labelled: first).map(Name.address) ?? .unknown : .unknown
         case _ where rest.count == 1 && isUnderscored(last): return .transport
         case _ where rest.count == 2 && isUnderscored(first) && isUnderscored(last):
             let isAny = last.elementsEqual("_tcp".utf8)

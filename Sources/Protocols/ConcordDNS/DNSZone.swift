@@ -71,8 +71,11 @@ package struct DNSZone: Sendable {
         switch name(of: query) {
         case .consul(.node) where !service.isEmpty: return answer(query, with: service.version4 + service.version6)
         case .consul where !service.isEmpty:
-            guard query.type == .srv || query.type == .any else { return answer(query, with: service.version4 + service.version6) }
-            return targets(of: service, below: [Array("addr".utf8), consulDatacenter ?? []] + DNSZone.consulDomain, query)
+            guard query.type == .srv || query.type == .any else {
+                return answer(query, with: service.version4 + service.version6)
+            }
+            return targets(
+                of: service, below: [Array("addr".utf8), consulDatacenter ?? []] + DNSZone.consulDomain, query)
         case .service(let name, let hasAddresses) where !service.isEmpty:
             switch query.type {
             case .srv, .any: return targets(of: service, below: [name] + domain, query)
@@ -90,7 +93,8 @@ package struct DNSZone: Sendable {
     /// A domain of its own below `consul` comes first.
     private func domain(of query: DNSQuery) -> [[UInt8]] {
         let isOwn = domain.count > 1 && query.labels.suffix(domain.count).elementsEqual(domain)
-        return consulDatacenter != nil && !isOwn && query.labels.last == DNSZone.consulDomain[0] ? DNSZone.consulDomain : domain
+        return consulDatacenter != nil && !isOwn && query.labels.last == DNSZone.consulDomain[0]
+            ? DNSZone.consulDomain : domain
     }
 
     private func name(of query: DNSQuery) -> Name {

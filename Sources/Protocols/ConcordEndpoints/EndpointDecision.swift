@@ -10,8 +10,6 @@ package enum EndpointDecision: Sendable {
     case submit(ReplicaRequest.Body, timeoutMilliseconds: UInt64, PendingReply)
 }
 
-
-
 /// A response that does not involve the replica.
 package struct ImmediateReply: Sendable {
     enum Content: Sendable {

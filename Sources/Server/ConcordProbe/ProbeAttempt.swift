@@ -98,7 +98,9 @@ final class ProbeAttempt {
         if error.isLocalShortage || connectFailure == .void {
             connectFailure = .void
         } else if error.isConnectionRefused || error.isConnectionReset || error.isBrokenPipe {
-            guard !probe.acceptsRefusal else { return connectFailure = .answered(.passing, reason: "the machine answers") }
+            guard !probe.acceptsRefusal else {
+                return connectFailure = .answered(.passing, reason: "the machine answers")
+            }
             connectFailure = .failed(error.isConnectionRefused ? "the connection was refused" : ProbeAttempt.reset)
         } else if connectFailure == nil {
             connectFailure = .unreachable(

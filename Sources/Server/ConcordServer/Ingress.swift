@@ -111,7 +111,9 @@ final class Ingress {
     }
 
     /// Returns the front end that keeps the connections of Consul's clients.
-    private func consulFrontEnd(_ configuration: ServerConfiguration, _ endpoints: Endpoints, peerAddress: String) -> HTTPFrontEnd {
+    private func consulFrontEnd(_ configuration: ServerConfiguration, _ endpoints: Endpoints, peerAddress: String)
+        -> HTTPFrontEnd
+    {
         var settings = configuration.consul
         settings.ownHost = HostAndPort(peerAddress)?.host ?? settings.ownHost
         settings.probeAllowList = endpoints.settings.probeAllowList

@@ -82,7 +82,8 @@ struct ConsulDraft {
     private func isDeleted(_ key: ArraySlice<UInt8>) -> Bool { deletedPrefixes.contains { key.starts(with: $0) } }
 
     /// As in Consul, a write that is no lock or unlock keeps the session but resets the lock index.
-    private mutating func put(_ step: ConsulStep, over old: ConsulEntry?, session: ConsulSessionID?, lockIndex: UInt64) {
+    private mutating func put(_ step: ConsulStep, over old: ConsulEntry?, session: ConsulSessionID?, lockIndex: UInt64)
+    {
         var entry = ConsulEntry(key: step.key[...], value: step.value[...], flags: step.flags)
         entry.session = session
         entry.lockIndex = lockIndex
@@ -103,7 +104,8 @@ struct ConsulDraft {
         let needsSorting = !found.isEmpty
         var left = keysLeft
         tree.nodes.forEach(startingWith: ConsulSpace.key.stored(prefix)) { node in
-            if let entry = node.consulEntry, !isDeleted(entry.key), changed.isEmpty || changed[Array(entry.key)] == nil {
+            if let entry = node.consulEntry, !isDeleted(entry.key), changed.isEmpty || changed[Array(entry.key)] == nil
+            {
                 found.append(entry)
             }
             left -= 1

@@ -36,16 +36,19 @@ extension StateMachine {
         ConsulDraft(steps, on: tree, index: 0, listsKeys: true).result
     }
 
-    private mutating func create(_ session: ConsulSession, owner: [UInt8], _ change: ChangeContext) throws(RefusalError) {
+    private mutating func create(_ session: ConsulSession, owner: [UInt8], _ change: ChangeContext) throws(RefusalError)
+    {
         var value = ByteWriter()
         session.encode(into: &value)
         try tree.checkCapacity(
             nodes: 1, bytesAdded: value.count + 18 + Int(StateLimits.leaseBytes), bytesRemoved: 0, settings, change)
         let lease = try tree.leases.grant(
-            ttlMilliseconds: session.leaseMilliseconds, atMost: ConsulLimits.endlessMilliseconds, owner: owner, settings,
+            ttlMilliseconds: session.leaseMilliseconds, atMost: ConsulLimits.endlessMilliseconds, owner: owner,
+            settings,
             change)
         tree.create(
-            Key(ConsulSpace.session.stored(lease.recordKey)), value: value.bytes, lease: lease, isCounted: false, change)
+            Key(ConsulSpace.session.stored(lease.recordKey)), value: value.bytes, lease: lease, isCounted: false, change
+        )
     }
 }
 

@@ -49,7 +49,9 @@ package struct ConsulChange: Sendable {
 extension StateMachine {
     // MARK: Keys and sessions
 
-    package func consulEntry(_ key: [UInt8]) -> ConsulEntry? { tree.nodes.record(ConsulSpace.key.stored(key))?.consulEntry }
+    package func consulEntry(_ key: [UInt8]) -> ConsulEntry? {
+        tree.nodes.record(ConsulSpace.key.stored(key))?.consulEntry
+    }
 
     /// Visits keys in order until `visit` returns false.
     package func forEachConsulEntry(startingWith prefix: [UInt8], _ visit: (ConsulEntry) -> Bool) {

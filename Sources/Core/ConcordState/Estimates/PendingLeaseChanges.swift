@@ -40,7 +40,8 @@ package struct PendingLeaseChanges: Sendable {
                 if !state.tree.leases.paths(of: lease, .claim, limit: 1).isEmpty { passesLocksOn = true }
             case .tokens: changesTokens = true
             case .etcd(.revoke(let id)): if let lease = state.etcdLease(id) { leases.insert(lease) }
-            case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd, .instances: break
+            case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd, .instances:
+                break
             }
         }
         return count

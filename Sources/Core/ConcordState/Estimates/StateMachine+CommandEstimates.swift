@@ -90,7 +90,8 @@ extension StateMachine {
         case .prefix(let prefix, let isDeleted):
             let (lower, upper) = ConsulSubject.range(startingWith: prefix)
             if isDeleted { return addDeletions(from: lower, before: upper, to: &estimate) }
-            estimate.changes += 1 + Int(tree.nodes.count(from: lower, before: upper, limit: UInt64(estimate.left) * 4)) / 4
+            estimate.changes +=
+                1 + Int(tree.nodes.count(from: lower, before: upper, limit: UInt64(estimate.left) * 4)) / 4
         case .instances(let node, let countMax):
             let count = Swift.min(countMax, tree.services.instancesCount(on: node))
             estimate.changes += 1 + count

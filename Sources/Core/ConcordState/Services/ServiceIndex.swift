@@ -60,7 +60,9 @@ struct ServiceIndex: Sendable {
         var leases: [LeaseID] = []
         let health = summary.health(in: body)
         if let health, let origin = health.origin {
-            for part in [.service(id: origin.serviceID)] + health.checks.map({ ConsulPart.check(Array($0.definition.name.utf8)) }) {
+            for part in [.service(id: origin.serviceID)]
+                + health.checks.map({ ConsulPart.check(Array($0.definition.name.utf8)) })
+            {
                 let prefix = ServiceIndex.prefix(of: part, on: origin.node)
                 let record = OwnedRecord(key: prefix + body.key.bytes, position: UInt64(prefix.count))
                 parts.remove(record.key)

@@ -128,7 +128,8 @@ extension HTTPFrontEnd {
             response.write(isHead: isHead, keepAlive: keepAlive, to: connection.channel)
         } else {
             routes.write(
-            reason, isHead: isHead, keepAlive: keepAlive, localMember: localMember, into: &connection.channel.output)
+                reason, isHead: isHead, keepAlive: keepAlive, localMember: localMember, into: &connection.channel.output
+            )
         }
         gateway.metrics.countRefusal(reason)
         finish(Call(route: call.route), on: connection, at: offset, keepAlive: keepAlive)

@@ -84,7 +84,9 @@ package final class HTTPFrontEnd: FrontEnd {
     package func didSend(on channel: Channel) {
         guard let connection = connections[channel.slot] else { return }
         // A half-closed watcher counts as gone, because an idle stream would not detect the disconnect.
-        let isAwaited = connection.hasRequestInFlight && !connection.isWatching && !connection.isBlocked || connection.isBackpressured
+        let isAwaited =
+            connection.hasRequestInFlight && !connection.isWatching && !connection.isBlocked
+            || connection.isBackpressured
         if channel.hasInputEnded, channel.output.isEmpty, !isAwaited, !channel.isRunnable {
             return gateway.close(channel)
         }
@@ -178,7 +180,8 @@ package final class HTTPFrontEnd: FrontEnd {
     }
 
     package func writeMetrics(to page: inout MetricsText) {
-        let names = (service?.table ?? Endpoints.table).map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]
+        let names =
+            (service?.table ?? Endpoints.table).map { ("\($0.method.name)", $0.pathTemplate) } + [("other", "other")]
         let labels = names.map { [(name: "method", value: $0), (name: "endpoint", value: $1)] }
         let prefix = "concord_\(service?.name ?? "http")_request"
         page.begin(.counter, "\(prefix)s_total", "HTTP responses by route and status.")
@@ -215,7 +218,8 @@ package final class HTTPFrontEnd: FrontEnd {
     /// Discards the connection's unfinished and pipelined requests if there is no memory for them.
     private func limitInput(of connection: HTTPConnection) {
         guard connection.unparsedBytes > OverloadLimits.smallBytes, connection.channel.frontEnd === self else { return }
-        let route = connection.parser.unfinishedRequest.map { service?.route(of: $0) ?? routes.route(of: $0) } ?? otherRoute
+        let route =
+            connection.parser.unfinishedRequest.map { service?.route(of: $0) ?? routes.route(of: $0) } ?? otherRoute
         gateway.account(connection.channel)
         let isUrgent = service == nil && routes.kind(ofRoute: route).isUrgent
         guard gateway.exceedsRequestBytes(share: isUrgent ? .urgent : .ordinary) else { return }

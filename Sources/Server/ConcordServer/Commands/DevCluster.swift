@@ -121,7 +121,9 @@ private struct MemberProcesses {
             ]
             if options.servesEtcd { arguments.append("--etcd") }
             if options.servesZooKeeper { arguments += ["--zookeeper-listen", "127.0.0.1:\(port + 2)"] }
-            if options.servesConsul { arguments += ["--consul-listen", "127.0.0.1:\(port + DevCluster.consulPortOffset)"] }
+            if options.servesConsul {
+                arguments += ["--consul-listen", "127.0.0.1:\(port + DevCluster.consulPortOffset)"]
+            }
             if options.servesDNS { arguments += ["--dns-listen", "127.0.0.1:\(port + DevCluster.dnsPortOffset)"] }
             if let certificates {
                 try certificates.issueMember(name, hosts: [], days: 365)

@@ -15,7 +15,8 @@ extension LogDump {
         case .transaction(let steps):
             begin("transaction")
             writeList("steps", steps, into: &writer) { step, writer in
-                writer.bytes += "{\"step\":\"\(step.verb.name)\",\"flags\":\"\(step.flags)\",\"index\":\"\(step.index)\",".utf8
+                writer.bytes +=
+                    "{\"step\":\"\(step.verb.name)\",\"flags\":\"\(step.flags)\",\"index\":\"\(step.index)\",".utf8
                 writer.writeJSONValueMember(step.value)
                 writeText("key", step.key, into: &writer)
                 if let lease = step.session?.lease { write(lease, into: &writer) }

@@ -86,7 +86,8 @@ final class DNSFrontEnd: FrontEnd {
     /// there is at most one for each service, and few queries may wait.
     func prepare(_ state: StateMachine) {
         for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
-            let query: Query = ConsulName(label: label) == nil ? .coordination(.instances(service: name)) : .access(.barrier)
+            let query: Query =
+                ConsulName(label: label) == nil ? .coordination(.instances(service: name)) : .access(.barrier)
             let ticket = gateway.submit(
                 .read(query, .linearizable, minimum: .zero),
                 as: gateway.caller(onPort: "dns"),
@@ -132,16 +133,20 @@ final class DNSFrontEnd: FrontEnd {
             } then: {
                 finish(.success($0), count: count)
             }
-        case .answer: if let name = ConsulName(label: label) { lookUp(name, in: state, then: finish) } else { fallthrough }
+        case .answer:
+            if let name = ConsulName(label: label) { lookUp(name, in: state, then: finish) } else { fallthrough }
         default: finish(.failure(.serverFailure))
         }
     }
 
     /// Reads Consul's catalog from a state that has passed a read barrier.
-    private func lookUp(_ name: ConsulName, in state: StateMachine, then finish: @escaping (Result<DNSService, DNSCode>, Int) -> Void) {
+    private func lookUp(
+        _ name: ConsulName, in state: StateMachine, then finish: @escaping (Result<DNSService, DNSCode>, Int) -> Void
+    ) {
         let service: [UInt8]? = if case .service(let service, _) = name { service } else { nil }
         let right = Right(.services, .read, service.map { Key([Key.separator] + $0) } ?? .root)
-        guard state.denial(ofConsul: right, to: gateway.caller(onPort: "dns"), clock: gateway.member.access.clock) == nil
+        guard
+            state.denial(ofConsul: right, to: gateway.caller(onPort: "dns"), clock: gateway.member.access.clock) == nil
         else { return finish(.failure(.refused), 0) }
         let read: @Sendable () -> DNSService = {
             var catalog = Catalog(state, datacenter: "")

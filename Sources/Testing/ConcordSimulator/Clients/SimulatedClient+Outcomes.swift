@@ -278,7 +278,8 @@ extension Operation {
             case .put, .createSequential: valueBytesMost
             case .increment: String(result.number ?? 0).utf8.count
             case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
-                .access, .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+                .access, .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd,
+                .consul:
                 0
             }
         if isBroken(.valueBytesMax, valueBytes) { return .valueBytesMax }

@@ -153,7 +153,9 @@ package final class ClusterSimulation {
     }
 
     /// The number of answers that clients recorded.
-    package var operationsCount: Int { seen.operations.count + tenants.observations.count + etcd.calls.count + consul.calls.count }
+    package var operationsCount: Int {
+        seen.operations.count + tenants.observations.count + etcd.calls.count + consul.calls.count
+    }
 
     /// Runs to the end and checks what the clients saw.
     package func run() {

@@ -36,12 +36,16 @@ extension ClusterSimulation {
         var past = replayOnConsulModel()
         var sent = consul.calls.compactMap { if case .steps(let steps, _) = $0.request { steps } else { nil } }
         for (steps, _, _) in past.transactions {
-            guard let position = sent.firstIndex(of: steps) else { return problem("\(steps) was applied more often than sent") }
+            guard let position = sent.firstIndex(of: steps) else {
+                return problem("\(steps) was applied more often than sent")
+            }
             sent.remove(at: position)
         }
         for call in consul.calls where problems.isEmpty && !call.isUnanswered {
             guard let wrong = check(call, &past) else { continue }
-            problem("\(wrong): \(call.request.http) at \(call.invokedAt) µs, in \(call.revisions) → \(call.status) at \(call.index) \(call.body)")
+            problem(
+                "\(wrong): \(call.request.http) at \(call.invokedAt) µs, in \(call.revisions) → \(call.status) at \(call.index) \(call.body)"
+            )
         }
     }
 
@@ -60,9 +64,11 @@ extension ClusterSimulation {
             case .consul(.createSession(let session)):
                 past.current.model.begin(session, lease: LeaseID(past.revision + 1))
                 past.commit()
-            case .consul(.destroySession(let id)): if past.current.model.end(id, index: index, clock: state.clock) { past.commit() }
+            case .consul(.destroySession(let id)):
+                if past.current.model.end(id, index: index, clock: state.clock) { past.commit() }
             case .lease(.expire(let leases)):
-                for id in past.current.model.sessions.keys.sorted(by: { $0.lease.rawValue < $1.lease.rawValue }) where leases.contains(id.lease) {
+                for id in past.current.model.sessions.keys.sorted(by: { $0.lease.rawValue < $1.lease.rawValue })
+                where leases.contains(id.lease) {
                     past.current.model.end(id, index: past.revision + 2, clock: state.clock)
                     if !past.current.model.touched.isEmpty { coverage.reached(.consulSessionExpired) }
                     past.commit()
@@ -80,17 +86,24 @@ extension ClusterSimulation {
 
     private func check(_ call: ConsulCall, _ past: inout ConsulPast) -> String? {
         let models = past.versions(at: call.revisions).map(\.version.model)
-        func require(_ complaint: String, _ holds: (ConsulModel) -> Bool) -> String? { models.contains(where: holds) ? nil : complaint }
+        func require(_ complaint: String, _ holds: (ConsulModel) -> Bool) -> String? {
+            models.contains(where: holds) ? nil : complaint
+        }
         switch call.request {
-        case .read(let subject, let known, let wait, let isStale): return check(call, subject, known, wait, isStale: isStale, past)
+        case .read(let subject, let known, let wait, let isStale):
+            return check(call, subject, known, wait, isStale: isStale, past)
         case .steps(let steps, _) where !steps.contains(where: \.verb.isWrite):
             return require("no revision has this result") { model in
                 var model = model
                 return call.shows(model.run(steps, index: 0))
             }
         case .steps(let steps, _):
-            let match = past.transactions.firstIndex { $0.steps == steps && call.revisions.contains($0.before) && call.shows($0.result) }
-            guard let match else { return "the log has \(past.transactions.filter { $0.steps == steps }.map { ($0.before, $0.result) })" }
+            let match = past.transactions.firstIndex {
+                $0.steps == steps && call.revisions.contains($0.before) && call.shows($0.result)
+            }
+            guard let match else {
+                return "the log has \(past.transactions.filter { $0.steps == steps }.map { ($0.before, $0.result) })"
+            }
             past.transactions.remove(at: match)
             return nil
         case .createSession(let seconds, let deletes, let delay):
@@ -98,30 +111,42 @@ extension ClusterSimulation {
             return require("the session is not as asked for") { model in
                 guard let session = id.flatMap({ model.sessions[$0] }) else { return false }
                 return session.deletesKeys == deletes && session.lockDelayMilliseconds == delay
-                    && (seconds == 0 ? session.leaseMilliseconds > 1 << 40 : session.leaseMilliseconds == 2000 * seconds)
+                    && (seconds == 0
+                        ? session.leaseMilliseconds > 1 << 40 : session.leaseMilliseconds == 2000 * seconds)
             }
-        case .renew(let id): return require("the session's life is another") { ($0.sessions[id] != nil) == (call.status == 200) }
-        case .destroy(let id): return require("the session is still there") { $0.sessions[id] == nil && call.status == 200 }
+        case .renew(let id):
+            return require("the session's life is another") { ($0.sessions[id] != nil) == (call.status == 200) }
+        case .destroy(let id):
+            return require("the session is still there") { $0.sessions[id] == nil && call.status == 200 }
         case .register(let id, let name, let port):
-            return require("the service is not there") { $0.services[id]?.name == name && $0.services[id]?.port == port }
+            return require("the service is not there") {
+                $0.services[id]?.name == name && $0.services[id]?.port == port
+            }
         case .report(let id, let isPassing):
             // The check is looked up before the report is made, so a service that gets a new name meanwhile may be missed.
             guard call.status == 200 || Set(models.map { $0.services[id]?.name }).count == 1 else { return nil }
-            return require("the status is another") { $0.services[id]?.isPassing == (call.status == 200 ? isPassing : nil) }
+            return require("the status is another") {
+                $0.services[id]?.isPassing == (call.status == 200 ? isPassing : nil)
+            }
         case .maintain(let id, let isOn):
-            return require("the maintenance is another") { $0.services[id]?.isInMaintenance == (call.status == 200 ? isOn : nil) }
-        case .deregister(let id): return require("the service is still there") { $0.services[id] == nil && call.status == 200 }
+            return require("the maintenance is another") {
+                $0.services[id]?.isInMaintenance == (call.status == 200 ? isOn : nil)
+            }
+        case .deregister(let id):
+            return require("the service is still there") { $0.services[id] == nil && call.status == 200 }
         }
     }
 
     private func check(
-        _ call: ConsulCall, _ subject: ConsulRequest.Subject, _ known: UInt64, _ wait: UInt64, isStale: Bool, _ past: ConsulPast
+        _ call: ConsulCall, _ subject: ConsulRequest.Subject, _ known: UInt64, _ wait: UInt64, isStale: Bool,
+        _ past: ConsulPast
     ) -> String? {
         let shown = call.lines(of: subject)
-        let changes = past.versions(at: (isStale ? 0 : call.revisions.lowerBound)...call.revisions.upperBound).compactMap { revision, version in
-            let (lines, change) = version.view(of: subject)
-            return lines == shown && change < call.index && call.index <= revision + 1 ? change : nil
-        }
+        let changes = past.versions(at: (isStale ? 0 : call.revisions.lowerBound)...call.revisions.upperBound)
+            .compactMap { revision, version in
+                let (lines, change) = version.view(of: subject)
+                return lines == shown && change < call.index && call.index <= revision + 1 ? change : nil
+            }
         guard !changes.isEmpty else { return "no revision has this result and index" }
         if !changes.contains(call.index - 1) {
             guard consul.hasShortHistory else { return "the index has moved without a change" }
@@ -171,7 +196,9 @@ extension ConsulPast.Version {
         case .prefix(let prefix):
             return (model.lines(below: prefix), keyChanges.filter { $0.key.hasPrefix(prefix) }.values.max() ?? 0)
         case .service(let name):
-            let listed = model.services.filter { $1.name.lowercased() == name.lowercased() && $1.isPassing && !$1.isInMaintenance }
+            let listed = model.services.filter {
+                $1.name.lowercased() == name.lowercased() && $1.isPassing && !$1.isInMaintenance
+            }
             return (listed.map { "\($0) \($1.name) \($1.port)" }.sorted(), serviceChanges[name.lowercased()] ?? 0)
         }
     }
@@ -180,7 +207,8 @@ extension ConsulPast.Version {
 extension ConsulCall {
     /// Whether the client has learned nothing. Only the errors about a missing session or check are answers.
     fileprivate var isUnanswered: Bool {
-        status == 0 || status == 429 || status == 500 && !body.hasPrefix("invalid session") && !body.hasPrefix("CheckID")
+        status == 0 || status == 429
+            || status == 500 && !body.hasPrefix("invalid session") && !body.hasPrefix("CheckID")
     }
 
     fileprivate func lines(of subject: ConsulRequest.Subject) -> [String] {

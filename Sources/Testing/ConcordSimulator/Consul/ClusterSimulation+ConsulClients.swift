@@ -75,7 +75,9 @@ extension ClusterSimulation {
     private func chance(_ percent: UInt64) -> Bool { consul.requests.random.chance(percent: percent) }
 
     private var appliedRevision: UInt64 {
-        consul.revision = members.reduce(consul.revision) { max($0, $1.running?.withReplica { $0.state.revision.rawValue } ?? 0) }
+        consul.revision = members.reduce(consul.revision) {
+            max($0, $1.running?.withReplica { $0.state.revision.rawValue } ?? 0)
+        }
         return consul.revision
     }
 
@@ -87,14 +89,18 @@ extension ClusterSimulation {
         wakeConsulClient(number, at: (now / beat + 1) * beat + consul.requests.random.below(2000))
         if let (connection, member, process) = client.link {
             let isLost = member.process != process || connection.channel.stage == .closed
-            let isLate = client.call.map { now > $0.invokedAt + 1_500_000 && $0.invokedAt < mustServeSince ?? .max } ?? false
+            let isLate =
+                client.call.map { now > $0.invokedAt + 1_500_000 && $0.invokedAt < mustServeSince ?? .max } ?? false
             let isUnhealed = healing?.quorum.contains(member.position) == false || healing != nil && !serves(member)
-            if isLost || isLate || isUnhealed || healing == nil && chance(client.call == nil ? 10 : 3) { disconnect(client) }
+            if isLost || isLate || isUnhealed || healing == nil && chance(client.call == nil ? 10 : 3) {
+                disconnect(client)
+            }
         }
         if client.link == nil, let member = drawMember(&consul.requests.random), let port = member.ingress?.port {
             client.link = (WireConnection(port.connect(), speaksJSON: true), member, member.process)
         }
-        guard let (connection, member, process) = client.link, client.call == nil, let request = drawRequest(of: number) else {
+        guard let (connection, member, process) = client.link, client.call == nil, let request = drawRequest(of: number)
+        else {
             return
         }
         let (method, target, body) = request.http
@@ -109,7 +115,9 @@ extension ClusterSimulation {
         let client = consul.clients[number]
         if let mustServeSince {
             let last = ConsulRequest.Subject.key(ClusterSimulation.lastKey)
-            guard number == 0 else { return .read(last, index: client.indexes[last] ?? 0, waitMilliseconds: 300_000, isStale: false) }
+            guard number == 0 else {
+                return .read(last, index: client.indexes[last] ?? 0, waitMilliseconds: 300_000, isStale: false)
+            }
             let step = ConsulStep(.set, Array(ClusterSimulation.lastKey.utf8))
             return now > mustServeSince + 400_000 ? .steps([step], isTransaction: false) : nil
         }
@@ -118,7 +126,9 @@ extension ClusterSimulation {
         guard chance(number < 2 ? 25 : 65) else { return consul.requests.write() }
         let subject = consul.requests.subject()
         let index = chance(5) ? 1 << 40 : chance(60) ? client.indexes[subject] ?? 0 : 0
-        return .read(subject, index: index, waitMilliseconds: consul.requests.random.draw(from: [30, 200, 900]), isStale: chance(15))
+        return .read(
+            subject, index: index, waitMilliseconds: consul.requests.random.draw(from: [30, 200, 900]),
+            isStale: chance(15))
     }
 
     private func disconnect(_ client: ConsulClient) {
@@ -138,7 +148,8 @@ extension ClusterSimulation {
         call.revisions = call.revisions.lowerBound...appliedRevision
         call.returnedAt = now
         call.status = response.status
-        call.index = response.headers.first("x-consul-index").flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } ?? 0
+        call.index =
+            response.headers.first("x-consul-index").flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } ?? 0
         call.body = String(decoding: response.body, as: UTF8.self)
         consul.calls.append(call)
         mixIntoEventHash(UInt64(call.status) &+ call.index << 10)
@@ -156,7 +167,9 @@ extension ClusterSimulation {
             }
             client.isDone = subject == .key(ClusterSimulation.lastKey) && call.status == 200
         case .createSession where call.status == 200:
-            consul.requests.sessions += call.document.messages(-1, "all").compactMap { ConsulSessionID(uuid: $0.text("ID")) }
+            consul.requests.sessions += call.document.messages(-1, "all").compactMap {
+                ConsulSessionID(uuid: $0.text("ID"))
+            }
         case .steps(let steps, _): client.isDone = steps[0].name == ClusterSimulation.lastKey && call.status == 200
         default: break
         }

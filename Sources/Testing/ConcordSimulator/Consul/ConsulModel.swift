@@ -45,7 +45,11 @@ package struct ConsulModel {
         result.isDelayed = !result.failed.isEmpty
         guard !result.isDelayed else { return result }
         for (position, step) in steps.enumerated() {
-            if let lines = after.run(step, index: index) { result.lines += lines } else { result.failed.append(position) }
+            if let lines = after.run(step, index: index) {
+                result.lines += lines
+            } else {
+                result.failed.append(position)
+            }
             if step.verb == .lock, step.session.flatMap({ sessions[$0] }) == nil { result.hasInvalidSession = true }
         }
         if result.failed.isEmpty { self = after } else { result.lines = [] }
@@ -54,7 +58,8 @@ package struct ConsulModel {
 
     private mutating func run(_ step: ConsulStep, index: UInt64) -> [String]? {
         let (key, old) = (step.name, keys[step.name])
-        var new = Entry(value: step.text, flags: step.flags, session: old?.session, created: old?.created ?? index, modified: index)
+        var new = Entry(
+            value: step.text, flags: step.flags, session: old?.session, created: old?.created ?? index, modified: index)
         switch step.verb {
         case .set: break
         case .cas: guard old?.modified ?? 0 == step.index else { return nil }
@@ -68,7 +73,9 @@ package struct ConsulModel {
             new.session = nil
         case .delete, .deleteCAS, .deleteTree:
             guard step.verb != .deleteCAS || old == nil || old?.modified == step.index else { return nil }
-            for other in keys.keys where step.verb == .deleteTree ? other.hasPrefix(key) : other == key { set(other, nil) }
+            for other in keys.keys where step.verb == .deleteTree ? other.hasPrefix(key) : other == key {
+                set(other, nil)
+            }
             return []
         case .get: return old.map { [$0.line(key)] }
         case .getTree: return lines(below: key)
@@ -122,8 +129,11 @@ extension ConsulEntry {
     /// The entry as the model shows it.
     package var line: String {
         let value = String(decoding: value, as: UTF8.self)
-        return ConsulModel.Entry(value: value, flags: flags, lockIndex: lockIndex, session: session, created: createIndex, modified: modifyIndex)
-            .line(String(decoding: key, as: UTF8.self))
+        return ConsulModel.Entry(
+            value: value, flags: flags, lockIndex: lockIndex, session: session, created: createIndex,
+            modified: modifyIndex
+        )
+        .line(String(decoding: key, as: UTF8.self))
     }
 }
 

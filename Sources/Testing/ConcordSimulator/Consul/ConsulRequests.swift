@@ -41,13 +41,18 @@ enum ConsulRequest {
             let method = [.delete, .deleteCAS, .deleteTree].contains(step.verb) ? "DELETE" : "PUT"
             return (method, "/v1/kv/\(step.name)?flags=\(step.flags)&\(options[step.verb] ?? "")", step.text)
         case .createSession(let ttl, let deletes, let delay):
-            let body = #"{"ttl":"\#(ttl).0s","Behavior":"\#(deletes ? "delete" : "release")","LockDelay":"\#(delay)ms"}"#
+            let body =
+                #"{"ttl":"\#(ttl).0s","Behavior":"\#(deletes ? "delete" : "release")","LockDelay":"\#(delay)ms"}"#
             return ("PUT", "/v1/session/create", body)
         case .renew(let id): return ("PUT", "/v1/session/renew/" + id.uuid, "")
         case .destroy(let id): return ("PUT", "/v1/session/destroy/" + id.uuid, "")
         case .register(let id, let name, let port):
-            return ("PUT", "/v1/agent/service/register", #"{"ID":"\#(id)","Name":"\#(name)","Port":\#(port),"Check":{"TTL":"1h"}}"#)
-        case .report(let id, let isPassing): return ("PUT", "/v1/agent/check/\(isPassing ? "pass" : "fail")/service:\(id)", "")
+            return (
+                "PUT", "/v1/agent/service/register",
+                #"{"ID":"\#(id)","Name":"\#(name)","Port":\#(port),"Check":{"TTL":"1h"}}"#
+            )
+        case .report(let id, let isPassing):
+            return ("PUT", "/v1/agent/check/\(isPassing ? "pass" : "fail")/service:\(id)", "")
         case .maintain(let id, let isOn): return ("PUT", "/v1/agent/service/maintenance/\(id)?enable=\(isOn)", "")
         case .deregister(let id): return ("PUT", "/v1/agent/service/deregister/" + id, "")
         }
@@ -75,7 +80,8 @@ package struct ConsulRequests {
     package init(seed: UInt64) { random = SeededRandom(seed: seed ^ 0x434F_4E53) }
 
     package mutating func session() -> ConsulSessionID {
-        var id = random.draw(from: sessions.isEmpty ? [ConsulSessionID(lease: LeaseID(1), secret: 1)] : sessions.suffix(3))
+        var id = random.draw(
+            from: sessions.isEmpty ? [ConsulSessionID(lease: LeaseID(1), secret: 1)] : sessions.suffix(3))
         if random.chance(percent: 5) { id.secret ^= 1 }
         return id
     }
@@ -91,7 +97,9 @@ package struct ConsulRequests {
             step.value = Array("v\(serial)".utf8)
             step.flags = random.chance(percent: 20) ? 7 : 0
         }
-        if [.cas, .deleteCAS, .checkIndex].contains(verb), random.chance(percent: 80) { step.index = indexes[key] ?? 0 }
+        if [.cas, .deleteCAS, .checkIndex].contains(verb), random.chance(percent: 80) {
+            step.index = indexes[key] ?? 0
+        }
         if [.lock, .unlock, .checkSession].contains(verb) { step.session = session() }
         return step
     }
@@ -108,10 +116,15 @@ package struct ConsulRequests {
         let id = random.draw(from: ["s", "s/1"])
         serial += 1
         return switch random.below(100) {
-        case ..<35: .steps([step([.set, .set, .cas, .lock, .lock, .lock, .unlock, .delete, .deleteCAS, .deleteTree])], isTransaction: false)
+        case ..<35:
+            .steps(
+                [step([.set, .set, .cas, .lock, .lock, .lock, .unlock, .delete, .deleteCAS, .deleteTree])],
+                isTransaction: false)
         case ..<55: .steps(steps(), isTransaction: true)
         case ..<63:
-            .createSession(ttlSeconds: random.draw(from: [0, 1, 1]), deletesKeys: random.chance(percent: 40), delayMilliseconds: random.draw(from: [0, 50, 700]))
+            .createSession(
+                ttlSeconds: random.draw(from: [0, 1, 1]), deletesKeys: random.chance(percent: 40),
+                delayMilliseconds: random.draw(from: [0, 50, 700]))
         case ..<68: .renew(session())
         case ..<72: .destroy(session())
         case ..<82: .register(id: id, name: random.draw(from: ["web", "Web", "db"]), port: serial)

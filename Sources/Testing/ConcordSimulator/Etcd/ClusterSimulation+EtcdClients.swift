@@ -56,6 +56,10 @@ extension ClusterSimulation {
         case .client(let number): if etcd.clients[number].wakeAt == now { runEtcdClient(number) }
         case .arrival(let connection, let member, let process):
             guard runnableMember(member, process, .etcd(event)) != nil else { return }
+            // Consul's waits count from the arrival, so the front end must know the time, as it does in the server.
+            if plan.hasConsulClients {
+                member.ingress?.port.gateway.beginTurn(now: member.clock.milliseconds(now), wallMilliseconds: 0)
+            }
             member.ingress?.port.receive(connection.inFlight.take(connection.inFlight.count), on: connection.channel)
             step(member, .pollCompleted)
         case .job(let member, let process):

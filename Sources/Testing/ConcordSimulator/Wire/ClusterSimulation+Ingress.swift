@@ -25,7 +25,8 @@ extension ClusterSimulation {
             randomBytes: { [unowned self] count in (0..<count).map { _ in UInt8(etcd.requests.random.below(256)) } })
         let now = member.clock.milliseconds(now)
         member.ingress = MemberIngress(
-            port: SimulatedIngress(status: status, environment: environment, budgets: etcd.budgets, consul: consul.settings, now: now))
+            port: SimulatedIngress(
+                status: status, environment: environment, budgets: etcd.budgets, consul: consul.settings, now: now))
     }
 
     func beginIngressTurn(of member: SimulatedMember) {

@@ -15,7 +15,10 @@ package final class SimulatedIngress {
     private var channelsCount: UInt64 = 0
 
     /// - Parameter consul: makes this the port of Consul's API instead.
-    package init(status: StatusView, environment: Gateway.Environment, budgets: EtcdBudgets, consul: ConsulSettings? = nil, now: UInt64) {
+    package init(
+        status: StatusView, environment: Gateway.Environment, budgets: EtcdBudgets, consul: ConsulSettings? = nil,
+        now: UInt64
+    ) {
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: now)
         let service = consul.map { [gateway] in ConsulFrontEnd(settings: $0, gateway) }
         let endpoints = Endpoints(settings: EndpointSettings(version: "simulated", build: "simulated"))

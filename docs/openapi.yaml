@@ -3520,14 +3520,14 @@ components:
       required: [scope, level]
       additionalProperties: false
       properties:
-        scope: {type: string, enum: [kv, locks, services, topics, leases, cluster, backups, auth, etcd]}
+        scope: {type: string, enum: [kv, locks, services, topics, leases, cluster, backups, auth, etcd, consul]}
         level: {type: string, enum: [read, write, admin]}
         prefix:
           type: string
           maxLength: 512
           description: |
-            For the first four scopes, a path that starts and ends with a slash. For `etcd` (feature level 4), any start of
-            a key. The other scopes have none.
+            For the first four scopes, a path that starts and ends with a slash. For `etcd` and `consul` (feature level 4),
+            any start of a key. The other scopes have none.
         key:
           type: string
           readOnly: true

@@ -69,12 +69,6 @@ import Testing
     @Test func `an image with etcd's keys, leases and users matches its golden bytes`() throws {
         let state = Self.state
         #expect(state.etcdKeysCount == 2 && state.etcdLeasesCount == 2 && state.access.tokenIDs.count == 2)
-        var (writer, image) = (StateImageWriter(state), [UInt8]())
-        while let piece = writer.next(bytes: 4096) { image += piece }
-        try GoldenFile("etcd-image").verify([("keys", state.stateHash)], write: { _ in image }) { bytes in
-            var reader = StateImageReader()
-            try reader.read(bytes)
-            return try reader.finish().stateHash
-        }
+        try GoldenFile("etcd-image").verify(imageOf: state, named: "keys")
     }
 }

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordState
 import Foundation
 import Testing
 
@@ -79,6 +80,19 @@ struct GoldenFile {
     }
 }
 
+extension GoldenFile {
+    /// Checks a file that holds one state image.
+    func verify(imageOf state: StateMachine, named name: String) throws {
+        var (writer, image) = (StateImageWriter(state), [UInt8]())
+        while let piece = writer.next(bytes: 1 << 20) { image += piece }
+        try verify([(name, state.stateHash)], write: { _ in image }) { bytes in
+            var reader = StateImageReader()
+            try reader.read(bytes)
+            return try reader.finish().stateHash
+        }
+    }
+}
+
 func hexadecimal(_ bytes: [UInt8]) -> String {
     bytes.map { byte in
         let digits = String(byte, radix: 16)
@@ -119,9 +133,8 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
     /// A golden file protects nothing unless a test reads it.
     @Test func `every golden file is covered by a test`() throws {
         let covered = [
-            "access-image", "commands", "consensus", "entries", "etcd-image", "handshake", "health-image", "operations",
-            "peer-messages",
-            "state-image", "topics-image", "zookeeper-image",
+            "access-image", "commands", "consensus", "consul-image", "entries", "etcd-image", "handshake",
+            "health-image", "operations", "peer-messages", "state-image", "topics-image", "zookeeper-image",
         ]
         #expect(try GoldenFile.names() == covered)
     }

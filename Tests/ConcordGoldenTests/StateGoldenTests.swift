@@ -105,13 +105,7 @@ import Testing
     }
 
     @Test func `an image with topics matches its golden bytes`() throws {
-        try GoldenFile("topics-image").verify(
-            [("topics", Self.topicsState.stateHash)], write: { _ in image(of: Self.topicsState) }
-        ) { bytes in
-            var reader = StateImageReader()
-            try reader.read(bytes)
-            return try reader.finish().stateHash
-        }
+        try GoldenFile("topics-image").verify(imageOf: Self.topicsState, named: "topics")
     }
 
     /// A rotated token that owns a lease, and a certificate binding that expires.
@@ -131,13 +125,7 @@ import Testing
     }
 
     @Test func `an image with tokens matches its golden bytes`() throws {
-        try GoldenFile("access-image").verify(
-            [("tokens and roles", Self.accessState.stateHash)], write: { _ in image(of: Self.accessState) }
-        ) { bytes in
-            var reader = StateImageReader()
-            try reader.read(bytes)
-            return try reader.finish().stateHash
-        }
+        try GoldenFile("access-image").verify(imageOf: Self.accessState, named: "tokens and roles")
     }
 
     /// A session, an ephemeral node with an ACL that was written twice, a TTL node and the attributes of the root.
@@ -161,13 +149,7 @@ import Testing
     }
 
     @Test func `an image with a ZooKeeper session matches its golden bytes`() throws {
-        try GoldenFile("zookeeper-image").verify(
-            [("session", Self.zooKeeperState.stateHash)], write: { _ in image(of: Self.zooKeeperState) }
-        ) { bytes in
-            var reader = StateImageReader()
-            try reader.read(bytes)
-            return try reader.finish().stateHash
-        }
+        try GoldenFile("zookeeper-image").verify(imageOf: Self.zooKeeperState, named: "session")
     }
 
     /// An unreachable instance in its grace, with a hidden lease, under a changed `service_panic_percent`.
@@ -186,13 +168,7 @@ import Testing
     }
 
     @Test func `an image with health checks matches its golden bytes`() throws {
-        try GoldenFile("health-image").verify(
-            [("checks", Self.healthState.stateHash)], write: { _ in image(of: Self.healthState) }
-        ) { bytes in
-            var reader = StateImageReader()
-            try reader.read(bytes)
-            return try reader.finish().stateHash
-        }
+        try GoldenFile("health-image").verify(imageOf: Self.healthState, named: "checks")
     }
 
     @Test func `the golden state contains every kind of record`() {

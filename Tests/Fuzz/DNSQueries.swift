@@ -1,6 +1,10 @@
 import ConcordDNS
 
-private let zone = DNSZone(domain: "concord")
+private let zone = {
+    var zone = DNSZone(domain: "concord")
+    zone?.consulDatacenter = Array("dc1".utf8)
+    return zone
+}()
 private let hosts = (1...40).map { "10.0.0.\($0)" } + ["2001:db8::1", "db.example"]
 private let service = DNSService(hosts.map { (ArraySlice($0.utf8), 80, 1) })
 

@@ -18,7 +18,7 @@ enum RunDeclaration {
         "store", .path("DIR"), help: "A new or empty directory for the results; by default a new one below ./store.")
     static let target = Flag(
         "target", .path("NAME"), default: "concord",
-        help: "The system to test: concord, etcd or the path of an adapter.")
+        help: "The system to test: concord, etcd, consul or the path of an adapter.")
     static let oldProgram = OptionalFlag(
         "old-concordd", .path("PATH"), help: "The older server that the 'upgrade' fault starts from.")
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "How many members.")

@@ -18,7 +18,8 @@ final class AdapterTarget: Target {
     init(_ target: String) throws {
         let path = target.contains("/") ? URL(fileURLWithPath: target).path : Machine.bundled("targets/\(target)")
         guard let path, FileManager.default.isExecutableFile(atPath: path) else {
-            throw RunError("there is no target '\(target)': use concord, etcd, consul or the path of an executable adapter")
+            throw RunError(
+                "there is no target '\(target)': use concord, etcd, consul or the path of an executable adapter")
         }
         // An adapter that exits must cause a write error instead of ending the harness.
         signal(SIGPIPE, SIG_IGN)

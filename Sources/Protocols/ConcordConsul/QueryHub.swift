@@ -88,7 +88,9 @@ final class QueryHub {
     /// Takes a call that has passed its read barrier.
     func add(_ call: ConsulCall, _ read: IndexedRead, _ state: StateMachine) {
         // Nobody has waited for the events so far, so it may be cheaper to forget the replies than to read those.
-        if queue.isEmpty, blockedCount == 0, jobs.isIdle, state.eventsCount(after: scanned.revision) ?? .max > settings.scanStride {
+        if queue.isEmpty, blockedCount == 0, jobs.isIdle,
+            state.eventsCount(after: scanned.revision) ?? .max > settings.scanStride
+        {
             dropUnused()
             scanned = (state.revision, 0)
         }

@@ -16,6 +16,8 @@ class Detours:
         if request.method != "PUT" or not isinstance(body, dict):
             return
         if request.route in ("agent/service/register", "agent/check/register"):
+            if "replace-existing-checks" in request.query:
+                yield from self.end_maintenance(str(body.get("id") or body.get("name")))
             if request.content != self.last_registration:
                 yield from self.remove_agent_checks(request.route, body)
             self.last_registration = request.content
@@ -25,6 +27,10 @@ class Detours:
             for session in self.state[SESSIONS]:
                 if session["Node"].lower() == str(body["node"]).lower():
                     yield Request("PUT", "session/destroy/", session["ID"], audits=[SESSIONS, KEYS])
+
+    def end_maintenance(self, service: str) -> Iterator[Request]:
+        if f"_service_maintenance:{service}" in self.state[CHECKS]:
+            yield Request("PUT", "agent/service/maintenance/", escaped(service), "enable=false", audits=[CHECKS])
 
     def remove_agent_checks(self, route: str, body: dict[str, Any]) -> Iterator[Request]:
         """Removes the checks that would be defined anew, or whose service would get another name or other tags."""
@@ -38,7 +44,7 @@ class Detours:
             renamed = subject if is_renamed(self.state[SERVICES].get(subject), body["name"], body.get("tags")) else None
         for name, check in self.state[CHECKS].items():
             if check["ServiceID"] == renamed and check["Type"] == "maintenance":
-                yield Request("PUT", "agent/service/maintenance/", escaped(subject), "enable=false", audits=[CHECKS])
+                yield from self.end_maintenance(subject)
             elif check["ServiceID"] == renamed or name in defined:
                 yield Request("PUT", "agent/check/deregister/", escaped(name), audits=[CHECKS])
 

@@ -84,7 +84,7 @@ extension ConsulSession {
         if fields["LockDelay"].string == nil, (-999...999).contains(delay) { delay *= 1_000_000_000 }
         let (name, ttlText) = (try fields.bytes("Name"), try fields.bytes("TTL"))
         let behavior = try fields.first("Behavior") ?? Array("release".utf8)
-        let checks = try checks(in: fields)
+        let named = try fields.strings("Checks") + fields.strings("NodeChecks")
         guard ["release", "delete"].contains(behavior.text) else {
             throw Reply(500, "Invalid Behavior setting '\(behavior.prefix(64).text)'")
         }
@@ -98,7 +98,7 @@ extension ConsulSession {
         }
         let shown: JSON = [
             "Name": JSON(name), "Node": JSON(node), "LockDelay": JSON(delay), "Behavior": JSON(behavior),
-            "TTL": JSON(ttlText), "NodeChecks": JSON(strings: checks), "ServiceChecks": .null,
+            "TTL": JSON(ttlText), "NodeChecks": try nodeChecks(named, in: fields), "ServiceChecks": .null,
         ]
         // Consul lets a session live for twice its TTL, and Patroni halves its own TTL to match.
         self.init(
@@ -108,13 +108,14 @@ extension ConsulSession {
     }
 }
 
-private func checks(in fields: Fields) throws(Reply) -> [[UInt8]] {
-    let (old, new) = (try fields.strings("Checks"), try fields.strings("NodeChecks"))
-    guard (old + new).allSatisfy({ $0.text == CatalogCheck.serfID }), !fields.isSet("ServiceChecks") else {
+private func nodeChecks(_ named: [[UInt8]], in fields: Fields) throws(Reply) -> JSON {
+    guard named.allSatisfy({ $0.text == CatalogCheck.serfID }), !fields.isSet("ServiceChecks") else {
         throw .unsupported("sessions that are bound to other checks than serfHealth", status: 500)
     }
-    let isDefault = fields["Checks"].isNull && fields["NodeChecks"].isNull
-    return isDefault || !(old + new).isEmpty ? [Array(CatalogCheck.serfID.utf8)] : []
+    guard named.isEmpty, fields.has("Checks") || fields.has("NodeChecks") else {
+        return .array([JSON(CatalogCheck.serfID)])
+    }
+    return fields.has("NodeChecks") ? fields["NodeChecks"] : .array([])
 }
 
 extension StoredConsulSession {

@@ -15,10 +15,6 @@ struct Transaction: Sendable {
 
     init(_ json: JSON) throws(Reply) {
         let operations = try Fields(["body": json]).list("body")
-        guard operations.count <= ConsulLimits.stepsMax else {
-            throw Reply(
-                413, "Transaction contains too many operations (\(operations.count) > \(ConsulLimits.stepsMax))")
-        }
         for operation in operations {
             let kinds = try Fields(operation, named: "an operation")
             guard !kinds["KV"].isNull else {
@@ -38,6 +34,10 @@ struct Transaction: Sendable {
             steps.append(faults[steps.count] == nil ? step : failing)
             sessions.append(try fields.bytes("Session"))
             hasWrites = hasWrites || step.verb.isWrite
+        }
+        guard operations.count <= ConsulLimits.stepsMax else {
+            throw Reply(
+                413, "Transaction contains too many operations (\(operations.count) > \(ConsulLimits.stepsMax))")
         }
     }
 

@@ -23,6 +23,9 @@ struct Fields: Sendable {
 
     subscript(name: String) -> JSON { members[Fields.key(name)] ?? .null }
 
+    /// Whether the member is there, if only as `null`.
+    func has(_ name: String) -> Bool { members[Fields.key(name)] != nil }
+
     /// Whether the member has anything but its default value.
     func isSet(_ name: String) -> Bool { !self[name].isDefault }
 

@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test func `no write ignores a condition`() {
-        for (method, template) in api.endpoints.table where method != .get && method != .head {
+        for (method, template) in Endpoints.table where method != .get && method != .head {
             guard !template.hasPrefix("/v1/kv"), template != "/v1/auth/init" else { continue }
             let path = template.split(separator: "/").map { $0.hasPrefix("{") ? "/1" : "/\($0)" }.joined()
             for header in ["If-None-Match: *", #"If-Match: "1""#] {

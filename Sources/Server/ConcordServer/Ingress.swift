@@ -1,5 +1,5 @@
-internal import ConcordConsul
 internal import ConcordCommandLine
+internal import ConcordConsul
 internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordEndpoints
@@ -44,33 +44,15 @@ final class Ingress {
             return port
         }
 
-        /// Returns the address with the port that the kernel has chosen.
-        func listen(_ address: ServerConfiguration.Address, flag: String) throws(StartFailure) -> (Listener, String) {
-            let opened = try Server.listener(address, kind: .port(ports.count), flag: flag, listener.poller)
-            var address = address
-            address.port = opened.port
-            portNumbers.append(opened.port)
-            return (opened, "\(address)")
-        }
-
         frontEnds.append(http)
         gateway.add(http)
         addEtcd(configuration, to: serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax))
 
-        let dns = DNSFrontEnd(zone: Ingress.zone(of: configuration), gateway)
-        if let address = configuration.dns?.0 {
-            let (opened, text) = try listen(address, flag: "--dns-listen")
-            let limits = StreamPort.Limits(connectionsMax: ServerLimits.dnsConnectionsMax, evictsIdle: true)
-            ports.append(StreamPort("dns", dns, on: opened, limits: limits, gateway, log: log))
-            ports.append(try DNSDatagramPort(dns, beside: opened, at: address, kind: .port(ports.count)))
-            gateway.add(dns)
-            log.info("dns_listening", [("address", .text(text))])
-        }
-        frontEnds.append(dns)
+        try addDNS(configuration, beside: listener, log: log)
 
         var settings = configuration.zooKeeper?.1 ?? ZooKeeperSettings()
         let opened = try configuration.zooKeeper.map { port throws(StartFailure) in
-            try listen(port.0, flag: "--zookeeper-listen")
+            try listen(port.0, flag: "--zookeeper-listen", beside: listener)
         }
         settings.port = opened?.0.port ?? 0
         settings.build = ServerConfiguration.build
@@ -81,7 +63,7 @@ final class Ingress {
             log.info("zookeeper_listening", [("address", .text(text))])
         }
         if let address = configuration.zooKeeper?.plainAddress {
-            let (opened, text) = try listen(address, flag: "--zookeeper-plain-listen")
+            let (opened, text) = try listen(address, flag: "--zookeeper-plain-listen", beside: listener)
             serve("zookeeper-plain", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax).tls = nil
             log.info("zookeeper_plain_listening", [("address", .text(text))])
         }
@@ -89,13 +71,37 @@ final class Ingress {
 
         let consul = consulFrontEnd(configuration, endpoints, peerAddress: peerAddress)
         if let address = configuration.consulListen {
-            let (opened, text) = try listen(address, flag: "--consul-listen")
+            let (opened, text) = try listen(address, flag: "--consul-listen", beside: listener)
             serve("consul", consul, on: opened, connectionsMax: ConnectionLimits.connectionsMax)
             log.info("consul_listening", [("address", .text(text))])
         }
 
         adminListener = try Server.openAdminSocket(configuration.access, kind: .port(ports.count), listener.poller)
         if let adminListener { serve("admin", http, on: adminListener, connectionsMax: .max) }
+    }
+
+    /// Returns the address with the port that the kernel has chosen.
+    private func listen(_ address: ServerConfiguration.Address, flag: String, beside other: Listener)
+        throws(StartFailure) -> (Listener, String)
+    {
+        let opened = try Server.listener(address, kind: .port(ports.count), flag: flag, other.poller)
+        var address = address
+        address.port = opened.port
+        portNumbers.append(opened.port)
+        return (opened, "\(address)")
+    }
+
+    private func addDNS(_ configuration: ServerConfiguration, beside other: Listener, log: Logger) throws(StartFailure)
+    {
+        let dns = DNSFrontEnd(zone: Ingress.zone(of: configuration), gateway)
+        frontEnds.append(dns)
+        guard let address = configuration.dns?.0 else { return }
+        let (opened, text) = try listen(address, flag: "--dns-listen", beside: other)
+        let limits = StreamPort.Limits(connectionsMax: ServerLimits.dnsConnectionsMax, evictsIdle: true)
+        ports.append(StreamPort("dns", dns, on: opened, limits: limits, gateway, log: log))
+        ports.append(try DNSDatagramPort(dns, beside: opened, at: address, kind: .port(ports.count)))
+        gateway.add(dns)
+        log.info("dns_listening", [("address", .text(text))])
     }
 
     /// etcd's clients share the client port, because some of them replace their endpoints by the members' URLs.

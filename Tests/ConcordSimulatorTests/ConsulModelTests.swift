@@ -50,6 +50,10 @@ import Testing
         #expect(runs[0].problems.isEmpty && runs[0].operationsCount > 0)
         #expect(runs[0].eventHash == runs[1].eventHash)
     }
+
+    @Test func `a run ends although a missing member holds the feature level back`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 3_000_000_996)).problems == [])
+    }
 }
 
 extension ConsulRequests {

@@ -191,7 +191,7 @@ package struct Coverage: Equatable, Sendable {
         let rare = Occurrence.allCases.filter { self[$0] * 20 < runs }.map {
             "\($0.rawValue): in \(self[$0]) of \(runs) seeds, but 5 % are required"
         }
-        return rare + gaps(among: Sometimes.allCases.filter { !(Sometimes.ofTenants + Sometimes.ofEtcd).contains($0) })
+        return rare + gaps(among: Array(Sometimes.allCases.prefix { $0 != Sometimes.ofTenants[0] }))
     }
 
     func gaps(among required: [Sometimes]) -> [String] {

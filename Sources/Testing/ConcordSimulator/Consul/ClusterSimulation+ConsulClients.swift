@@ -170,6 +170,9 @@ extension ClusterSimulation {
             consul.requests.sessions += call.document.messages(-1, "all").compactMap {
                 ConsulSessionID(uuid: $0.text("ID"))
             }
+        case .steps where call.body.contains("feature level") && mustServeSince != nil:
+            // The level rises only once every member has been heard from.
+            for client in consul.clients where healing?.quorum.count != members.count { client.isDone = true }
         case .steps(let steps, _): client.isDone = steps[0].name == ClusterSimulation.lastKey && call.status == 200
         default: break
         }

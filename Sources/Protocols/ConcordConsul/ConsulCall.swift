@@ -82,8 +82,9 @@ final class ConsulCall {
     }
 
     func checkConsistency() throws(Reply) {
-        guard target.has("stale"), target.has("consistent") else { return }
-        throw Reply(400, "Cannot specify ?stale with ?consistent, conflicting semantics.")
+        guard target.has("consistent"), target.has("stale") || target.has("cached") else { return }
+        let other = target.has("stale") ? "stale" : "cached"
+        throw Reply(400, "Cannot specify ?\(other) with ?consistent, conflicting semantics.")
     }
 
     func readWait() throws(Reply) {

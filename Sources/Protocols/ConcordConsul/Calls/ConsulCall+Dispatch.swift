@@ -14,7 +14,9 @@ extension ConsulCall {
         case .readSession: try readSession()
         case .listSessions: listSessions(on: nil)
         case .sessionsOfNode: listSessions(on: name)
-        case .catalog(let list): read(try CatalogQuery(list, name: name, target, datacenter: settings.datacenter).read)
+        case .catalog(let list):
+            if let datacenterRefusal { throw datacenterRefusal }
+            read(try CatalogQuery(list, name: name, target, datacenter: settings.datacenter).read)
         case .registerInCatalog: try registerInCatalog()
         case .deregisterInCatalog: try deregisterInCatalog()
         case .registerService: try register { reader, fields throws(Reply) in try reader.agentService(fields) }

@@ -44,12 +44,12 @@ struct CatalogQuery: Sendable {
             let name = pair.prefix { $0 != UInt8(ascii: ":") }
             return (name.text, Array(pair.dropFirst(name.count + 1)))
         }
+        filter = try Filter(list == .services ? nil : target["filter"], example: list.example)
         let passing = list == .health ? target["passing"] : nil
         guard let flag = passing.map({ $0.isEmpty ? true : Target.flag($0) }) ?? false else {
             throw Reply(400, "Invalid value for ?passing")
         }
         isPassingOnly = flag
-        filter = try Filter(list == .services ? nil : target["filter"], example: list.example)
     }
 
     var read: IndexedRead {

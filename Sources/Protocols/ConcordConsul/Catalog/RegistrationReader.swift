@@ -19,7 +19,7 @@ struct RegistrationReader: Sendable {
         let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in
             try Fields(json, named: "a check")
         }
-        let checks = given.filter { !$0.isEmpty }
+        let checks = given.dropFirst(given[0].isEmpty ? 1 : 0)
         for (position, check) in checks.enumerated() {
             let suffix = checks.count > 1 ? ":\(position + 1)" : ""
             let id = try check.first("CheckID") ?? "service:".utf8 + service.id + suffix.utf8

@@ -115,7 +115,8 @@ extension HTTPFrontEnd {
         on connection: HTTPConnection
     ) {
         if gateway.isAuditing { connection.request.audited = AuditRecord(request, decision, tokenID: tokenID) }
-        switch decision {
+        // Without `consume`, the request's body would be copied.
+        switch consume decision {
         case .respond(let reply): respond(with: reply, on: connection)
         case .submit(let body, let timeoutMilliseconds, let pending):
             submit(body, timeoutMilliseconds: timeoutMilliseconds, pending, on: connection)

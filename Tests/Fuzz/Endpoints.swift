@@ -92,7 +92,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         let refusal = Refusal(.lockHeld, key: request.lock, number: 2, holder: holder)
         return .outcome(Outcome(revision: Revision(71), verdict: .refused(refusal)))
     case .write(.transaction, _, _): return applied(OperationResult(status: .comparisonsHeld, key: .root, node: nil))
-    case .write(.zooKeeper, _, _), .write(.etcd, .consul, _, _):
+    case .write(.zooKeeper, _, _), .write(.etcd, _, _), .write(.consul, _, _):
         return applied(OperationResult(status: .nodesImported, key: .root, node: nil, number: 1))
     case .write(.access, _, _): return applied(OperationResult(status: .accessChanged, key: .root, node: nil))
     case .read(.access, _, _): return .answer(.access(.role(AccessRole(name: AccessRole.admin, rights: Right.all))))

@@ -62,7 +62,7 @@ enum CallLimits {
     /// The input that a connection may process before the next one has its turn.
     static let inputBytesPerRun = 16 << 10
     /// The messages of a stream that share a read barrier or a keep-alive. One turn may have to answer all streams.
-    static func messagesPerBatchMax(callsCount: Int) -> Int { min(1000, max(20, 50_000 / max(callsCount, 1))) }
+    static func messagesPerBatchMax(callsCount: Int) -> Int { min(1000, max(20, 10_000 / max(callsCount, 1))) }
     static let inlineItemsMax = 5000
     static let inlineJSONBytesMax = 64 << 10
     /// Each download pins a copy of the state.

@@ -131,7 +131,6 @@ final class ServerLoop {
         feedReplica()
         if nextReady == ready.count { replica.step(.pollCompleted) }
         endTurnOfReplica()
-        peers.flush(now: now)
         gateway.advance(&replica)
         flushPorts()
         if stop.isUnderWay { continueStop() }
@@ -264,6 +263,9 @@ final class ServerLoop {
         for job in effects.jobs { start(job) }
         if !effects.probes.isEmpty { probes.submit(effects.probes, members: withReplica { $0.state.members.members }) }
         effects.messages.drain { peers.send($0.message, to: $0.to, now: now) }
+        // The peers answer while the replies are delivered. An answer that missed the next turn as well would make a
+        // leader that is short of processor time step down.
+        peers.flush(now: now)
         gateway.observe(&replica, effects.changes)
         observeStatus()
         effects.replies.drain { reply in

@@ -203,6 +203,15 @@ func (c *Cluster) CheckRunning() error {
 	return nil
 }
 
+// Logs returns the end of every member's log.
+func (c *Cluster) Logs() string {
+	var parts []string
+	for _, member := range c.Members {
+		parts = append(parts, member.Name+":", member.lastLines())
+	}
+	return strings.Join(parts, "\n")
+}
+
 func (m *Member) lastLines() string {
 	content, _ := os.ReadFile(m.log)
 	lines := strings.Split(strings.TrimSpace(string(content)), "\n")

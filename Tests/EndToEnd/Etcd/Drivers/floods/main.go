@@ -178,7 +178,7 @@ func verdict(servers *cluster.Cluster, termBefore uint64, failure error) error {
 	if _, term, err := servers.Leader(); err != nil {
 		complaints = append(complaints, err.Error())
 	} else if term != termBefore {
-		complaints = append(complaints, fmt.Sprintf("the term rose from %d to %d", termBefore, term))
+		complaints = append(complaints, fmt.Sprintf("the term rose from %d to %d\n%s", termBefore, term, servers.Logs()))
 	}
 	if failure != nil {
 		complaints = append(complaints, failure.Error())

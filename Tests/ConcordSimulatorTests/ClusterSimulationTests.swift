@@ -68,6 +68,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
 
+    @Test func `healing also ends the backlog of a link that is no longer slow`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 3_000_016_344)).problems == [])
+    }
+
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()

@@ -97,7 +97,7 @@ extension ClusterSimulation {
         if members.contains(where: { $0.running?.replica.isLeader == true && !quorum.contains($0.position) }) {
             coverage.reached(.leaderOutsideQuorum)
         }
-        network.healAll()
+        network.healAll(now: now)
         if plan.hasFixedLatency { network.conditions.delayMicroseconds = 70...70 }
         for member in members {
             if quorum.contains(member.position) { heal(member, &random) } else { keepBroken(member, &random) }

@@ -37,6 +37,8 @@ struct SimulatedNetwork {
         /// The connection generation. Messages sent on an earlier connection are dropped.
         var connection: UInt64 = 0
         var lastDelivery: UInt64 = 0
+        /// When the last message arrives that the link has delayed while it was slow.
+        var slowUntil: UInt64 = 0
     }
 
     var conditions: Conditions
@@ -71,11 +73,15 @@ struct SimulatedNetwork {
         links[from * count + to].extra = extra
     }
 
-    /// Removes all network faults. Slow links are reconnected, so that new messages do not queue behind delayed ones.
-    mutating func healAll() {
+    /// Removes all network faults. Links that are slow, or still carry what they delayed, are reconnected, so that new
+    /// messages do not queue behind old ones.
+    mutating func healAll(now: UInt64) {
         conditions = Conditions()
         for one in 0..<count {
-            for other in 0..<count where links[one * count + other].extra > 0 { close(one, other) }
+            for other in 0..<count {
+                let link = links[one * count + other]
+                if link.extra > 0 || link.slowUntil > now { close(one, other) }
+            }
         }
         for link in links.indices { (links[link].cuts, links[link].extra) = (0, 0) }
     }
@@ -84,7 +90,7 @@ struct SimulatedNetwork {
     mutating func close(_ one: Int, _ other: Int) {
         for link in [one * count + other, other * count + one] {
             links[link].connection += 1
-            links[link].lastDelivery = 0
+            (links[link].lastDelivery, links[link].slowUntil) = (0, 0)
         }
     }
 
@@ -100,6 +106,7 @@ struct SimulatedNetwork {
         let arrival = now + delay() + links[link].extra
         guard case .raft = message else {
             links[link].lastDelivery = max(arrival, links[link].lastDelivery)
+            if links[link].extra > 0 { links[link].slowUntil = links[link].lastDelivery }
             return (links[link].lastDelivery, nil)
         }
         if conditions.lossPercent > 0, random.chance(percent: conditions.lossPercent) { return (nil, nil) }

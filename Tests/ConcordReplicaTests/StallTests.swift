@@ -34,7 +34,16 @@ import Testing
     }
 
     @Test func `a leader with a long heartbeat interval survives a stall just after a heartbeat`() {
-        var cluster = MemberHarness(members: 3, raft: RaftSettings(heartbeatMilliseconds: 100))
+        #expect(roles(afterTurnsAt: [200], heartbeatMilliseconds: 100) == [.leader])
+    }
+
+    @Test func `a leader whose slow turns add up to T gets one extension`() {
+        #expect(roles(afterTurnsAt: [150, 230, 480], heartbeatMilliseconds: 50) == [.leader, .leader, .follower])
+    }
+
+    /// - Parameter times: in milliseconds since a heartbeat. The leader reads no answers from then on.
+    private func roles(afterTurnsAt times: [UInt64], heartbeatMilliseconds: UInt64) -> [Role] {
+        var cluster = MemberHarness(members: 3, raft: RaftSettings(heartbeatMilliseconds: heartbeatMilliseconds))
         let elected = cluster.elect()
         var leader = cluster.replicas[elected]
         var now = cluster.now
@@ -46,8 +55,10 @@ import Testing
                 if case .raft = $0.message { true } else { false }
             }
         }
-        leader.step(.tick(now: now + 200, wallMilliseconds: 1))
-        _ = leader.takeEffects()
-        #expect(leader.status.raftStatus.role == .leader)
+        return times.map { time in
+            leader.step(.tick(now: now + time, wallMilliseconds: 1))
+            _ = leader.takeEffects()
+            return leader.status.raftStatus.role
+        }
     }
 }

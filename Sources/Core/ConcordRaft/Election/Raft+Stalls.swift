@@ -10,7 +10,9 @@ extension Raft {
             // A shorter stall leaves time for a heartbeat round before CheckQuorum fires.
             let timeout = settings.electionTimeoutMilliseconds
             let slack = min(timeout / 2, timeout - 2 * settings.heartbeatMilliseconds)
-            let isLate = time >= leaderState.heartbeatDueAt + max(slack, ElectionTimer.stallMilliseconds)
+            guard time >= leaderState.heartbeatDueAt + ElectionTimer.stallMilliseconds else { return }
+            // Several shorter stalls in a row can reach the deadline while the answers wait to be read.
+            let isLate = time >= leaderState.heartbeatDueAt + slack || time >= quorumContactEnd
             if isLate, !awaitsQuorumAfterStall { leaderState.resumedAt = time }
         case .follower:
             if leader != nil { timer.allowForStall(now: time) }

@@ -10,9 +10,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"../cluster"
@@ -40,6 +42,7 @@ type trial struct {
 func main() {
 	seconds := flag.Int("seconds", 12, "how long each flood lasts at least")
 	timeout := flag.String("election-timeout", "", "the members' election timeout; by default Concord's")
+	rivals := flag.Int("rivals", 0, "how many busy processes compete with the members for processors")
 	isControl := flag.Bool("against-etcd", false, "flood etcd 3.5, which shows what the floods can do")
 	flag.Usage = func() {
 		fmt.Println("usage: floods [FLAG...] [FLOOD...]")
@@ -52,6 +55,9 @@ func main() {
 	cluster.Main(func() error {
 		chosen, err := choose(flag.Args())
 		if err != nil {
+			return err
+		}
+		if err := startRivals(*rivals); err != nil {
 			return err
 		}
 		kind := cluster.Concord
@@ -73,6 +79,19 @@ func main() {
 		fmt.Printf("floods: %d passed, below %d MiB\n", len(chosen), residentMax/cluster.MiB)
 		return nil
 	})
+}
+
+// startRivals starts processes that spin until this one ends. Each has its own session, which the scheduler grants as
+// much time as the members and the flood together.
+func startRivals(count int) error {
+	for index := 0; index < count; index++ {
+		command := exec.Command("sh", "-c", "while :; do :; done")
+		command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+		if err := command.Start(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func choose(names []string) (chosen []flood, err error) {

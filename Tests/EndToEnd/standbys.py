@@ -169,7 +169,8 @@ class Vault(Instance):
         return reply
 
     def is_active(self) -> bool:
-        return self.ask("GET", "/v1/sys/health")[0] == 200
+        """The health check reads the storage, so it fails on an instance that is cut off but still active."""
+        return bool(self.ask("GET", "/v1/sys/leader")[1].get("is_self"))
 
     def stands_by(self) -> bool:
         return self.ask("GET", "/v1/sys/health")[0] == 429

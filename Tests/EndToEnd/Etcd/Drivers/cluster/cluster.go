@@ -143,7 +143,8 @@ func (m *Member) launch(directory string, words []string) error {
 	command.Stdout, command.Stderr = log, log
 	// Both servers would take settings from inherited variables.
 	command.Env = []string{"PATH=" + os.Getenv("PATH")}
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	// The scheduler shares time among sessions. Within this one, a flood's many threads would take the members' part.
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := command.Start(); err != nil {
 		return err
 	}

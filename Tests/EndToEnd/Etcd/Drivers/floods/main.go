@@ -82,7 +82,7 @@ func main() {
 }
 
 // startRivals starts processes that spin until this one ends. Each has its own session, which the scheduler grants as
-// much time as the members and the flood together.
+// much time as a member.
 func startRivals(count int) error {
 	for index := 0; index < count; index++ {
 		command := exec.Command("sh", "-c", "while :; do :; done")

@@ -143,6 +143,15 @@ import Testing
         #expect(plain?.text.contains("values_omitted") == false)
     }
 
+    @Test func `only a replayed increment has a value after compaction`() {
+        let result = OperationResult(status: .created, key: key("/a"), node: nil, number: 7)
+        let outcome = Outcome(revision: Revision(12), verdict: .applied([result]), replayed: true, valuesOmitted: true)
+        let created = api.answer("POST /v1/kv/a?sequential=s-", body: "v", when: .outcome(outcome))
+        #expect(created?.status == 201 && created?.text.contains("\"value\"") == false)
+        let counted = api.answer("PATCH /v1/kv/a", body: "{\"increment\":7}", when: .outcome(outcome))
+        #expect(counted?.text.contains("\"value\":\"7\"") == true)
+    }
+
     @Test func `a conflict error explains its cause`() {
         func detail(_ line: String, _ body: String, _ refusal: Refusal) -> String? {
             api.answer(line, body: body, when: EndpointFixture.refused(refusal))?.problem?.detail

@@ -49,7 +49,7 @@ extension ReplyWriter {
             } else if result.status == .deleted && !outcome.valuesOmitted {
                 writePartial(result, outcome, into: &writer)
             } else {
-                writeOmitted(result, outcome, into: &writer)
+                writeOmitted(result, outcome, for: pending, into: &writer)
             }
         }
     }
@@ -77,13 +77,16 @@ extension ReplyWriter {
     }
 
     /// Writes the response to a retried write whose node has since been compacted out of the history.
-    private func writeOmitted(_ result: OperationResult, _ outcome: Outcome, into writer: inout ByteWriter) {
+    private func writeOmitted(
+        _ result: OperationResult, _ outcome: Outcome, for pending: PendingReply, into writer: inout ByteWriter
+    ) {
         begin(result.status == .created ? 201 : 200, into: &writer)
         if result.status == .created { writeLocation(result.key, into: &writer) }
         let isDeletion = result.status == .deleted
+        let isIncrement = if case .increment = pending.kind { true } else { false }
         let document = OmittedNodeDocument(
             path: result.key.text, revision: outcome.revision.rawValue,
-            value: isDeletion ? nil : result.number.map(String.init),
+            value: isIncrement ? result.number.map(String.init) : nil,
             deletedCount: isDeletion ? result.number.map { UInt64(clamping: $0) } : nil)
         write(json: JSONDocument.encode(document), into: &writer)
     }

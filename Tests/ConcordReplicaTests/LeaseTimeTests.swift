@@ -57,6 +57,16 @@ import Testing
         #expect(!cluster.isAlive(lease))
     }
 
+    @Test(arguments: 0..<3) func `inspecting a lease does not wait for a heartbeat`(member: Int) {
+        var cluster = LeaseHarness()
+        let lease = cluster.grant()
+        for _ in 0..<5 {
+            let question = cluster.keepAlive(lease, renews: false, at: member)
+            cluster.pass(4)
+            #expect(cluster.members.reply(to: question) != nil)
+        }
+    }
+
     @Test func `a new leader gives every lease its full TTL`() {
         var cluster = LeaseHarness()
         let lease = cluster.grant()

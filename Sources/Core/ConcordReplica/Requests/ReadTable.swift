@@ -78,6 +78,8 @@ struct ReadTable {
     /// Whether some reads are ready but were deferred to the next turn.
     var hasAnswerable: Bool { hasDeferred || mayStartAwaitedJob }
 
+    var newCount: Int { newReads.count }
+
     var needsBarrier: Bool { !newReads.isEmpty || firstConfirmed == nil && awaitingBarrier.isEmpty }
 
     /// Whether `takeAnswerable` has anything to look at.

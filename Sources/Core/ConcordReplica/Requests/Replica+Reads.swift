@@ -14,6 +14,7 @@ extension Replica {
 
     mutating func answerReads() {
         guard !isStateDiverged else { return }
+        let newCount = reads.newCount
         var answerable = reads.takeAnswerable(applied: appliedIndex, revision: state.revision)
         if entryJob != nil { answerable.insert(contentsOf: takeUnaffectedRenewals(), at: 0) }
         // Without jobs, nothing bounds a turn, and only the steps that queries report are counted.
@@ -55,6 +56,8 @@ extension Replica {
         reads.returnUndecided(undecided)
         answerable.reverseByMoving()
         reads.putBack(answerable)
+        // This turn has begun its barrier already, so a read that needs a second one needs another turn.
+        if reads.newCount > newCount, nextBarrierAt == nil { nextBarrierAt = now }
     }
 
     // MARK: Replication progress, fetched from the leader

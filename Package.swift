@@ -15,7 +15,7 @@ let strict: [SwiftSetting] =
 
 /// Backtraces and profiles need only line numbers. Debug builds keep all debug information.
 let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))
-/// This saves three fifths of the compile time, for code that mostly waits and is not part of `concordd` or `concord`.
+/// This saves three fifths of the compile time, for code that is not part of `concordd` or `concord`.
 let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])
 /// A failed `#expect` names its own line, and emitting a test module separately would expand every macro twice.
 let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])
@@ -49,7 +49,10 @@ let folders = [
     ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
-    "Testing": ["ConcordSimulator", "ConcordLoad", "ConcordBench", "concord-sim", "concord-bench", "concord-work"],
+    "Testing": [
+        "ConcordSimulator", "ConcordReference", "ConcordLoad", "ConcordBench", "concord-sim", "concord-bench",
+        "concord-work",
+    ],
 ]
 
 /// Returns the directory of a target. A target that no folder lists is in `Jepsen-style`.
@@ -63,10 +66,12 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
 
 /// These modules give orders to other code and to processes, and wait for them.
 let waitingModules = ["ConcordBench", "ConcordHarness", "ConcordTrials"]
+/// Optimizing the model would take a minute and a half of every build, and save a fifth of a second for each seed.
+let unoptimizedModules = waitingModules + ["ConcordReference"]
 
 func settings(_ name: String) -> [SwiftSetting] {
     strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
-        + (waitingModules.contains(name) ? [unoptimized] : [])
+        + (unoptimizedModules.contains(name) ? [unoptimized] : [])
 }
 
 /// A module of the product. `ImportTests` checks its dependencies.
@@ -229,8 +234,9 @@ let package = Package(
             [
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
-                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul",
+                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
             ]),
+        module("ConcordReference", ["ConcordBytes"]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),
         checker(

@@ -67,9 +67,11 @@ import Testing
         "ConcordSimulator": [
             "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
             "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd", "ConcordHTTP",
-            "ConcordHTTP2", "ConcordAPI", "ConcordConsul",
+            "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
         ],
-        // The checker must not share code, and therefore bugs, with the system it checks.
+        // The model and the checker must not share code, and therefore bugs, with the system they check. The model takes
+        // only its random numbers from there.
+        "ConcordReference": ["ConcordBytes"],
         "ConcordChecker": [],
         "ConcordHarness": ["ConcordChecker", "ConcordCommandLine"],
         // The trials test the client library against real members.

@@ -323,6 +323,9 @@ extension Endpoints {
         ($0.method, $0.resource.template.description)
     }
 
+    /// The names of every route's query parameters, in the order of `table`.
+    package static var parameters: [[String]] { Endpoint.all.map { $0.parameters.members.map(\.name.description) } }
+
     /// The right of every route, in the order of `table`.
     package static let rights = Endpoint.all.map(\.right)
 }

@@ -32,7 +32,7 @@ package final class Gateway {
 
     /// What `feed` gives to the replica.
     package var requests: [ReplicaRequest] = []
-    var abandoned: [RequestID] = []
+    package var abandoned: [RequestID] = []
     package var jobs: [Job] = []
     package var notices: [GatewayNotice] = []
 

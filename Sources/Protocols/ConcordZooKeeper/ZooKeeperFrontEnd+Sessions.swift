@@ -125,7 +125,7 @@ extension ZooKeeperFrontEnd {
         guard !renewals.isEmpty else { return }
         let groups = Dictionary(grouping: renewals, by: \.owner)
         renewals = []
-        for (principal, group) in groups {
+        for (principal, group) in groups.sorted(by: { $0.value[0].id < $1.value[0].id }) {
             for start in stride(from: 0, to: group.count, by: ReplicaLimits.leasesPerKeepAliveMax) {
                 let batch = Array(group[start...].prefix(ReplicaLimits.leasesPerKeepAliveMax))
                 let keepAlive = KeepAlive(leases: batch.compactMap(\.attachment?.session), renews: true)

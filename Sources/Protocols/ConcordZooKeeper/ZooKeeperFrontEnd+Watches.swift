@@ -38,7 +38,7 @@ extension ZooKeeperFrontEnd {
         guard outageReason != nil || !changes.read(state) else { return }
         changes.skip(to: state.revision)
         // Clients set their watches again when they reconnect, and then learn what has changed.
-        for connection in connections.values where connection.attachment != nil {
+        for connection in connectionsBySlot.elements where connection.attachment != nil {
             refuse(connection, outageReason ?? "this member's watches have fallen too far behind")
         }
     }
@@ -81,7 +81,7 @@ extension ZooKeeperFrontEnd {
         _ watchers: Set<UInt64>, _ type: EventType, _ key: Key, at revision: Revision, ifReadableUnder acl: ACL,
         _ state: StateMachine
     ) {
-        for watcher in watchers {
+        for watcher in watchers.sorted() {
             guard let connection = connections[watcher], connection.isOpen else { continue }
             let caller = caller(connection, state)
             if !state.allows(caller, .read, on: key) {

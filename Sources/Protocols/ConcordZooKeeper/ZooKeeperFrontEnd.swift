@@ -23,7 +23,8 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     let startedAt: UInt64
     let metrics = RequestMetrics(routesCount: ZooKeeperFrontEnd.operations.count + 1)
     private(set) var connections: [UInt64: ZooKeeperConnection] = [:]
-    private var connectionsBySlot = SlotTable<ZooKeeperConnection>()
+    /// Unlike the dictionary, this has the same order in every process, which a simulation needs.
+    private(set) var connectionsBySlot = SlotTable<ZooKeeperConnection>()
     private var lastID: UInt64 = 0
     var submissions = SlotTable<Submission>()
     var watches = WatchTable()
@@ -364,7 +365,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
             gateway.metrics.countRefusal(.queue)
         }
         let outageReason = outageReason
-        for connection in connections.values {
+        for connection in connectionsBySlot.elements {
             if now - connection.heardAt > max(connection.timeoutMilliseconds, connection.isOpen ? 0 : 1000) {
                 gateway.close(connection.channel)
             }

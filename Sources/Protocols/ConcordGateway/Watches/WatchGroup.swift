@@ -39,6 +39,7 @@ package final class BatchBudget {
 /// The streams that watch the same subject with the same options.
 final class WatchGroup<Encoder: WatchEncoder> {
     let encoder: Encoder
+    let number: Int
     let subject: WatchSubject
     let content: WatchContent
     private(set) var streams: [WatchStream<Encoder>] = []
@@ -48,8 +49,9 @@ final class WatchGroup<Encoder: WatchEncoder> {
     private var latest: WatchBatch?
     private var latestMessages: MessageBatch?
 
-    init(_ encoder: Encoder, revision: Revision) {
+    init(_ encoder: Encoder, number: Int, revision: Revision) {
         self.encoder = encoder
+        self.number = number
         subject = encoder.subject
         content = encoder.content
         changedAt = revision

@@ -22,6 +22,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
     var progress = WatchProgress()
     /// The groups for each subject. Watchers with different options (values, watch id) are in different groups.
     private var groups: [WatchSubject: [WatchGroup<Encoder>]] = [:]
+    /// The number of groups ever made. They are served in that order, so that a simulation can be repeated.
+    private var groupsCount = 0
     /// Watchers that may have events to send and have buffer space. A full one is requeued when it drains.
     private var ready: ArraySlice<Watcher<Encoder>> = []
     /// Set when recent changes may soon be compacted, so every watcher must capture them in this turn.
@@ -66,7 +68,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     private func group(of encoder: Encoder) -> WatchGroup<Encoder> {
         if let known = groups[encoder.subject]?.first(where: { $0.encoder == encoder }) { return known }
-        let group = WatchGroup(encoder, revision: gateway.member.status.revision)
+        groupsCount += 1
+        let group = WatchGroup(encoder, number: groupsCount, revision: gateway.member.status.revision)
         groups[encoder.subject, default: []].append(group)
         return group
     }
@@ -74,20 +77,18 @@ package final class WatchHub<Encoder: WatchEncoder> {
     /// Wakes the watchers whose subjects changed in this turn. The others stay up to date without reading the history.
     package func note(_ changes: ChangedSubjects) {
         endangeredSince = changes.mayBeEvicted ? changes.since : nil
-        func wake(_ groups: [WatchGroup<Encoder>]) {
-            for group in groups {
-                group.changedAt = gateway.member.status.revision
-                for stream in group.streams {
-                    stream.wake(since: changes.since)
-                    markReady(stream.watcher)
-                }
+        let changed =
+            if let subjects = changes.subjects, subjects.count < groups.count {
+                subjects.flatMap { groups[$0] ?? [] }
+            } else {
+                groups.flatMap { changes.subjects?.contains($0.key) == false ? [] : $0.value }
             }
-        }
-        guard let subjects = changes.subjects else { return groups.values.forEach(wake) }
-        if subjects.count < groups.count {
-            for subject in subjects { wake(groups[subject] ?? []) }
-        } else {
-            for (subject, groups) in groups where subjects.contains(subject) { wake(groups) }
+        for group in changed.sorted(by: { $0.number < $1.number }) {
+            group.changedAt = gateway.member.status.revision
+            for stream in group.streams {
+                stream.wake(since: changes.since)
+                markReady(stream.watcher)
+            }
         }
     }
 
@@ -161,7 +162,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     /// Makes lagging watchers capture their pending events, even if their output buffers are full.
     private func captureEvents(since: Revision, _ state: StateMachine) {
-        for group in groups.values.joined() where !group.sendsState {
+        for group in groups.values.joined().sorted(by: { $0.number < $1.number }) where !group.sendsState {
             let hadBatch = group.hasBatch
             for stream in group.streams where !stream.captureEvents(since: since, state, captureBudget, jobs) {
                 end(stream, .compacted)

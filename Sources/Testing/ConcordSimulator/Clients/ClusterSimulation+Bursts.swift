@@ -55,7 +55,7 @@ extension ClusterSimulation {
             healing?.writes += 1
             guard case .applied(let results) = outcome.verdict else {
                 // A write refused by a limit has no effect. It is not recorded, because the model has no limits.
-                guard case .refused(let refusal) = outcome.verdict else { return }
+                guard !plan.hasAPIClients, case .refused(let refusal) = outcome.verdict else { return }
                 if let setting = refusal.setting, seen.asked.mayReach(setting, refusal.number ?? .max) { return }
                 return problem("a plain write of a child of the root was refused: \(refusal)")
             }

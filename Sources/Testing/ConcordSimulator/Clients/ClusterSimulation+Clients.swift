@@ -183,7 +183,7 @@ extension ClusterSimulation {
     /// Submits a request to the member and records its deadline.
     func submit(_ member: SimulatedMember, _ request: ReplicaRequest, by asker: Int) {
         var request = request
-        if plan.hasTenants, asker != ClusterSimulation.tenant { request.principal = .local }
+        if plan.hasTenants || plan.hasAPIClients, asker != ClusterSimulation.tenant { request.principal = .local }
         if case .write(let operation, _, _) = request.body { seen.asked.add(operation) }
         member.waiting[request.id] = asker
         member.deadlines[request.id] = member.clock.milliseconds(now) + request.timeoutMilliseconds

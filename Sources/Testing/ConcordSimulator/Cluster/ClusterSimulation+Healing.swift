@@ -219,6 +219,7 @@ extension ClusterSimulation {
         guard let healing, healing.stage == .served, clientsAreDone, tenantsAreDone, etcd.clients.allSatisfy(\.isDone)
         else { return false }
         guard membershipChangesAreSettled, healthIsSettled, consul.clients.allSatisfy(\.isDone) else { return false }
+        guard api?.clients.allSatisfy(\.isDone) != false else { return false }
         let quorum = remainingMembers(healing.quorum)
         guard leasesHaveEnded(at: quorum) else { return false }
         let running = quorum.map { members[$0].running }
@@ -253,6 +254,7 @@ extension ClusterSimulation {
         endBursts()
         checkMessages()
         if plan.hasConsulClients { return checkConsulClients() }
+        if plan.hasAPIClients { return checkAPIClients() }
         guard plan.hasTreeClients else { return plan.hasTenants ? checkTenants() : checkEtcdClients() }
         let limits = CheckLimits(configurationsMax: ClusterSimulation.configurationsMax)
         let (operations, coordinationModel) = replayCommitted()

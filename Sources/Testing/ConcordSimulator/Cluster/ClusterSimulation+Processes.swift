@@ -69,7 +69,9 @@ extension ClusterSimulation {
         member.hasBitRot = replica.hasPossibleLogLoss
         member.targets = Set(replica.targets)
         member.running = RunningReplica(replica)
-        if plan.hasEtcdClients || plan.hasConsulClients { startIngress(of: member, status: replica.status) }
+        if plan.hasEtcdClients || plan.hasConsulClients || plan.hasAPIClients {
+            startIngress(of: member, status: replica.status)
+        }
         setWriteLimit(of: member)
         member.knownID = data.member.record.id
         member.highestAnnouncedLevel = max(member.highestAnnouncedLevel, replica.advertisedFeatureLevel)

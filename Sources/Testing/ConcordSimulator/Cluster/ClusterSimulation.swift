@@ -1,3 +1,4 @@
+package import ConcordReference
 import ConcordBytes
 import ConcordChecker
 import ConcordModel
@@ -32,6 +33,7 @@ package final class ClusterSimulation {
         case tenant(Int)
         case etcd(EtcdWorkload.Event)
         case consulClient(Int)
+        case api(APIWorkload.Event)
         case health(HealthEvent)
         case leasesMustHaveEnded
         case fault(PlannedFault)
@@ -44,6 +46,7 @@ package final class ClusterSimulation {
     package internal(set) var seen: ClientObservations
     package internal(set) var problems: [String] = []
     package internal(set) var coverage = Coverage()
+    package internal(set) var shapes = ShapeCoverage()
     /// A hash of the sequence of events, used to check determinism.
     package private(set) var eventHash: UInt64 = 0
     package private(set) var eventsCount: UInt64 = 0
@@ -62,6 +65,7 @@ package final class ClusterSimulation {
     var tenants: TenantWorkload
     var etcd: EtcdWorkload
     var consul: ConsulWorkload
+    var api: APIWorkload?
     var health: HealthWorkload
     /// Burst requests awaiting a response.
     var bursts: [RequestID: BurstRequest] = [:]
@@ -128,6 +132,7 @@ package final class ClusterSimulation {
         if plan.hasTenants { startTenants() }
         if plan.hasEtcdClients { startEtcdClients() }
         if plan.hasConsulClients { startConsulClients() }
+        if plan.hasAPIClients { startAPIClients() }
         if plan.hasTreeClients { clients = SimulatedClient.all(of: plan.workload, random: &random) }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
@@ -155,6 +160,7 @@ package final class ClusterSimulation {
     /// The number of answers that clients recorded.
     package var operationsCount: Int {
         seen.operations.count + tenants.observations.count + etcd.calls.count + consul.calls.count
+            + (api?.history.calls.count ?? 0)
     }
 
     /// Runs to the end and checks what the clients saw.
@@ -242,6 +248,7 @@ package final class ClusterSimulation {
         case .tenant(let number): runTenant(number)
         case .etcd(let event): run(event)
         case .consulClient(let number): runConsulClient(number)
+        case .api(let event): run(event)
         case .health(let event): run(event)
         case .leasesMustHaveEnded: checkLeasesHaveEnded()
         case .fault(let fault): if healing == nil { inject(fault) }

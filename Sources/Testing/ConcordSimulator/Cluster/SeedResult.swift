@@ -1,3 +1,5 @@
+package import ConcordReference
+
 /// The result of running one seed.
 package struct SeedResult: Sendable {
     package var seed: UInt64
@@ -8,6 +10,7 @@ package struct SeedResult: Sendable {
     package var operationsCount: Int
     package var coverage: Coverage
     package var responses: ResponseCoverage
+    package var shapes: ShapeCoverage
 
     package init(of simulation: ClusterSimulation) {
         seed = simulation.plan.seed
@@ -17,6 +20,7 @@ package struct SeedResult: Sendable {
         eventsCount = simulation.eventsCount
         operationsCount = simulation.operationsCount
         coverage = simulation.coverage
+        shapes = simulation.shapes
         responses = ResponseCoverage { simulation.seen.count($0, $1) > 0 }
     }
 
@@ -35,10 +39,12 @@ package struct SwarmSummary: Sendable {
     package private(set) var virtualMicroseconds: UInt64 = 0
     package private(set) var eventsCount: UInt64 = 0
     package private(set) var operationsCount = 0
+    package private(set) var shapes = ShapeCoverage()
     private var responses = ResponseCoverage()
     private var tenantSeeds = 0
     private var etcdSeeds = 0
     private var consulSeeds = 0
+    private var apiSeeds = 0
 
     package init() {}
 
@@ -47,9 +53,11 @@ package struct SwarmSummary: Sendable {
         if SimulationPlan.tenantSeeds.contains(result.seed) { tenantSeeds += 1 }
         if SimulationPlan.etcdSeeds.contains(result.seed) { etcdSeeds += 1 }
         if SimulationPlan.consulSeeds.contains(result.seed) { consulSeeds += 1 }
+        if SimulationPlan.apiSeeds.contains(result.seed) { apiSeeds += 1 }
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
         responses.merge(result.responses)
+        shapes.merge(result.shapes)
         virtualMicroseconds += result.virtualMicroseconds
         eventsCount += result.eventsCount
         operationsCount += result.operationsCount
@@ -57,6 +65,7 @@ package struct SwarmSummary: Sendable {
 
     /// Descriptions of what the seeds failed to cover.
     package var gaps: [String] {
+        guard apiSeeds == 0 else { return shapes.gaps }
         guard consulSeeds == 0 else { return coverage.gaps(among: Sometimes.ofConsul) }
         guard etcdSeeds == 0 else { return coverage.gaps(among: Sometimes.ofEtcd) }
         guard tenantSeeds > 0 else { return coverage.gaps + responses.gaps }

@@ -96,7 +96,7 @@ final class SimulatedMember {
     var forwards: [UInt64: (member: Int, connection: UInt64)] = [:]
     var heardClock = HeardClock()
     var ingress: MemberIngress?
-    /// The clock of the front ends' time budgets, which runs only when they look at it.
+    /// The clock of the front ends' time budgets, which may run on when they look at it.
     var extraNanoseconds: UInt64 = 0
     /// The process generation. Events addressed to an earlier generation are dropped.
     var process: UInt64 = 0

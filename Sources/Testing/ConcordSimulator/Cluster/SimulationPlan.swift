@@ -54,10 +54,14 @@ package struct SimulationPlan: Sendable {
     /// The same for Consul's clients.
     package static let consulSeeds: Range<UInt64> = 3_000_000_000..<4_000_000_000
 
+    /// The same for clients of the whole HTTP API and of ZooKeeper's protocol.
+    package static let apiSeeds: Range<UInt64> = 4_000_000_000..<5_000_000_000
+
     var hasTenants: Bool { SimulationPlan.tenantSeeds.contains(seed) }
     var hasEtcdClients: Bool { SimulationPlan.etcdSeeds.contains(seed) }
     var hasConsulClients: Bool { SimulationPlan.consulSeeds.contains(seed) }
-    var hasTreeClients: Bool { !hasTenants && !hasEtcdClients && !hasConsulClients }
+    var hasAPIClients: Bool { SimulationPlan.apiSeeds.contains(seed) }
+    var hasTreeClients: Bool { !hasTenants && !hasEtcdClients && !hasConsulClients && !hasAPIClients }
 
     package init(seed: UInt64) {
         self.seed = seed
@@ -68,9 +72,11 @@ package struct SimulationPlan: Sendable {
         // These faults are excluded because a permanently lost member would have to be tolerable in every later
         // configuration.
         if classes.contains(.membership) { classes.subtract([.wipe, .bitRot, .badMemory]) }
-        let hasTenants = (SimulationPlan.tenantSeeds.lowerBound..<SimulationPlan.consulSeeds.upperBound).contains(seed)
+        let hasTenants = (SimulationPlan.tenantSeeds.lowerBound..<SimulationPlan.apiSeeds.upperBound).contains(seed)
         // All these clients need a high feature level, and compare the stored outcomes that memory corruption alters.
         if hasTenants { classes.subtract([.upgrade, .badMemory]) }
+        // Only without faults is it known when each answer is due.
+        if SimulationPlan.apiSeeds.contains(seed), seed.isMultiple(of: 3) { classes = [] }
         // A few runs outlast the ten-minute retention of idempotency records.
         let isLong = random.chance(percent: 2) && !hasTenants
         faultyMicroseconds = isLong ? 700_000_000 : 1_000_000 + random.below(7_000_000)

@@ -260,7 +260,9 @@ extension ClusterSimulation {
         step(member, random.chance(percent: 70) ? .stepDown : .resign)
         endTurn(of: member)
         if random.chance(percent: 70) {
-            events.schedule(.perform(.stopping(member, process: member.process)), at: now + random.below(400_000))
+            let end = now + random.below(400_000)
+            events.schedule(.perform(.stopping(member, process: member.process)), at: end)
+            if plan.hasAPIClients, end < plan.faultyMicroseconds { drainFrontEnds(of: member) }
         }
     }
 

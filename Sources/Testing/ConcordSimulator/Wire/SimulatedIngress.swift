@@ -1,3 +1,4 @@
+package import ConcordZooKeeper
 package import ConcordConsul
 import ConcordAPI
 import ConcordBytes
@@ -11,21 +12,29 @@ package import ConcordState
 package final class SimulatedIngress {
     package let gateway: Gateway
     private let http: HTTPFrontEnd
+    private var zooKeeper: ZooKeeperFrontEnd?
     private let queues = ChannelQueues()
     private var channelsCount: UInt64 = 0
 
     /// - Parameter consul: makes this the port of Consul's API instead.
+    /// - Parameter zooKeeper: makes the member serve ZooKeeper's protocol instead of etcd's.
     package init(
         status: StatusView, environment: Gateway.Environment, budgets: EtcdBudgets, consul: ConsulSettings? = nil,
+        zooKeeper: ZooKeeperSettings? = nil,
         now: UInt64
     ) {
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: now)
         let service = consul.map { [gateway] in ConsulFrontEnd(settings: $0, gateway) }
-        let endpoints = Endpoints(settings: EndpointSettings(version: "simulated", build: "simulated"))
+        let endpoints = Endpoints(settings: .simulated)
         http = HTTPFrontEnd(endpoints, gateway, service: service)
         gateway.add(http)
         if let service {
             gateway.add(service)
+            return
+        }
+        self.zooKeeper = zooKeeper.map { ZooKeeperFrontEnd(settings: $0, gateway) }
+        if let frontEnd = self.zooKeeper {
+            gateway.add(frontEnd)
             return
         }
         var settings = EtcdSettings { password, salt, _ in SHA256.digest((salt + password)[...]) }
@@ -44,9 +53,11 @@ package final class SimulatedIngress {
 
     package var nextDeadline: UInt64 { queues.runnableCount + queues.dirtyCount > 0 ? 0 : gateway.nextDeadline }
 
-    package func connect() -> Channel {
+    package func connect(toZooKeeper: Bool = false, isAdmin: Bool = false) -> Channel {
         channelsCount += 1
-        return gateway.open(http, key: channelsCount, from: Channel.Origin(address: "10.0.0.1"), queues: queues)
+        let frontEnd: any FrontEnd = (toZooKeeper ? zooKeeper : nil) ?? http
+        return gateway.open(
+            frontEnd, key: channelsCount, from: Channel.Origin(address: "10.0.0.1", isAdmin: isAdmin), queues: queues)
     }
 
     package func receive(_ bytes: [UInt8], on channel: Channel) {
@@ -94,5 +105,13 @@ package final class SimulatedIngress {
             } while wasTaken && !channel.output.isEmpty
             if channel.stage == .closing, channel.output.isEmpty { gateway.close(channel) }
         }
+    }
+}
+
+extension EndpointSettings {
+    static var simulated: EndpointSettings {
+        var settings = EndpointSettings(version: "simulated", build: "simulated")
+        settings.probeAllowList = (try? ProbeAllowList(parsing: "10.1.0.0/16")) ?? .none
+        return settings
     }
 }

@@ -1,0 +1,148 @@
+// The replies and notifications of one ZooKeeper connection, in their order.
+
+extension HistoryChecker {
+    func caller(on conversation: ZooKeeperConversation) -> ZooKeeperCaller {
+        ZooKeeperCaller(
+            session: conversation.session?.id ?? 0, isUser: conversation.isUser,
+            containerDelayMilliseconds: history.containerDelayMilliseconds)
+    }
+
+    func check(_ conversation: ZooKeeperConversation) -> String? {
+        if let complaint = checkGreeting(of: conversation) ?? checkClose(of: conversation) { return complaint }
+        let caller = caller(on: conversation)
+        var watches = ZooKeeperWatches()
+        var previous = 0
+        for call in conversation.calls {
+            let (start, end) = (
+                max(call.sent.time, previous), call.reply?.moment.time ?? conversation.closed?.time ?? 0
+            )
+            if isTimed(conversation, from: call.sent.time, to: end), end > start + history.slack {
+                return "\(call.request) at \(call.sent.time) µs is \((end - start) / 1000) ms late"
+            }
+            guard let (reply, _) = call.reply else { break }
+            previous = end
+            if call.request.name == "connect" { continue }
+            if call.request.name != "auth", reply.zxid < watches.revision {
+                return "\(reply) at \(end) µs goes back in time"
+            }
+            // The reply to `auth` has no zxid, and nothing is watched before it.
+            watches.advance(through: reply.zxid, in: archive, as: caller)
+            if let complaint = check(reply, to: call, &watches, as: caller) {
+                return "\(call.request) at \(end) µs: \(complaint)"
+            }
+            if let complaint = check(call.notifications, of: conversation, &watches) { return complaint }
+            // Closing a session ends its watches.
+            if call.request.name == "closeSession" { return nil }
+            if let missing = watches.due.first(where: { !$0.isOptional }) {
+                return "\(missing.packet) must precede the reply at \(end) µs"
+            }
+            watches.due = []
+        }
+        watches.advance(through: archive.revisions.count - 1, in: archive, as: caller)
+        return check(conversation.notifications, of: conversation, &watches)
+    }
+
+    private func isTimed(_ conversation: ZooKeeperConversation, from start: Int, to end: Int) -> Bool {
+        !conversation.isHindered && !history.mayShed && isCalm(from: start, to: end)
+    }
+
+    private func check(
+        _ notifications: [(packet: ZooKeeperPacket, moment: Moment)], of conversation: ZooKeeperConversation,
+        _ watches: inout ZooKeeperWatches
+    ) -> String? {
+        for (packet, moment) in notifications {
+            watches.due = Array(watches.due.drop { $0.isOptional && $0.packet != packet })
+            guard watches.due.first?.packet == packet else {
+                return "\(packet) at \(moment.time) µs must be \(watches.due.prefix(1))"
+            }
+            watches.due.removeFirst()
+            let asked = conversation.calls.last {
+                $0.sent.time <= moment.time && $0.request.name.hasPrefix("setWatches")
+            }
+            let due = max(archive.revisions[packet.zxid].committedAt, asked?.sent.time ?? 0)
+            if isTimed(conversation, from: due, to: moment.time), moment.time > due + history.slack {
+                return "\(packet) is late"
+            }
+        }
+        return nil
+    }
+
+    private func check(
+        _ reply: ZooKeeperPacket, to call: ZooKeeperCall, _ watches: inout ZooKeeperWatches, as caller: ZooKeeperCaller
+    )
+        -> String?
+    {
+        if let execution = call.execution { return execution == reply ? nil : "\(reply) must be \(execution)" }
+        if call.request.name == "auth" { return reply == ZooKeeperPacket(xid: 0, zxid: 0) ? nil : "\(reply) is wrong" }
+        let isLocal = ["ping", "whoAmI", "checkWatches", "removeWatches"].contains(call.request.name)
+        let last = call.reply?.moment.index ?? 0
+        if case .write(let steps, let isMulti) = call.request, !isCalm(from: call.sent.time, to: call.sent.time) {
+            // The disks are full.
+            let position = steps.firstIndex { $0.code != .delete && $0.code != .check } ?? steps.count
+            var refusal = versions[last].failure(.noSpace, at: position, of: steps, isMulti: isMulti)
+            refusal.zxid = reply.zxid
+            if refusal == reply { return nil }
+        }
+        var expected: ZooKeeperPacket?
+        for model in versions[(isLocal ? 0 : call.sent.index)...last] where model.revision == reply.zxid {
+            var (trial, packet) = (watches, ZooKeeperPacket(xid: 0, zxid: model.revision))
+            do { packet.body = try trial.serve(call.request, from: model, as: caller) } catch {
+                packet.error = error.rawValue
+            }
+            expected = packet
+            if case .write(let steps, let isMulti) = call.request {
+                expected = model.denial(of: steps, isMulti: isMulti, as: caller)
+            }
+            if call.request.name == "closeSession", model.leases[caller.session] != nil { expected = nil }
+            guard expected == reply else { continue }
+            watches = trial
+            return nil
+        }
+        return "\(reply) must be \(expected.map { "\($0)" } ?? "another state's, or in the log")"
+    }
+
+    private func checkGreeting(of conversation: ZooKeeperConversation) -> String? {
+        let call = conversation.calls[0]
+        guard case .connect(let wanted, let password, let timeout) = call.request, let session = conversation.session,
+            let last = call.reply?.moment.index
+        else { return nil }
+        let isKnown = history.zooKeeper.contains {
+            $0 !== conversation && $0.session?.id == wanted && $0.session?.password == password
+        }
+        let isRight = versions[call.sent.index...last].contains { model in
+            guard session.id != 0 else { return wanted != 0 && !(isKnown && model.isLive(session: wanted)) }
+            guard model.isLive(session: session.id),
+                model.leases[session.id]?.ttlMilliseconds == session.timeoutMilliseconds
+            else { return false }
+            guard wanted == 0 else { return isKnown && session.id == wanted }
+            let range = APIHistory.sessionMilliseconds
+            return session.id > versions[call.sent.index].revision
+                && versions[call.sent.index...last].contains {
+                    session.timeoutMilliseconds
+                        == max(min(timeout, range.upperBound), range.lowerBound, $0.setting("lease_ttl_min_ms"))
+                }
+        }
+        return isRight ? nil : "\(call.request) at \(call.sent.time) µs gets \(session)"
+    }
+
+    /// The protocol has few errors, so a member often closes a connection instead. A healthy one needs a reason.
+    private func checkClose(of conversation: ZooKeeperConversation) -> String? {
+        guard conversation.isClosedByMember, let closed = conversation.closed, let last = conversation.calls.last,
+            isTimed(conversation, from: conversation.calls[0].sent.time, to: closed.time), conversation.session?.id != 0
+        else { return nil }
+        let (model, first) = (versions[closed.index], versions[conversation.calls[0].sent.index])
+        // Without a right, or with a history that is too short for the watches.
+        guard !model.access.isEnabled, model.floor <= 1, model.settings == first.settings else { return nil }
+        if let session = conversation.session {
+            let hasMoved = history.zooKeeper.contains { other in
+                guard other !== conversation, case .connect(session.id, _, _) = other.calls[0].request else {
+                    return false
+                }
+                return other.calls[0].sent.time >= conversation.calls[0].sent.time - history.slack
+            }
+            let isSilent = closed.time >= last.sent.time + session.timeoutMilliseconds * 980 - 20_000
+            guard model.isLive(session: session.id), !hasMoved, !isSilent else { return nil }
+        }
+        return "the member has closed the connection at \(closed.time) µs without a reason"
+    }
+}

@@ -1,0 +1,176 @@
+/// Replays the committed log on the model, and compares with it everything that the clients were told, and when.
+///
+/// A request that is in the log must have got the reply that the model gives at that place. Any other must have got one
+/// that the model gives, without changing, at some index between the request and its response.
+package struct HistoryChecker {
+    package private(set) var problems: [String] = []
+    package private(set) var coverage = ShapeCoverage()
+
+    let history: APIHistory
+    let archive = Archive()
+    /// The model after each entry, by its index.
+    private(set) var versions: [Model] = []
+    private var model: Model
+    private var retries = Retries()
+    /// When the log ended each lease that expired.
+    private(set) var expiries: [Int: Int] = [:]
+    /// When a client asked for another leader, which may hold everything up for an election timeout.
+    private let leaderMoves: [ClosedRange<Int>]
+
+    package init(checking history: APIHistory) {
+        self.history = history
+        model = Model(archive)
+        leaderMoves = history.calls.filter(\.request.movesLeader).map {
+            $0.sent.time...max($0.ended.time, $0.sent.time) + 600_000
+        }
+        versions = [model]
+        for entry in history.log where problems.isEmpty { replay(entry) }
+        for call in history.calls where problems.isEmpty {
+            if let complaint = check(call) { problems.append("\(complaint): \(call)") }
+            coverage.count(call)
+        }
+        for conversation in history.zooKeeper where problems.isEmpty {
+            if let complaint = check(conversation) {
+                problems.append("session \(conversation.session?.id ?? 0): \(complaint)")
+            }
+            coverage.count(conversation)
+        }
+        if problems.isEmpty { problems += checkLifetimes() }
+        coverage.count(archive)
+    }
+
+    /// Whether nothing disturbed the cluster between these times.
+    func isCalm(from start: Int, to end: Int) -> Bool {
+        history.calmTimes.contains { $0.contains(start) && $0.contains(end) }
+            && !leaderMoves.contains { $0.overlaps(min(start, end)...end) }
+    }
+
+    // MARK: The log
+
+    private mutating func replay(_ entry: LogEntry) {
+        model.epoch = entry.epoch
+        model.clock = max(model.clock, entry.clock)
+        for command in entry.commands where problems.isEmpty {
+            model.command = command
+            apply(command.action, of: entry)
+            if case .expireNodes = command.action {} else { model.removeNodes(dueAt: 0) }
+            for var revision in model.commits {
+                revision.committedAt = entry.committedAt
+                archive.revisions.append(revision)
+            }
+            model.commits = []
+            model.command = nil
+            if problems.isEmpty, model.revision != command.revision {
+                problems.append(
+                    "entry \(versions.count) leads to revision \(command.revision), not \(model.revision): \(command.action)"
+                )
+            }
+            let kept = model.setting("history_bytes_max") < 1 << 20 ? 0 : model.setting("history_revisions_max")
+            if command.floor > max(model.floor, model.nextRevision - kept, 1) {
+                problems.append("entry \(versions.count) cuts the history at \(command.floor), which is too early")
+            }
+            model.floor = command.floor
+        }
+        versions.append(model)
+    }
+
+    private mutating func apply(_ action: LoggedCommand.Action, of entry: LogEntry) {
+        switch action {
+        case .none: break
+        case .call(let candidates, let operation): execute(oneOf: candidates, operation: operation)
+        case .direct(let request): _ = model.serve(request)
+        case .expireLeases(let leases, let timers):
+            for lease in leases where model.leases[lease] != nil { expiries[lease] = entry.committedAt }
+            model.end(leases, cause: "lease_expired")
+            for timer in timers { model.expire(timer) }
+        case .expireWaits(let waits):
+            if waits.contains(where: { $0.deadline > model.clock }) {
+                problems.append("entry \(versions.count) ends a wait early")
+            }
+            model.expire(waits)
+        case .expireNodes: model.removeNodes(dueAt: model.clock)
+        case .expireMessages: model.expireMessages()
+        case .expireTokens: model.expireTokens()
+        case .removeInstances(let names):
+            for (service, id) in names { model.removeIfDue(InstanceName(service: service, id: id)) }
+        case .openSession(let ttl):
+            guard model.allows(.anonymous, "leases", "write") else { break }
+            try? model.grant(Lease(ttlMilliseconds: ttl, revision: model.nextRevision, attachment: 1))
+        case .resumeSession(let session):
+            if model.isLive(session: session), model.allows(.anonymous, toUse: session) {
+                model.leases[session]?.attachment? += 1
+            }
+        case .closeSession(let session, let attachment):
+            if model.isLive(session: session, attachment: attachment) { model.end([session], cause: "lease_revoked") }
+        case .writeInSession(let session, let attachment, let requests):
+            guard model.isLive(session: session, attachment: attachment) else { break }
+            // A client sends nothing before it is connected, and a later connection would have another attachment.
+            let conversation = history.zooKeeper.last {
+                $0.session?.id == session && $0.calls[0].reply?.moment.index ?? .max < versions.count
+            }
+            for labels in requests where conversation.map({ execute(labels, of: $0) }) != true {
+                problems.append(
+                    "entry \(versions.count) has a write that session \(session) has not sent, or not in this order")
+            }
+        }
+    }
+
+    /// Equal requests to one member cannot be told apart in the log, so the one whose response fits is taken.
+    private mutating func execute(oneOf candidates: [APICall], operation: Int) {
+        let index = versions.count
+        let trials = candidates.filter { $0.execution == nil && $0.sent.index < index }.map { call in
+            var (model, retries) = (model, retries)
+            let reply = retries.serve(call.request, operation: operation, on: &model)
+            return (rank: rank(of: call, for: reply), call: call, reply: reply, model: model, retries: retries)
+        }
+        guard let best = trials.min(by: { ($0.rank, $0.call.ended.index) < ($1.rank, $1.call.ended.index) }) else {
+            return problems.append("entry \(index) has a write that nobody has sent, or not so often: \(candidates)")
+        }
+        if best.rank == 2 { problems.append("entry \(index) must be answered with \(best.reply): \(best.call)") }
+        best.call.execution = (index, best.reply)
+        model = best.model
+        retries = best.retries
+    }
+
+    /// - Returns: 0 if the response is this reply, 1 if it leaves the outcome open, and 2 if it contradicts the reply.
+    private func rank(of call: APICall, for reply: Reply) -> Int {
+        guard let response = call.response, let answered = call.answered, response.status != 504 else { return 1 }
+        guard answered.index >= versions.count else { return 2 }
+        if reply.isQueued { return response.isFailure ? 2 : 1 }
+        return reply.matches(response, isHead: false, floor: floor(at: answered.index)) ? 0 : 2
+    }
+
+    func floor(at index: Int) -> Int {
+        history.log.prefix(index).last { !$0.commands.isEmpty }?.commands.last?.floor ?? 0
+    }
+
+    /// Finds the connection's next write with these steps. Only writes that were refused outside the log may precede it.
+    private mutating func execute(_ labels: [LoggedCommand.StepLabel?], of conversation: ZooKeeperConversation) -> Bool
+    {
+        while let call = conversation.calls.dropFirst(conversation.nextUnmatched).first {
+            conversation.nextUnmatched += 1
+            guard case .write(let steps, let isMulti) = call.request,
+                call.reply?.moment.index ?? .max >= versions.count,
+                steps.elementsEqual(
+                    labels, by: { $1 == nil || $1 == LoggedCommand.StepLabel(path: $0.path, value: $0.value) })
+            else { continue }
+            call.execution = model.write(steps, isMulti: isMulti, as: caller(on: conversation))
+            return true
+        }
+        return false
+    }
+}
+
+extension APIResponse {
+    /// Whether the member could not serve the request. Such a response says nothing about the state.
+    var isFailure: Bool {
+        [408, 503, 504].contains(status) || status == 429 && code != "limit_exceeded"
+            || status == 507 && document?["retry_after_ms"] != nil
+    }
+}
+
+extension APICall: CustomStringConvertible {
+    package var description: String {
+        "\(request) at \(sent.time) µs, index \(sent.index) → \(response?.description ?? "nothing") at \(ended.time) µs, index \(ended.index)"
+    }
+}

@@ -1,0 +1,141 @@
+import ConcordBytes
+
+// Requests for tokens, roles, settings and members.
+
+extension RequestGenerator {
+    private func secret() -> String { String(random.next(), radix: 16).padded(to: 64) }
+    private func roleName() -> String { pick(["r", "r", "s", "s", "anonymous", "admin"]) }
+    private func tokenName() -> String { pick(["t", "t", "u", "u", Self.limitedToken, "admin"]) }
+
+    func initializeAccess() -> APIRequest {
+        var request = APIRequest("POST", "/v1/auth/init")
+        let resets = known.adminToken == nil ? chance(15) : chance(50)
+        request.document = [
+            "id": maybe(30, pick(["root", "t"])), "keep_anonymous": resets ? nil : maybe(70, chance(90)),
+            "reset": resets ? true : maybe(10, false), "secret": maybe(60, secret()),
+        ]
+        return request
+    }
+
+    func setUpAccess(step: Int) -> APIRequest { step < 6 ? setRole(pick(["r", "s"])) : createToken() }
+
+    func accessRequest() -> APIRequest {
+        var request: APIRequest
+        switch below(20) {
+        case 0..<4: request = setRole(roleName())
+        case 4..<7: request = createToken()
+        case 7, 8:
+            request = APIRequest("PATCH", "/v1/auth/tokens/{id}", tokenName())
+            request.document = tokenSettings(of: request.names[0], needsRoles: false)
+        case 9, 10:
+            request = APIRequest("POST", "/v1/auth/tokens/{id}/rotate", tokenName())
+            request.document = ["overlap": maybe(70, pick(["0s", "300ms"])), "secret": maybe(60, secret())]
+        case 11, 12: request = APIRequest("DELETE", "/v1/auth/tokens/{id}", tokenName())
+        case 13: request = APIRequest("DELETE", "/v1/auth/roles/{name}", roleName())
+        case 14 where usesTokens && chance(30): request = initializeAccess()
+        case 14..<17:
+            request = APIRequest("GET", "/v1/auth/whoami")
+            addConsistency(to: &request, takesMinimum: false)
+        case 17:
+            request = APIRequest("GET", pick(["/v1/auth/roles", "/v1/auth/tokens"]))
+            request.add("next", maybe(40, pick(["r", "t"])))
+        default:
+            request =
+                chance(40)
+                ? APIRequest("GET", "/v1/auth/roles/{name}", roleName())
+                : APIRequest("GET", "/v1/auth/tokens/{id}", tokenName())
+        }
+        return request
+    }
+
+    private func setRole(_ name: String) -> APIRequest {
+        let prefixes = [
+            "kv": ["/", "/", "/a/", "/a/b/", "/b/"], "locks": ["/", "/l/"], "services": ["/", "/web/"],
+            "topics": ["/", "/t/"],
+        ]
+        let scopes = ["kv", "kv", "locks", "services", "topics", "leases", "cluster", "backups", "auth"].filter {
+            chance($0 == "auth" ? 15 : 75)
+        }
+        let rights: [JSON] = scopes.map {
+            ["scope": $0, "level": pick(["read", "write", "write", "admin"]), "prefix": prefixes[$0].map(pick)]
+        }
+        var request = APIRequest("PUT", "/v1/auth/roles/{name}", name)
+        request.document = ["rights": rights]
+        return request
+    }
+
+    private func createToken() -> APIRequest {
+        var request = APIRequest("PUT", "/v1/auth/tokens/{id}", tokenName())
+        let hasCertificate = request.names[0] != Self.limitedToken && chance(20)
+        let proof: JSON = hasCertificate ? ["certificate": "client"] : ["secret": maybe(60, secret())]
+        request.document = tokenSettings(of: request.names[0], needsRoles: true) + proof
+        return request
+    }
+
+    private func tokenSettings(of id: String, needsRoles: Bool) -> JSON {
+        let roles = pick([["r"], ["r"], ["s"], ["r", "s"], ["admin"]])
+        let settings: JSON = [
+            "roles": needsRoles ? roles : maybe(50, roles), "ttl": maybe(40, pick(["200ms", "1s", "1h", "never"])),
+            "requests_per_second": maybe(40, id == Self.limitedToken ? 5 : 0),
+        ]
+        return settings == [:] ? ["roles": roles] : settings
+    }
+
+    // MARK: The cluster
+
+    /// Mostly lowers limits so far that the run's few requests reach them.
+    func changeSettings(isFirst: Bool) -> APIRequest {
+        let low: KeyValuePairs = [
+            "value_bytes_max": [2000], "path_bytes_max": [24, 28], "path_levels_max": [2, 3],
+            "nodes_changed_max": [1, 2, 3],
+            "state_nodes_max": [3, 8], "history_revisions_max": [0, 1, 5, 20], "history_bytes_max": [0, 2000],
+            "clients_max": [2],
+            "idempotency_keys_max": [10], "client_open_max": [1, 2], "service_panic_percent": [0, 50, 100],
+        ]
+        var settings = ["lease_ttl_min_ms": JSON.number(isFirst || chance(80) ? 100 : 600)]
+        for (name, values) in low where chance(name == "history_revisions_max" ? 30 : 8) {
+            settings[name] = isFirst || chance(50) ? pick(values).json : Model.defaultSettings[name]?.json
+        }
+        // These change nothing here, or only after longer than a run lasts.
+        let others = [
+            "state_bytes_max", "idempotency_bytes_max", "idempotency_kept_ms", "client_kept_ms",
+            "etcd_request_bytes_max", "etcd_txn_ops_max",
+        ]
+        for name in others where chance(5) { settings[name] = Model.defaultSettings[name].map { .number($0 + 1) } }
+        if !isFirst, settings.count > 1, chance(50) { settings["lease_ttl_min_ms"] = nil }
+        var request = APIRequest("PUT", "/v1/cluster/settings")
+        request.document = ["settings": JSON.object(settings)]
+        return request
+    }
+
+    func clusterRequest() -> APIRequest {
+        var request = APIRequest(
+            "GET",
+            pick([
+                "/v1/cluster", "/v1/cluster", "/v1/status", "/v1/status", "/v1/version", "/metrics", "/livez",
+                "/readyz",
+            ]))
+        switch below(20) {
+        case 0..<3: request = changeSettings(isFirst: false)
+        case 3, 4:
+            request = APIRequest("GET", "/v1/cluster/settings")
+            addConsistency(to: &request, takesMinimum: false)
+        case 5, 6:
+            request = APIRequest("GET", "/v1/snapshot")
+            addConsistency(to: &request)
+        case 7:
+            request = APIRequest("POST", "/v1/cluster/leader")
+            request.document = maybe(80, ["to": maybe(70, pick(["member-1", "member-2", "nobody"]))])
+        case 8, 9:
+            guard !changesMembers else { break }
+            request = APIRequest(pick(["POST", "POST", "DELETE"]), "/v1/cluster/change")
+            guard request.method == "POST" else { break }
+            let addition: [JSON]? = maybe(60, known.member).map {
+                [["id": $0, "name": "again", "peer": "10.0.9.9:7401"]]
+            }
+            request.document = ["add": addition, "remove": addition == nil || chance(30) ? ["7".padded(to: 32)] : nil]
+        default: break
+        }
+        return request
+    }
+}

@@ -1,0 +1,182 @@
+/// A client's end of a connection. It records what it receives, and leaves the transport to its owner.
+package class Conversation {
+    /// What the client has written, and its owner has yet to deliver.
+    package var output: [UInt8] = []
+    /// Set once the client has stopped reading for a while or ended its input, or the member has begun to stop.
+    package var isHindered = false
+    package private(set) var closed: Moment?
+    private(set) var isClosedByMember = false
+    /// What has broken the protocol.
+    package internal(set) var violation: String?
+    package var trace: ((String) -> Void)?
+
+    /// Whether a request has no complete response yet.
+    package var isWaiting: Bool { false }
+
+    package func receive(_ bytes: [UInt8], at moment: Moment) {}
+
+    package func close(at moment: Moment, byMember: Bool) {
+        guard closed == nil else { return }
+        closed = moment
+        isClosedByMember = byMember
+    }
+}
+
+/// One request of the HTTP API, and what came of it.
+package final class APICall {
+    package let request: APIRequest
+    package let sent: Moment
+    /// The request before it on the same connection.
+    let previous: APICall?
+    unowned let conversation: HTTPConversation
+    package fileprivate(set) var response: APIResponse?
+    package fileprivate(set) var answered: Moment?
+    fileprivate(set) var lines: [(document: JSON, moment: Moment)] = []
+    fileprivate(set) var hasStreamEnded = false
+
+    /// Where the checker has found the request in the log, and what the model replies there.
+    var execution: (index: Int, reply: Reply)?
+    /// The lowest index at which the request may have taken effect, once it has been checked.
+    var position = 0
+
+    fileprivate init(_ request: APIRequest, at moment: Moment, on conversation: HTTPConversation) {
+        self.request = request
+        sent = moment
+        previous = conversation.calls.last
+        self.conversation = conversation
+    }
+
+    /// When the member could begin with it.
+    package var startedAt: Int { max(sent.time, previous.map { $0.answered?.time ?? .max / 2 } ?? 0) }
+    /// When the client stopped waiting for the response.
+    var ended: Moment { answered ?? conversation.closed ?? sent }
+}
+
+package final class HTTPConversation: Conversation {
+    package private(set) var calls: [APICall] = []
+    /// The number of calls with a complete response.
+    private var endedCount = 0
+    private var reader = ResponseReader()
+    private let generator: RequestGenerator
+
+    package init(_ generator: RequestGenerator) { self.generator = generator }
+
+    /// The oldest call without a complete response.
+    package var current: APICall? { calls.dropFirst(endedCount).first }
+    package override var isWaiting: Bool { current != nil }
+    package var takesRequests: Bool { calls.last?.request.isLast != true }
+
+    package func send(_ request: APIRequest, at moment: Moment) -> APICall {
+        trace?("asks \(request)")
+        let call = APICall(request, at: moment, on: self)
+        calls.append(call)
+        output += request.bytes
+        return call
+    }
+
+    package override func receive(_ bytes: [UInt8], at moment: Moment) {
+        reader.append(bytes)
+        while violation == nil, let part = reader.next(for: current?.request) {
+            switch (part, current) {
+            case (.response(let response), let call?):
+                trace?("gets \(response)")
+                call.response = response
+                call.answered = moment
+                generator.learn(from: response, to: call.request)
+                if !call.request.isStream || response.status != 200 { endedCount += 1 }
+            case (.line(let document), let call?):
+                trace?("reads \(document)")
+                call.lines.append((document, moment))
+            case (.endOfStream, let call?):
+                call.hasStreamEnded = true
+                endedCount += 1
+            case (.malformed(let reason), _): violation = reason
+            default: break
+            }
+        }
+    }
+
+    /// The member has sent everything, and ended the connection in order.
+    package func endInput(at moment: Moment) {
+        reader.hasEnded = true
+        receive([], at: moment)
+    }
+}
+
+/// One request of a ZooKeeper client, and what came of it.
+final class ZooKeeperCall {
+    let request: ZooKeeperRequest
+    let xid: Int
+    let sent: Moment
+    var reply: (packet: ZooKeeperPacket, moment: Moment)?
+    /// Those that arrived since the previous reply.
+    var notifications: [(packet: ZooKeeperPacket, moment: Moment)] = []
+    /// What the model replies, if the request is in the log.
+    var execution: ZooKeeperPacket?
+
+    init(_ request: ZooKeeperRequest, xid: Int, at moment: Moment) {
+        self.request = request
+        self.xid = xid
+        sent = moment
+    }
+}
+
+package final class ZooKeeperConversation: Conversation {
+    struct Session {
+        let id: Int
+        let password: [UInt8]
+        let timeoutMilliseconds: Int
+    }
+
+    private(set) var calls: [ZooKeeperCall] = []
+    private var answeredCount = 0
+    /// Those since the last reply.
+    private(set) var notifications: [(packet: ZooKeeperPacket, moment: Moment)] = []
+    /// The response to the first packet. Its id is 0 if the session has expired.
+    private(set) var session: Session?
+    private var input: [UInt8] = []
+    /// The first call that the checker has not yet looked for in the log.
+    var nextUnmatched = 0
+
+    package override var isWaiting: Bool { answeredCount < calls.count }
+    package var takesRequests: Bool { session?.id ?? 0 != 0 && calls.last?.request.name != "closeSession" }
+    package var callsCount: Int { calls.count }
+    var isUser: Bool { calls.dropFirst().first?.request.name == "auth" }
+    var lastZxid: Int { calls.prefix(answeredCount).last?.reply?.packet.zxid ?? 0 }
+
+    func send(_ request: ZooKeeperRequest, at moment: Moment) {
+        trace?("asks \(request)")
+        let special = ["ping": -2, "auth": -4, "setWatches": -8, "setWatches2": -8]
+        calls.append(ZooKeeperCall(request, xid: special[request.name] ?? calls.count, at: moment))
+        output += request.bytes(xid: calls[calls.count - 1].xid)
+    }
+
+    package override func receive(_ bytes: [UInt8], at moment: Moment) {
+        input += bytes
+        while violation == nil, input.count >= 4, case let end = 4 + Jute.number(input[..<4]), input.count >= end {
+            guard end >= 20 else { return violation = "a packet is too short" }
+            receive(packet: Array(input[4..<end]), at: moment)
+            input.removeFirst(end)
+        }
+    }
+
+    private func receive(packet bytes: [UInt8], at moment: Moment) {
+        var packet = ZooKeeperPacket(xid: 0, zxid: 0)
+        if session == nil {
+            session = Session(
+                id: Jute.number(bytes[8..<16]), password: Array(bytes.dropFirst(20).prefix(16)),
+                timeoutMilliseconds: Jute.number(bytes[4..<8]))
+        } else {
+            packet = ZooKeeperPacket(
+                xid: Jute.number(bytes[..<4]), zxid: Jute.number(bytes[4..<12]), error: Jute.number(bytes[12..<16]),
+                body: Array(bytes[16...]))
+        }
+        trace?(answeredCount == 0 ? "gets session \(session?.id ?? 0)" : "gets \(packet)")
+        if packet.xid == -1 { return notifications.append((packet, moment)) }
+        guard isWaiting, calls[answeredCount].xid == packet.xid else { return violation = "a reply is out of order" }
+        packet.xid = 0
+        calls[answeredCount].reply = (packet, moment)
+        swap(&calls[answeredCount].notifications, &notifications)
+        answeredCount += 1
+    }
+}

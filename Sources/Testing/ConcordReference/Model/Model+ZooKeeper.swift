@@ -1,0 +1,216 @@
+// The tree as ZooKeeper's clients see it. They have no token, so the role `anonymous` applies to them.
+
+enum ZooKeeperFailure: Int, Error {
+    case noSpace = -1
+    case notAttempted = -2
+    case badArguments = -8
+    case noNode = -101
+    case noAuth = -102
+    case badVersion = -103
+    case noChildrenForEphemerals = -108
+    case nodeExists = -110
+    case notEmpty = -111
+    case invalidACL = -114
+    case noWatcher = -121
+}
+
+/// What the model knows about a connection.
+struct ZooKeeperCaller {
+    var session: Int
+    /// Whether it has proved `ACLEntry.user`.
+    var isUser: Bool
+    var containerDelayMilliseconds: Int
+
+    func isGranted(anyOf permissions: Int, by acl: [ACLEntry]) -> Bool {
+        acl.contains {
+            $0.permissions & permissions != 0
+                && ($0.scheme == "world" || $0.id == ACLEntry.address || isUser && $0.id == ACLEntry.user)
+        }
+    }
+}
+
+extension Model {
+    typealias Step = ZooKeeperRequest.Step
+
+    func isLive(session: Int, attachment: Int? = nil) -> Bool {
+        guard let lease = leases[session], lease.isRenewable, let current = lease.attachment else { return false }
+        return current == attachment ?? current
+    }
+
+    /// Runs the steps of one request in one revision, or not at all.
+    mutating func write(_ steps: [Step], isMulti: Bool, as caller: ZooKeeperCaller) -> ZooKeeperPacket {
+        var (changed, body) = (self, [UInt8]())
+        for (position, step) in steps.enumerated() {
+            do {
+                let path = try changed.run(step, as: caller)
+                if isMulti { body += Jute.header(step.isCreation && step.code != .create ? 15 : step.code.rawValue) }
+                if step.isCreation { body += Jute.text(path) }
+                if ![.create, .delete, .check].contains(step.code) { body += changed.stat(of: path) }
+            } catch {
+                return failure(error, at: position, of: steps, isMulti: isMulti)
+            }
+        }
+        self = changed
+        if !draft.events.isEmpty { commit() }
+        return ZooKeeperPacket(xid: 0, zxid: revision, body: isMulti ? body + Jute.endOfMulti : body)
+    }
+
+    func failure(_ failure: ZooKeeperFailure, at position: Int, of steps: [Step], isMulti: Bool) -> ZooKeeperPacket {
+        guard isMulti else { return ZooKeeperPacket(xid: 0, zxid: revision, error: failure.rawValue) }
+        let codes = steps.indices.map { $0 < position ? 0 : ($0 == position ? failure : .notAttempted).rawValue }
+        return ZooKeeperPacket(
+            xid: 0, zxid: revision, body: codes.flatMap { Jute.header(-1, error: $0) + Jute.int($0) } + Jute.endOfMulti)
+    }
+
+    /// Returns the reply to a write that lacks a right, and therefore stays out of the log.
+    func denial(of steps: [Step], isMulti: Bool, as caller: ZooKeeperCaller) -> ZooKeeperPacket? {
+        guard let position = steps.firstIndex(where: { (try? acl(of: $0, caller)) != nil && !hasRight(to: $0) }) else {
+            return nil
+        }
+        let step = steps[position]
+        // Clients create each ancestor of their path, and ignore only this error.
+        let isAncestor = step.isCreation && !step.isSequential && isOnPathOfRights(step.path) && nodes[step.path] != nil
+        return failure(isAncestor ? .nodeExists : .noAuth, at: position, of: steps, isMulti: isMulti)
+    }
+
+    private func hasRight(to step: Step) -> Bool {
+        allows(
+            .anonymous, "kv", step.code == .check ? "read" : "write",
+            step.isSequential ? step.path.parent ?? "/" : step.path)
+    }
+
+    private func isOnPathOfRights(_ path: String) -> Bool {
+        access.roles["anonymous", default: []].contains { right in
+            let prefix = right["prefix"]?.string ?? ""
+            return right["scope"] == .string("kv") && (path == "/" || String(prefix.dropLast()).isBelow(path))
+        }
+    }
+
+    private func acl(of step: Step, _ caller: ZooKeeperCaller) throws(ZooKeeperFailure) -> [ACLEntry] {
+        guard !step.acl.isEmpty, caller.isUser || !step.acl.contains(where: { $0.scheme == "auth" }) else {
+            throw .invalidACL
+        }
+        return step.acl.map {
+            $0.scheme == "auth" ? ACLEntry(permissions: $0.permissions, scheme: "digest", id: ACLEntry.user) : $0
+        }
+    }
+
+    @discardableResult
+    private func node(_ path: String, needing permissions: Int, _ caller: ZooKeeperCaller) throws(ZooKeeperFailure)
+        -> Node
+    {
+        guard let node = nodes[path] else { throw .noNode }
+        guard permissions == 0 || caller.isGranted(anyOf: permissions, by: node.attributes.acl) else { throw .noAuth }
+        return node
+    }
+
+    /// - Returns: the path of the node that the step concerns.
+    private mutating func run(_ step: Step, as caller: ZooKeeperCaller) throws(ZooKeeperFailure) -> String {
+        func check(version: Int) throws(ZooKeeperFailure) {
+            guard step.version == -1 || step.version == version else { throw .badVersion }
+        }
+        let (path, acl) = (step.path, try acl(of: step, caller))
+        guard hasRight(to: step) else { throw .noAuth }
+        switch step.code {
+        case .check: try check(version: node(path, needing: 1, caller).attributes.valueVersion)
+        case .delete:
+            try node(path.parent ?? "/", needing: 8, caller)
+            let old = try node(path, needing: 0, caller)
+            try check(version: old.attributes.valueVersion)
+            guard old.childrenCount == 0 else { throw .notEmpty }
+            guard locks(guarding: path, andBelow: false).isEmpty else { throw .noAuth }
+            remove(path)
+        case .setData:
+            let old = try node(path, needing: 2, caller)
+            try check(version: old.attributes.valueVersion)
+            try checkStorable(path, step.value)
+            store(path, step.value, lease: old.lease, lifetime: old.lifetime, attributes: writtenAttributes(of: old))
+        case .setACL:
+            let old = try node(path, needing: 16, caller)
+            var attributes = old.attributes
+            try check(version: attributes.aclVersion)
+            try checkStorable(path, old.value)
+            attributes.acl = acl
+            attributes.aclVersion += 1
+            store(
+                path, old.value, lease: old.lease, lifetime: old.lifetime, attributes: attributes, changesOnlyACL: true)
+        default: return try create(step, acl: acl, caller)
+        }
+        return path
+    }
+
+    private mutating func create(_ step: Step, acl: [ACLEntry], _ caller: ZooKeeperCaller) throws(ZooKeeperFailure)
+        -> String
+    {
+        let parent = try node(step.path.parent ?? "/", needing: 4, caller)
+        let path =
+            step.path
+            + (step.isSequential ? "\(parent.attributes.sequenceBase + parent.createdCount)".padded(to: 10) : "")
+        guard nodes[path] == nil else { throw .nodeExists }
+        guard parent.lease == nil else { throw .noChildrenForEphemerals }
+        try checkStorable(path, step.value)
+        var attributes = newAttributes
+        attributes.acl = acl
+        let isContainer = step.code == .createContainer
+        let lifetime = Node.Lifetime(
+            isContainer: isContainer,
+            milliseconds: isContainer ? caller.containerDelayMilliseconds : step.ttlMilliseconds)
+        store(
+            path, step.value, lease: step.isEphemeral ? caller.session : nil,
+            lifetime: isContainer || step.code == .createTTL ? lifetime : nil, attributes: attributes)
+        return path
+    }
+
+    private func checkStorable(_ path: String, _ value: [UInt8]?) throws(ZooKeeperFailure) {
+        // The protocol has no place for a fencing token.
+        guard locks(guarding: path, andBelow: false).isEmpty else { throw .noAuth }
+        guard (try? checkSize(of: path, value)) != nil else { throw .badArguments }
+        guard nodes[path] != nil || (try? checkRoom(forNodes: 1)) != nil else { throw .noSpace }
+    }
+
+    // MARK: Reads
+
+    /// The root has one more child, `/zookeeper`, which counts as no creation.
+    private func stat(of path: String) -> [UInt8] {
+        guard let node = nodes[path] else { return [] }
+        let (attributes, builtIn) = (node.attributes, path == "/" ? 1 : 0)
+        let childVersion = 2 * (attributes.sequenceBase + node.createdCount) - node.childrenCount - builtIn
+        let longs = [node.createRevision, attributes.valueRevision, attributes.createdAt, attributes.modifiedAt].map(
+            Jute.long)
+        let versions = [attributes.valueVersion, childVersion, attributes.aclVersion].map(Jute.int)
+        let counts = [node.value?.count ?? 0, node.childrenCount + builtIn].map(Jute.int)
+        return [longs.flat, versions.flat, Jute.long(node.lease ?? 0), counts.flat, Jute.long(node.childRevision)].flat
+    }
+
+    func read(_ code: ZooKeeperRequest.Code, _ path: String, watches: Bool, as caller: ZooKeeperCaller)
+        throws(ZooKeeperFailure) -> [UInt8]
+    {
+        guard allows(.anonymous, "kv", "read", path) else {
+            // Clients look for each ancestor of their path before they create it.
+            guard code == .exists, !watches, isOnPathOfRights(path) else { throw .noAuth }
+            try node(path, needing: 0, caller)
+            return [UInt8](repeating: 0, count: 68)
+        }
+        let node = try node(path, needing: code == .exists ? 0 : code == .getACL ? 17 : 1, caller)
+        switch code {
+        case .getData: return Jute.buffer(path == "/" ? [] : node.value) + stat(of: path)
+        case .getChildren, .getChildren2:
+            let names = nodes.listing(of: path, isRecursive: false).map {
+                String($0.key.dropFirst(path.child("").count))
+            }
+            return Jute.list(((path == "/" ? ["zookeeper"] : []) + names).map(Jute.text))
+                + (code == .getChildren ? [] : stat(of: path))
+        case .getACL:
+            let acl = node.attributes.acl
+            let isMasked = !caller.isGranted(anyOf: 16, by: acl)
+            let shown = acl.map {
+                isMasked && $0.scheme == "digest"
+                    ? ACLEntry(permissions: $0.permissions, scheme: "digest", id: "ann:x") : $0
+            }
+            return Jute.list(shown.map(\.bytes)) + stat(of: path)
+        case .getAllChildrenNumber:
+            return Jute.int(nodes.listing(of: path, isRecursive: true).count + (path == "/" ? 3 : 0))
+        default: return stat(of: path)
+        }
+    }
+}

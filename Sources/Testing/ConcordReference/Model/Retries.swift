@@ -1,0 +1,62 @@
+/// The outcomes that the cluster remembers for `Idempotency-Key` and `Concord-Client`. No run lasts long enough to forget one.
+struct Retries {
+    private struct Client {
+        var done = 0
+        var outcomes: [Int: Outcome] = [:]
+    }
+
+    private struct Outcome {
+        /// Equal for requests that ask for the same thing.
+        let operation: Int
+        let reply: Reply
+
+        func replay(of operation: Int, _ model: Model) -> Reply {
+            guard operation == self.operation else { return Retries.refusal("idempotency_conflict", model) }
+            var reply = reply
+            reply.isReplayed = true
+            return reply
+        }
+    }
+
+    private var keys: [String: Outcome] = [:]
+    private var clients: [Substring: Client] = [:]
+
+    /// Applies a request from the log, unless it has been applied before.
+    mutating func serve(_ request: APIRequest, operation: Int, on model: inout Model) -> Reply {
+        if let denial = model.denial(of: request) { return denial }
+        if let key = request.header("Idempotency-Key") {
+            if let known = keys[key] { return known.replay(of: operation, model) }
+            guard keys.count < model.setting("idempotency_keys_max") else {
+                return Retries.refusal("overloaded", model)
+            }
+            let reply = model.serve(request)
+            keys[key] = Outcome(operation: operation, reply: reply)
+            return reply
+        }
+        guard let parts = request.header("Concord-Client")?.split(separator: "; ") else { return model.serve(request) }
+        let numbers = parts.dropFirst().compactMap { Int($0.drop { !$0.isNumber }) }
+        let (id, sequence) = (parts[0], numbers[0])
+        if clients[id] == nil {
+            guard sequence == 1 else { return Retries.refusal("client_expired", model) }
+            guard clients.count < model.setting("clients_max") else { return Retries.refusal("overloaded", model) }
+        }
+        var client = clients[id] ?? Client()
+        client.done = max(client.done, numbers[1])
+        guard sequence > client.done else { return Retries.refusal("conflict", model) }
+        client.outcomes = client.outcomes.filter { $0.key > client.done }
+        defer { clients[id] = client }
+        if let known = client.outcomes[sequence] { return known.replay(of: operation, model) }
+        guard client.outcomes.count < model.setting("client_open_max") else {
+            return Retries.refusal("overloaded", model)
+        }
+        let reply = model.serve(request)
+        client.outcomes[sequence] = Outcome(operation: operation, reply: reply)
+        return reply
+    }
+
+    private static func refusal(_ code: String, _ model: Model) -> Reply {
+        var reply = Reply.problem(code)
+        reply.revision = model.revision
+        return reply
+    }
+}

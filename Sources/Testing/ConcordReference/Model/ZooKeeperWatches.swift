@@ -1,0 +1,127 @@
+/// The watches of one ZooKeeper connection, and the notifications that they are due.
+struct ZooKeeperWatches {
+    struct Notification {
+        let packet: ZooKeeperPacket
+        /// Set if the parent's ACL at the moment of sending decides whether the client gets it.
+        var isOptional = false
+    }
+
+    private struct Watch: Hashable {
+        let kind: ZooKeeperRequest.WatchKind
+        let path: String
+
+        init(_ kind: ZooKeeperRequest.WatchKind, _ path: String) {
+            self.kind = kind == .exists ? .data : kind
+            self.path = path
+        }
+    }
+
+    private enum Event: Int {
+        case created = 1
+        case deleted, dataChanged, childrenChanged
+    }
+
+    private var watches: Set<Watch> = []
+    /// The changes up to this revision have fired their watches.
+    private(set) var revision = 0
+    var due: [Notification] = []
+
+    mutating func advance(through last: Int, in archive: Archive, as caller: ZooKeeperCaller) {
+        defer { revision = max(revision, last) }
+        guard !watches.isEmpty else { return }
+        for (number, changes) in archive.revisions(after: revision, through: last) {
+            for change in changes.events where !change.changesOnlyACL {
+                let event: Event = change.before == nil ? .created : change.after == nil ? .deleted : .dataChanged
+                let isWatched = fire(event == .deleted ? [.data, .children] : [.data], on: change.path)
+                let isCovered = watches.contains { $0.kind == .recursive && change.path.isAtOrBelow($0.path) }
+                if isWatched || isCovered,
+                    caller.isGranted(anyOf: 1, by: (change.after ?? change.before)?.attributes.acl ?? [])
+                {
+                    notify(event, change.path, at: number)
+                }
+                guard event != .dataChanged, let parent = change.path.parent, fire([.children], on: parent) else {
+                    continue
+                }
+                let mayBeHidden = archive.revisions[(number - 1)...].contains { revision in
+                    let versions = revision.events.filter { $0.path == parent }.map(\.after) + [revision.nodes[parent]]
+                    return versions.contains { $0.map { !caller.isGranted(anyOf: 1, by: $0.attributes.acl) } ?? false }
+                }
+                notify(.childrenChanged, parent, at: number, isOptional: mayBeHidden)
+            }
+        }
+    }
+
+    /// Uses up the one-shot watches, and returns whether there was one of them or a persistent one.
+    private mutating func fire(_ kinds: [ZooKeeperRequest.WatchKind], on path: String) -> Bool {
+        kinds.count { watches.remove(Watch($0, path)) != nil } > 0 || watches.contains(Watch(.persistent, path))
+    }
+
+    private mutating func notify(_ event: Event, _ path: String, at revision: Int, isOptional: Bool = false) {
+        let packet = ZooKeeperPacket(
+            xid: -1, zxid: revision, body: Jute.int(event.rawValue) + Jute.int(3) + Jute.text(path))
+        due.append(Notification(packet: packet, isOptional: isOptional))
+    }
+
+    /// Returns the body of the reply to a request that does not enter the log.
+    mutating func serve(_ request: ZooKeeperRequest, from model: Model, as caller: ZooKeeperCaller)
+        throws(ZooKeeperFailure) -> [UInt8]
+    {
+        switch request {
+        case .read(let code, let path, let setsWatch):
+            if setsWatch, code == .exists, model.allows(.anonymous, "kv", "read", path) {
+                watches.insert(Watch(.data, path))
+            }
+            let body = try model.read(code, path, watches: setsWatch, as: caller)
+            if setsWatch { watches.insert(Watch(code == .getData || code == .exists ? .data : .children, path)) }
+            return body
+        case .multiRead(let reads):
+            let results = reads.map { code, path in
+                do throws(ZooKeeperFailure) {
+                    return Jute.header(code.rawValue) + (try model.read(code, path, watches: false, as: caller))
+                } catch {
+                    return Jute.header(-1, error: error.rawValue) + Jute.int(error.rawValue)
+                }
+            }
+            return results.flat + Jute.endOfMulti
+        case .sync(let path): return Jute.text(path)
+        case .getEphemerals(let prefix):
+            let paths = model.paths(ownedBy: caller.session).filter {
+                $0.hasPrefix(prefix) && model.allows(.anonymous, "kv", "read", $0)
+            }
+            return Jute.list(paths.map(Jute.text))
+        case .addWatch(let path, let isRecursive):
+            guard model.allows(.anonymous, "kv", "read", path) else { throw .noAuth }
+            watches.insert(Watch(isRecursive ? .recursive : .persistent, path))
+            return Jute.int(0)
+        case .findWatches(let path, let type, let removes):
+            let kinds: [[ZooKeeperRequest.WatchKind]] = [
+                [.children], [.data], ZooKeeperRequest.WatchKind.allCases, [.persistent], [.recursive],
+            ]
+            let found = watches.intersection(kinds[type - 1].map { Watch($0, path) })
+            guard !found.isEmpty else { throw .noWatcher }
+            if removes { watches.subtract(found) }
+        case .setWatches(let zxid, let list):
+            for (kind, path) in list where model.allows(.anonymous, "kv", "read", path) {
+                restore(kind, path, after: zxid, model)
+            }
+        case .whoAmI:
+            let identities = [("ip", ACLEntry.address)] + (caller.isUser ? [("digest", "ann")] : [])
+            return Jute.list(identities.map { Jute.text($0) + Jute.text($1) })
+        case .connect, .write, .auth, .ping, .closeSession: break
+        }
+        return []
+    }
+
+    /// A one-shot watch fires at once if its node has changed while the client was away.
+    private mutating func restore(_ kind: ZooKeeperRequest.WatchKind, _ path: String, after zxid: Int, _ model: Model) {
+        let missed: Event? =
+            switch (kind, model.nodes[path]) {
+            case (.data, nil), (.children, nil): .deleted
+            case (.data, let node?) where node.attributes.valueRevision > zxid: .dataChanged
+            case (.children, let node?) where node.childRevision > zxid: .childrenChanged
+            case (.exists, .some): .created
+            default: nil
+            }
+        if let missed { notify(missed, path, at: model.revision) } else { watches.insert(Watch(kind, path)) }
+    }
+}

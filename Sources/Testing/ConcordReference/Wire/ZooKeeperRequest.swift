@@ -1,0 +1,164 @@
+/// A packet of a ZooKeeper client.
+enum ZooKeeperRequest {
+    struct Step {
+        var code: Code
+        var path: String
+        var value: [UInt8]?
+        var acl = ACLEntry.open
+        /// ZooKeeper's `CreateMode`.
+        var mode = 0
+        var ttlMilliseconds = 0
+        var version = -1
+
+        var isCreation: Bool { [.create, .create2, .createContainer, .createTTL].contains(code) }
+        var isSequential: Bool { [2, 3, 6].contains(mode) }
+        var isEphemeral: Bool { mode == 1 || mode == 3 }
+    }
+
+    enum Code: Int {
+        case create = 1
+        case delete, exists, getData, setData, getACL, setACL, getChildren
+        case getChildren2 = 12
+        case check
+        case create2 = 15
+        case createContainer = 19
+        case createTTL = 21
+        case getAllChildrenNumber = 104
+    }
+
+    /// In the order of the lists of `setWatches2`.
+    enum WatchKind: CaseIterable {
+        case data, exists, children, persistent, recursive
+    }
+
+    case connect(session: Int, password: [UInt8], timeoutMilliseconds: Int)
+    case write([Step], isMulti: Bool)
+    case read(Code, path: String, watches: Bool)
+    case multiRead([(code: Code, path: String)])
+    case sync(path: String)
+    case getEphemerals(prefix: String)
+    case addWatch(path: String, isRecursive: Bool)
+    /// `checkWatches` or `removeWatches`, with ZooKeeper's `WatcherType`.
+    case findWatches(path: String, type: Int, removes: Bool)
+    case setWatches(after: Int, [(kind: WatchKind, path: String)])
+    /// Proves the identity `ACLEntry.user`.
+    case auth
+    case whoAmI
+    case ping
+    case closeSession
+
+    var name: String {
+        switch self {
+        case .write(let steps, let isMulti): isMulti ? "multi" : "\(steps[0].code)"
+        case .read(let code, _, _): "\(code)"
+        case .findWatches(_, _, let removes): removes ? "removeWatches" : "checkWatches"
+        case .setWatches(_, let list):
+            list.contains { $0.kind == .persistent || $0.kind == .recursive } ? "setWatches2" : "setWatches"
+        case .connect: "connect"
+        case .multiRead: "multiRead"
+        case .sync: "sync"
+        case .getEphemerals: "getEphemerals"
+        case .addWatch: "addWatch"
+        case .auth: "auth"
+        case .whoAmI: "whoAmI"
+        case .ping: "ping"
+        case .closeSession: "closeSession"
+        }
+    }
+
+    func bytes(xid: Int) -> [UInt8] {
+        if case .connect(let session, let password, let timeout) = self {
+            return Jute.buffer(
+                [Jute.int(0), Jute.long(0), Jute.int(timeout), Jute.long(session), Jute.buffer(password), [0]].flat)
+        }
+        let (type, body) = content
+        return Jute.buffer(Jute.int(xid) + Jute.int(type) + body.flat)
+    }
+
+    private var content: (type: Int, body: [[UInt8]]) {
+        switch self {
+        case .write(let steps, false): return (steps[0].code.rawValue, [steps[0].bytes])
+        case .write(let steps, true):
+            return (14, steps.map { Jute.header($0.code.rawValue) + $0.bytes } + [Jute.endOfMulti])
+        case .read(let code, let path, let watches):
+            return (
+                code.rawValue,
+                [Jute.text(path), code == .getACL || code == .getAllChildrenNumber ? [] : [watches ? 1 : 0]]
+            )
+        case .multiRead(let reads):
+            return (22, reads.map { Jute.header($0.rawValue) + Jute.text($1) + [0] } + [Jute.endOfMulti])
+        case .sync(let path): return (9, [Jute.text(path)])
+        case .getEphemerals(let prefix): return (103, [Jute.text(prefix)])
+        case .addWatch(let path, let isRecursive): return (106, [Jute.text(path), Jute.int(isRecursive ? 1 : 0)])
+        case .findWatches(let path, let type, let removes):
+            return (removes ? 18 : 17, [Jute.text(path), Jute.int(type)])
+        case .setWatches(let zxid, let all):
+            let isOld = name == "setWatches"
+            let lists = WatchKind.allCases.prefix(isOld ? 3 : 5).map { kind in
+                Jute.list(all.filter { $0.kind == kind }.map { Jute.text($0.path) })
+            }
+            return (isOld ? 101 : 105, [Jute.long(zxid)] + lists)
+        case .auth: return (100, [Jute.int(0), Jute.text("digest"), Jute.text("ann:secret")])
+        case .whoAmI: return (107, [])
+        case .ping, .connect: return (11, [])
+        case .closeSession: return (-11, [])
+        }
+    }
+}
+
+extension ZooKeeperRequest.Step {
+    fileprivate var bytes: [UInt8] {
+        let (data, entries) = (Jute.buffer(value), Jute.list(acl.map(\.bytes)))
+        return switch code {
+        case .setData: [Jute.text(path), data, Jute.int(version)].flat
+        case .setACL: [Jute.text(path), entries, Jute.int(version)].flat
+        case .delete, .check: Jute.text(path) + Jute.int(version)
+        default:
+            [Jute.text(path), data, entries, Jute.int(mode), code == .createTTL ? Jute.long(ttlMilliseconds) : []].flat
+        }
+    }
+}
+
+struct ACLEntry: Equatable {
+    var permissions: Int
+    var scheme: String
+    var id: String
+
+    static let open = [ACLEntry(permissions: 31, scheme: "world", id: "anyone")]
+    /// The digest of `ann:secret`.
+    static let user = "ann:7RJfAeIvrl4zdj6sS2fXrQHDvHM="
+    /// The address of every client.
+    static let address = "10.0.0.1"
+
+    var bytes: [UInt8] { Jute.int(permissions) + Jute.text(scheme) + Jute.text(id) }
+}
+
+/// A reply or a notification.
+struct ZooKeeperPacket: Equatable {
+    var xid: Int
+    var zxid: Int
+    var error = 0
+    var body: [UInt8] = []
+}
+
+/// ZooKeeper's record format.
+enum Jute {
+    static let endOfMulti = int(-1) + [1] + int(-1)
+
+    static func int(_ number: Int) -> [UInt8] { Array(long(number).suffix(4)) }
+    static func long(_ number: Int) -> [UInt8] { (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) } }
+    static func buffer(_ bytes: [UInt8]?) -> [UInt8] { int(bytes?.count ?? -1) + (bytes ?? []) }
+    static func text(_ text: String) -> [UInt8] { buffer(text.bytes) }
+    static func list(_ elements: [[UInt8]]) -> [UInt8] { int(elements.count) + elements.flat }
+    /// What precedes each operation and each result of a multi.
+    static func header(_ type: Int, error: Int = 0) -> [UInt8] { int(type) + [0] + int(error) }
+
+    /// Reads a signed number of as many bytes as there are.
+    static func number(_ bytes: ArraySlice<UInt8>) -> Int {
+        bytes.reduce(bytes.first ?? 0 > 127 ? -1 : 0) { $0 << 8 | Int($1) }
+    }
+}
+
+extension [[UInt8]] {
+    var flat: [UInt8] { Array<UInt8>(joined()) }
+}

@@ -1,0 +1,124 @@
+import ConcordAPI
+import ConcordEndpoints
+import ConcordHTTP
+import ConcordModel
+import ConcordRaft
+import ConcordReference
+import ConcordState
+
+// Hands the committed log and the clients' history to `HistoryChecker`.
+
+extension ClusterSimulation {
+    func checkAPIClients() {
+        guard let api else { return }
+        var history = api.history
+        history.log = committedLog(api)
+        history.hasTrueClocks = plan.classes.isDisjoint(with: [.wildDrift, .clockJump])
+        // The scripts that race with jobs hold some of them back.
+        if plan.jobThreshold != nil { history.slack = 150_000 }
+        if plan.classes.isEmpty, plan.jobThreshold == nil || plan.slowJobsPercent == 0,
+            plan.pendingWriteBytesMax > 1 << 20
+        {
+            history.calmTimes.append(0...Int(plan.faultyMicroseconds))
+        }
+        history.mayShed = history.mayShed || plan.pendingWriteBytesMax <= 1 << 20
+        if plan.classes.contains(.membership) {
+            // A member that is removed ends its requests and its streams.
+            for conversation in api.conversations { conversation.isHindered = true }
+        } else if let mustServeSince {
+            history.calmTimes.append(Int(mustServeSince)...Int(now))
+        }
+        let checker = HistoryChecker(checking: history)
+        for complaint in checker.problems { problem(complaint) }
+        shapes = checker.coverage
+    }
+
+    private func committedLog(_ api: APIWorkload) -> [LogEntry] {
+        var log = invariants.committedEntries.enumerated().map {
+            LogEntry(epoch: $1.term.rawValue, clock: $1.clock, committedAt: api.commitTimes.dropFirst($0).first ?? now)
+        }
+        let issued = api.history.calls.compactMap { $0.response?.document?["token"]?.string }
+        var origins: Set<[UInt128]> = []
+        var operations: [Operation] = []
+        forEachCommittedCommand { committed, state in
+            let command = committed.command
+            let isCopy =
+                command.origin.map { !origins.insert([$0.member, UInt128($0.boot), UInt128($0.sequence)]).inserted }
+                ?? false
+            var action = LoggedCommand.Action.none
+            if !isCopy, ![.superseded, .otherTerm].contains(committed.outcome.refusalCode) {
+                let calls = api.labels.calls(for: command)
+                if command.retry != .none, !operations.contains(command.operation.essence) {
+                    operations.append(command.operation.essence)
+                }
+                let number = command.retry == .none ? nil : operations.firstIndex(of: command.operation.essence)
+                action = (calls.isEmpty ? command.operation.action : nil) ?? .call(calls, operation: number ?? 0)
+            }
+            var logged = LoggedCommand(
+                action, wallMilliseconds: command.wallMilliseconds, revision: state.revision.rawValue,
+                floor: state.historyFloor.rawValue)
+            if let digest = command.operation.issue?.digest {
+                logged.issuedToken = issued.first { SHA256.digest(ArraySlice($0.utf8)) == digest }
+            }
+            log[Int(committed.index.rawValue) - 1].commands.append(logged)
+        }
+        return log
+    }
+}
+
+extension ShapeCoverage {
+    /// What a batch of runs has failed to cover of the product's table of routes.
+    var gaps: [String] {
+        gaps(
+            among: zip(Endpoints.table, Endpoints.parameters).map {
+                Route(method: "\($0.method.name)", template: $0.pathTemplate, parameters: $1)
+            })
+    }
+}
+
+extension Operation {
+    /// What the model must do for a command that is no request of the HTTP API; `nil` if it must be one.
+    fileprivate var action: LoggedCommand.Action? {
+        func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
+        switch self {
+        case .raiseFeatureLevel, .memberInfo, .changeMembers, .cancelMemberChange: return LoggedCommand.Action.none
+        case .put(let put) where ["/0", "/1", "/2"].contains(put.key.text):
+            return .direct(APIRequest(put: put.key.text, value: put.value ?? []))
+        case .lease(.expire(let leases)):
+            let timers = leases.filter(\.isHidden).map {
+                LoggedCommand.Timer(revision: Int(($0.rawValue << 2) >> 5), position: Int($0.rawValue & 7))
+            }
+            return .expireLeases(leases.filter { !$0.isHidden }.map { Int($0.rawValue) }, timers: timers)
+        case .lock(.expireWaits(let waits)):
+            return .expireWaits(
+                waits.map { LoggedCommand.Wait(lock: $0.lock.text, lease: $0.lease.rawValue, deadline: $0.deadline) })
+        case .expireNodes: return .expireNodes
+        case .topic(.expire): return .expireMessages
+        case .access(.expire): return .expireTokens
+        case .service(.changeHealth(let changes)) where changes.allSatisfy({ $0.kind == .remove }):
+            return .removeInstances(changes.map { (text($0.instance.service), text($0.instance.id)) })
+        case .zooKeeper(.openSession(let ttl, _)): return .openSession(ttlMilliseconds: Int(ttl))
+        case .zooKeeper(.resumeSession(let session, _)): return .resumeSession(Int(session.rawValue))
+        case .zooKeeper(.closeSession(let attachment)):
+            return .closeSession(Int(attachment.session.rawValue), attachment: Int(attachment.number))
+        case .zooKeeper(.write(let write)):
+            let attachment = write.attachment
+            return .writeInSession(
+                Int(attachment.session.rawValue), attachment: Int(attachment.number),
+                requests: write.requests.map { $0.map(\.label) })
+        default: return nil
+        }
+    }
+}
+
+extension ZNodeStep {
+    fileprivate var label: LoggedCommand.StepLabel? {
+        switch self {
+        case .create(let node): LoggedCommand.StepLabel(path: node.key.text, value: node.value)
+        case .setValue(let key, let value, _): LoggedCommand.StepLabel(path: key.text, value: value)
+        case .delete(let key, _), .setACL(let key, _, _), .check(let key, _):
+            LoggedCommand.StepLabel(path: key.text, value: nil)
+        case .fail, .failToCreate: nil
+        }
+    }
+}

@@ -1,0 +1,54 @@
+"""Makes and builds a copy of the repository in which some files have bugs that are enabled at run time."""
+
+import re
+import subprocess
+
+import bugs
+
+SWITCH = "Sources/Core/ConcordBytes/PlantedBug.swift"
+SWITCH_TEXT = r"""import Glibc
+
+private let enabled: [Bool] = {
+    let text = unsafe getenv("PLANTED_BUG").map { unsafe String(cString: $0) } ?? ""
+    let numbers = text.split(separator: ",").compactMap { Int($0) }
+    return (0...(numbers.max() ?? 0)).map { numbers.contains($0) }
+}()
+
+/// With PLANTED_REACH, a program on one thread names each bug whose code it runs.
+nonisolated(unsafe) private var reached: Set<Int>? = unsafe getenv("PLANTED_REACH") == nil ? nil : []
+
+@inline(never) @usableFromInline
+package func isPlanted(_ number: Int) -> Bool {
+    if unsafe reached != nil, unsafe reached?.insert(number).inserted == true { print("reached bug \(number)") }
+    return number < enabled.count && enabled[number]
+}
+"""
+
+
+def copy(directory, changed):
+    """Brings the copy up to date. `changed` has the text of the files with bugs, whose line numbers are kept."""
+    changed = {SWITCH: SWITCH_TEXT, **{file: importing_switch(text) for file, text in changed.items()}}
+    listed = subprocess.run(
+        ["git", "ls-files", "-z"], cwd=bugs.REPOSITORY, capture_output=True, text=True, check=True)
+    kept = {file for file in listed.stdout.split("\0") if file} | changed.keys()
+    for old in directory.glob("[!.]*/**/*"):
+        if old.is_file() and str(old.relative_to(directory)) not in kept:
+            old.unlink()
+    for file in sorted(kept):
+        source, target = bugs.REPOSITORY / file, directory / file
+        content = changed[file].encode() if file in changed else source.read_bytes()
+        # Leave unchanged files alone, so that they are not rebuilt.
+        if not target.exists() or target.read_bytes() != content:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_bytes(content)
+            target.chmod(0o644 if file == SWITCH else source.stat().st_mode)
+
+
+def importing_switch(text):
+    return text if re.search(r"(?m)^(package )?import ConcordBytes$", text) else "import ConcordBytes; " + text
+
+
+def build(directory, product, check=False, **options):
+    """Builds one program. The options go to `subprocess.run`."""
+    command = ["env", "-u", "CI", "SWIFT_DETERMINISTIC_HASHING=1", "swift", "build", "-c", "release"]
+    return subprocess.run([*command, "--product", product], cwd=directory, check=check, **options)

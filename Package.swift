@@ -64,10 +64,9 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
     .target(name: name, path: path(name), linkerSettings: libraries.map { .linkedLibrary($0) })
 }
 
-/// These modules give orders to other code and to processes, and wait for them.
-let waitingModules = ["ConcordBench", "ConcordHarness", "ConcordTrials"]
-/// Optimizing the model would take a minute and a half of every build, and save a fifth of a second for each seed.
-let unoptimizedModules = waitingModules + ["ConcordReference"]
+/// The first three give orders to other code and to processes, and wait for them. Optimizing the model would add a minute
+/// and a half to every build, and save a fifth of a second for each seed.
+let unoptimizedModules = ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference"]
 
 func settings(_ name: String) -> [SwiftSetting] {
     strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])

@@ -14,6 +14,6 @@ import Testing
         var summary = SwarmSummary()
         summary.add(SeedResult.run(SimulationPlan(seed: SimulationPlan.apiSeeds.lowerBound + 3)))
         #expect(!summary.gaps.contains("never: POST /v1/leases"))
-        #expect(summary.gaps.contains("never: line diverged"))
+        #expect(summary.gaps.contains("never: DELETE /v1/cluster/change"))
     }
 }

@@ -117,11 +117,11 @@ import Testing
         for flag in LanguageTests.approvedFlags { #expect(Repository.package.lines.contains(flag)) }
     }
 
-    @Test func `only tests, the harness and the benchmarks' commands are compiled without optimization`() {
+    @Test func `only tests, the harness, the model and the benchmarks' commands are compiled without optimization`() {
         let uses = Repository.package.code.indices.filter { Repository.package.code[$0].mentions("unoptimized") }
-        let allowed = ["let unoptimized =", ".testTarget(", "(waitingModules.contains(name) ? [unoptimized] : [])"]
-        let waiting = #"let waitingModules = ["ConcordBench", "ConcordHarness", "ConcordTrials"]"#
-        #expect(Repository.package.lines.contains(waiting))
+        let allowed = ["let unoptimized =", ".testTarget(", "(unoptimizedModules.contains(name) ? [unoptimized] : [])"]
+        let modules = #"["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference"]"#
+        #expect(Repository.package.lines.contains("let unoptimizedModules = \(modules)"))
         #expect(uses.count == allowed.count)
         for index in uses { #expect(allowed.contains { Repository.package.lines[index].contains($0) }) }
     }

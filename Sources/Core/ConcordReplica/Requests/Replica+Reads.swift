@@ -57,7 +57,7 @@ extension Replica {
         answerable.reverseByMoving()
         reads.putBack(answerable)
         // This turn has begun its barrier already, so a read that needs a second one needs another turn.
-        if reads.newCount > newCount, nextBarrierAt == nil { nextBarrierAt = now }
+        if reads.newCount > newCount { reads.askForTurn() }
     }
 
     // MARK: Replication progress, fetched from the leader

@@ -246,7 +246,7 @@ let package = Package(
         program("concord", ["ConcordTool", "ConcordCommandLine"]),
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
-        program("concord-sim", ["ConcordSimulator", "ConcordLinux", "ConcordCommandLine"]),
+        program("concord-sim", ["ConcordSimulator", "ConcordReference", "ConcordLinux", "ConcordCommandLine"]),
         program(
             "concord-work",
             [

@@ -80,7 +80,7 @@ import Testing
         "concord": ["ConcordTool", "ConcordCommandLine"],
         "concord-bench": ["ConcordBench", "ConcordCommandLine"],
         "concord-jepsen": ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"],
-        "concord-sim": ["ConcordSimulator", "ConcordLinux", "ConcordCommandLine"],
+        "concord-sim": ["ConcordSimulator", "ConcordReference", "ConcordLinux", "ConcordCommandLine"],
         "concord-work": [
             "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
             "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "CConcordAllocator",

@@ -20,6 +20,7 @@ enum SimulatorFlags {
 
     static let jobs = Flag("jobs", short: "j", .integer(in: 1...64), default: "2", help: "Seeds to run in parallel.")
     static let append = OptionalFlag("append", .pathOrStream, help: "Appends the totals to this CSV file.")
+    static let shapes = Switch("shapes", help: "Prints how often each route had each parameter, header and member.")
     static let stop = Switch("stop-at-first", help: "Stops at the first seed that fails, and does not shrink it.")
 
     static let program = CommandDeclaration(
@@ -33,7 +34,7 @@ enum SimulatorFlags {
             Classes of faults: \(FaultClass.allCases.map(\.rawValue).joined(separator: ", ")).
             """,
         version: "0.3.0",
-        flags: [seed, seeds, trace, history, faults, without, clients, faulty, jobs, append, stop],
+        flags: [seed, seeds, trace, history, faults, without, clients, faulty, jobs, append, shapes, stop],
         examples: [
             .init("--seeds 2000", "The first two thousand seeds"),
             .init("--seeds 10000..19999 --jobs 4 --append seeds.csv", "Ten thousand others, on four cores"),

@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordLinux
+import ConcordReference
 import ConcordSimulator
 import Foundation
 import Synchronization
@@ -35,6 +36,7 @@ struct Swarm {
         let summary = runAll()
         let usage = Usage.now.since(began)
         for result in summary.failed.prefix(5) { printDetails(result) }
+        if parsed[SimulatorFlags.shapes] { print(summary.shapes) }
         print(summary, usage)
         let row = tableRow(summary, usage)
         if printsTable { StandardStream.output.write(Swarm.tableHead + row) }
@@ -95,6 +97,12 @@ struct Swarm {
                 + "\(summary.operationsCount) operations; \(hundredths(summary.virtualHours)) virtual cluster-hours in "
                 + "\(hundredths(usage.processor)) s of processor time and \(hundredths(usage.elapsed)) s: "
                 + "\(Int(ratio)) virtual hours per hour of processor time")
+    }
+
+    /// The line without a feature counts all requests of its route.
+    private func print(_ shapes: ShapeCoverage) {
+        let lines = shapes.counts.flatMap { route, counts in counts.map { "shape\t\(route)\t\($0)\t\($1)" } }
+        for line in lines.sorted() { print(line) }
     }
 
     /// Coverage is enforced only from this many seeds on, because fewer may miss rare events.

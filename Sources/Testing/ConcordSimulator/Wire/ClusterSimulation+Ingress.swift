@@ -47,7 +47,6 @@ extension ClusterSimulation {
     func beginIngressTurn(of member: SimulatedMember) {
         guard let port = member.ingress?.port, let running = member.running else { return }
         sendTime(to: member)
-        running.withReplica { $0.trackChanges(port.gateway.isWatching) }
         for var request in running.withReplica({ port.beginTurn(now: member.heardClock.now, $0.state) }) {
             lastRequest += 1
             member.ingress?.requests[RequestID(lastRequest)] = request.id
@@ -72,6 +71,8 @@ extension ClusterSimulation {
         let read = plan.hasAPIClients ? readAPIOutput : plan.hasConsulClients ? readConsulOutput : readEtcdOutput
         port.endTurn(running.withReplica { $0.state }, send: read)
         noteClosedLinks(of: member)
+        // The next turn's inputs are passed on as they arrive, and the result of a job changes the state at once.
+        running.withReplica { $0.trackChanges(port.gateway.isWatching) }
         port.gateway.notices = []
         guard !port.gateway.jobs.isEmpty, member.ingress?.hasJobScheduled == false else { return }
         member.ingress?.hasJobScheduled = true

@@ -72,6 +72,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 3_000_016_344)).problems == [])
     }
 
+    @Test func `a tenant's renewal may pass the entry of a job`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 1_000_000_500)).problems == [])
+    }
+
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()

@@ -99,6 +99,10 @@ extension ClusterSimulation {
             body: pending.body, principal: pending.principal, answer: .served, revision: reply.revision,
             revisionMin: pending.revisionMin,
             clock: min(sent.lowerBound, clock.lowerBound)...max(sent.upperBound, clock.upperBound))
+        // A renewal passes an entry that a job is still applying, and names the revision before it.
+        if case .keepAlive = pending.body, case .leases = reply.result, plan.jobThreshold != nil {
+            observation.revisionMin = .zero
+        }
         switch (reply.result, pending.body) {
         case (.outcome(let outcome), _):
             guard outcome.refusalCode != .featureLevelTooLow else {

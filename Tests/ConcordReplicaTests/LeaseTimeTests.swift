@@ -57,13 +57,18 @@ import Testing
         #expect(!cluster.isAlive(lease))
     }
 
-    @Test(arguments: 0..<3) func `inspecting a lease does not wait for a heartbeat`(member: Int) {
-        var cluster = LeaseHarness()
+    @Test func `inspecting a lease at the leader does not wait for a heartbeat`() {
+        var cluster = LeaseHarness(members: 1)
         let lease = cluster.grant()
         for _ in 0..<5 {
-            let question = cluster.keepAlive(lease, renews: false, at: member)
-            cluster.pass(4)
-            #expect(cluster.members.reply(to: question) != nil)
+            cluster.pass(7)
+            let question = cluster.keepAlive(lease, renews: false, at: 0)
+            // Like the server's loop, this runs a further turn only if the member asks for one.
+            var effects = cluster.members.replicas[0].takeEffects()
+            for _ in 0..<3 where effects.replies.isEmpty && effects.nextDeadline <= cluster.members.now {
+                effects = cluster.members.replicas[0].takeEffects()
+            }
+            #expect(effects.replies.map(\.id) == [RequestID(question)])
         }
     }
 

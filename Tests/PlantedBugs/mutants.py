@@ -12,8 +12,10 @@ MODULES = [
     "Core/ConcordState", "Core/ConcordReplica", "Protocols/ConcordGateway", "Protocols/ConcordHTTP",
     "Protocols/ConcordEndpoints", "Protocols/ConcordZooKeeper", "Protocols/ConcordEtcd", "Protocols/ConcordConsul",
 ]
+# Only clients run this code.
+LEFT_OUT = {"HTTPResponseParser.swift"}
 OTHER_BOUND = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
-KEYWORDS = r"(?:let|var|case|default|return|throw|if|guard|else|for|while|repeat|switch|do|defer|break|continue)\b"
+KEYWORDS = r"(?:let|var|case|default|return|throws?|if|guard|else|for|while|repeat|switch|do|defer|break|continue)\b"
 # An assignment or a call. Dropping an assertion changes nothing in a correct program.
 STATEMENT = re.compile(
     rf"(?!{KEYWORDS}|\w+\(set\)|precondition|assert|fatalError|init\b|self\.init\b|self =)(?:try )?"
@@ -69,7 +71,7 @@ def clauses(code):
         position = keyword.end() + offset
         is_last = code.startswith((" else", " {"), position)
         if depth == 0 and (character == "," or is_last):
-            if code[start:position].strip() and not re.match(r"(?:let|var|case)\b|#", code[start:position]):
+            if code[start:position].strip() and not re.match(r"(?:let|var|case)\b|#|true$", code[start:position]):
                 yield start, position
             if is_last:
                 return
@@ -82,6 +84,18 @@ def is_statement(before, code, after):
     is_continued = re.search(r"[,(\[=]$|^(?:if|guard|while)$", before) or re.match(r"[.&|+?:)\]{]|else\b", after)
     is_alone = re.search(r"(?:[{:]|\bin)$", before) and re.match(r"\}|case\b|default\b", after)
     return STATEMENT.fullmatch(code) and is_balanced and not is_continued and not (is_alone and code.endswith(")"))
+
+
+def local_lines(codes, number):
+    """Returns the lines of the enclosing function that precede a line."""
+    starts = [start for start in range(number) if re.search(r"\bfunc |^    \w.* var .*\{$", codes[start])]
+    return codes[starts[-1] if starts else number:number]
+
+
+def initializes(code, earlier):
+    """Whether the statement assigns a local that was declared without a value. The compiler insists on it."""
+    assigned = re.match(r"(\w+) = ", code)
+    return assigned and any(re.fullmatch(rf"\s*(?:let|var) {assigned[1]}: [^=]*[^?=\s]\s*", line) for line in earlier)
 
 
 def places(file):
@@ -107,11 +121,13 @@ def places(file):
         elif initializer is not None and indent <= initializer and code.endswith("}"):
             initializer = None
         elif initializer is None and is_statement(codes[before].strip(), code.strip(), codes[after].strip()):
-            yield Mutant("dropped", file, number + 1, indent, line[indent:len(code)], "")
+            if not initializes(code.strip(), local_lines(codes, number)):
+                yield Mutant("dropped", file, number + 1, indent, line[indent:len(code)], "")
 
 
 def everywhere():
     files = [path for module in MODULES for path in sorted((bugs.REPOSITORY / "Sources" / module).rglob("*.swift"))]
+    files = [path for path in files if path.name not in LEFT_OUT]
     return [mutant for path in files for mutant in places(str(path.relative_to(bugs.REPOSITORY)))]
 
 

@@ -8,19 +8,31 @@ import bugs
 SWITCH = "Sources/Core/ConcordBytes/PlantedBug.swift"
 SWITCH_TEXT = r"""import Glibc
 
-private let enabled: [Bool] = {
-    let text = unsafe getenv("PLANTED_BUG").map { unsafe String(cString: $0) } ?? ""
-    let numbers = text.split(separator: ",").compactMap { Int($0) }
-    return (0...(numbers.max() ?? 0)).map { numbers.contains($0) }
-}()
+private let isOff: UInt8 = 0, isOn: UInt8 = 1, isUnreached: UInt8 = 2
 
-/// With PLANTED_REACH, a program on one thread names each bug whose code it runs.
-nonisolated(unsafe) private var reached: Set<Int>? = unsafe getenv("PLANTED_REACH") == nil ? nil : []
+/// One byte per bug. With PLANTED_REACH, a program on one thread names each bug whose code it runs.
+nonisolated(unsafe) private let switches: UnsafeMutablePointer<UInt8> = {
+    let count = 1 << 14
+    let switches = UnsafeMutablePointer<UInt8>.allocate(capacity: count)
+    unsafe switches.initialize(repeating: getenv("PLANTED_REACH") == nil ? isOff : isUnreached, count: count)
+    let text = unsafe getenv("PLANTED_BUG").map { unsafe String(cString: $0) } ?? ""
+    for number in text.split(separator: ",").compactMap({ Int($0) }) where (0..<count).contains(number) {
+        unsafe switches[number] |= isOn
+    }
+    return unsafe switches
+}()
 
 @inline(never) @usableFromInline
 package func isPlanted(_ number: Int) -> Bool {
-    if unsafe reached != nil, unsafe reached?.insert(number).inserted == true { print("reached bug \(number)") }
-    return number < enabled.count && enabled[number]
+    let state = unsafe switches[number]
+    return state & isUnreached == 0 ? state == isOn : reach(number)
+}
+
+@inline(never)
+private func reach(_ number: Int) -> Bool {
+    print("reached bug \(number)")
+    unsafe switches[number] &= isOn
+    return unsafe switches[number] == isOn
 }
 """
 

@@ -31,11 +31,13 @@ class Mutant:
     was: str
     now: str
     number: int = 0
-    rows = ""
 
     @property
     def name(self):
         return f"{self.kind}:{self.file.rsplit('/', 1)[1]}:{self.line}"
+
+    def __str__(self):
+        return f"{self.number} {self.name}: {self.was} → {self.now or 'nothing'}"
 
     def applied(self, line):
         """Returns the line with code that chooses between the original and the mutant at run time."""
@@ -136,6 +138,5 @@ def write(directory, drawn):
 
 
 def read(directory):
-    """Returns the mutants that were built into a copy, or `None` if it has the planted bugs."""
-    path = directory / LIST
-    return [Mutant(**fields) for fields in json.loads(path.read_text())] if path.exists() else None
+    """Returns the mutants that were built into a copy."""
+    return [Mutant(**fields) for fields in json.loads((directory / LIST).read_text())]

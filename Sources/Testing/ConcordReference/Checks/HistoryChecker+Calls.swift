@@ -11,11 +11,14 @@ extension HistoryChecker {
             call.position = hasTwin(call) || call.response?.status == 504 ? 0 : execution.index
         }
         guard let response = call.response else { return checkDelay(of: call) ?? checkClose(of: call) }
-        guard response.headers["concord-epoch"] != nil, response.revision != nil else {
-            return "it lacks the revision or the epoch"
-        }
+        if let complaint = checkHead(of: response, to: call) { return complaint }
         if let (status, code) = call.request.defect, response.status == status {
-            return call.request.isHead || response.code == code ? checkDelay(of: call) : "the code must be \(code)"
+            guard call.request.isHead || response.code == code else { return "the code must be \(code)" }
+            if let hint = call.request.hint, response.document?["detail"]?.string?.contains(hint) != true, hint != "" {
+                return "it must mention \(hint)"
+            }
+            let isEarly = call.request.isCutShort && call.ended.time < call.sent.time + 4_900_000
+            return isEarly && history.hasTrueClocks ? "the member has given up too early" : checkDelay(of: call)
         }
         if response.isFailure, call.execution == nil || response.status == 504 {
             return check(failure: response, of: call)
@@ -33,6 +36,26 @@ extension HistoryChecker {
         }
         if !call.request.readsOwnState { call.position = index }
         return checkWait(of: call, answeredAt: index) ?? checkDelay(of: call) ?? checkStream(of: call, since: index)
+    }
+
+    /// The rules for every response.
+    private func checkHead(of response: APIResponse, to call: APICall) -> String? {
+        let names = ["concord-epoch", "concord-revision", "concord-member", "cache-control", "date"]
+        if let name = (names + (response.status == 405 ? ["allow"] : [])).first(where: { response.headers[$0] == nil })
+        {
+            return "it lacks \(name)"
+        }
+        if response.status == 401, let challenge = response.headers["www-authenticate"],
+            challenge.contains("invalid_token") != (call.request.token != nil)
+        {
+            return "the challenge must name an error exactly if there was a token"
+        }
+        guard !call.conversation.isHindered, !history.mayShed, !call.request.isStream else { return nil }
+        guard (response.headers["connection"] == "close") == call.request.endsConnection else {
+            return "it is wrong about the end of the connection"
+        }
+        let isLeftOpen = call.request.endsConnection && !call.conversation.isClosedByMember
+        return isLeftOpen ? "the connection has stayed open" : nil
     }
 
     private func hasTwin(_ call: APICall) -> Bool {
@@ -182,6 +205,7 @@ extension HistoryChecker {
             let index = (first..<versions.count).first { !versions[$0].settlement(of: request).isQueued }
             return index.map { history.log[$0 - 1].committedAt } ?? .max
         }
+        if request.isCutShort { return start + request.deadlineMilliseconds * 1020 }
         guard request["wait"] != nil, request.defect == nil else { return start }
         // A member looks for waits that have ended every 50 ms.
         let end = start + (request.waitMilliseconds + 50) * 1020
@@ -198,9 +222,12 @@ extension HistoryChecker {
 }
 
 extension APIRequest {
+    static let openTemplates = ["/v1/version", "/livez", "/readyz", "/", "/openapi.yaml"]
+    static let localTemplates = openTemplates + ["/v1/status", "/metrics"]
+
     /// Whether the member answers from a state that it may have just loaded from its disk.
     var readsOwnState: Bool {
-        ["/v1/status", "/v1/version", "/metrics", "/livez", "/readyz"].contains(template)
+        APIRequest.localTemplates.contains(template)
             || template == "/v1/snapshot" && self["consistency"] == "local"
     }
 

@@ -38,7 +38,7 @@ extension HistoryChecker {
             }
         }
         for conversation in history.zooKeeper {
-            guard case .connect(let wanted, _, _) = conversation.calls[0].request else { continue }
+            guard case .connect(let wanted, _, _, _) = conversation.calls[0].request else { continue }
             for call in conversation.calls {
                 // A reply is sent only while the session has two thirds of its timeout left.
                 let isAnswered =

@@ -3,7 +3,8 @@
 extension HistoryChecker {
     func caller(on conversation: ZooKeeperConversation) -> ZooKeeperCaller {
         ZooKeeperCaller(
-            session: conversation.session?.id ?? 0, isUser: conversation.isUser,
+            session: conversation.session?.id ?? 0, address: conversation.address,
+            credentials: conversation.credentials,
             containerDelayMilliseconds: history.containerDelayMilliseconds)
     }
 
@@ -12,6 +13,7 @@ extension HistoryChecker {
         let caller = caller(on: conversation)
         var watches = ZooKeeperWatches()
         var previous = 0
+        var pending: [(packet: ZooKeeperPacket, moment: Moment)] = []
         for call in conversation.calls {
             let (start, end) = (
                 max(call.sent.time, previous), call.reply?.moment.time ?? conversation.closed?.time ?? 0
@@ -22,15 +24,24 @@ extension HistoryChecker {
             guard let (reply, _) = call.reply else { break }
             previous = end
             if call.request.name == "connect" { continue }
-            if call.request.name != "auth", reply.zxid < watches.revision {
+            if case .malformed(_, _, .unimplemented) = call.request {
+                return reply == ZooKeeperPacket(xid: 0, zxid: -1, error: -6) ? nil : "\(reply) is no refusal"
+            }
+            if case .auth = call.request {
+                guard isRight(reply, toLogin: call) else { return "\(call.request) at \(end) µs gets \(reply)" }
+                // The reply has no zxid, so the next one accounts for the notifications.
+                pending += call.notifications
+                continue
+            }
+            if reply.zxid < watches.revision {
                 return "\(reply) at \(end) µs goes back in time"
             }
-            // The reply to `auth` has no zxid, and nothing is watched before it.
             watches.advance(through: reply.zxid, in: archive, as: caller)
             if let complaint = check(reply, to: call, &watches, as: caller) {
                 return "\(call.request) at \(end) µs: \(complaint)"
             }
-            if let complaint = check(call.notifications, of: conversation, &watches) { return complaint }
+            if let complaint = check(pending + call.notifications, of: conversation, &watches) { return complaint }
+            pending = []
             // Closing a session ends its watches.
             if call.request.name == "closeSession" { return nil }
             if let missing = watches.due.first(where: { !$0.isOptional }) {
@@ -39,11 +50,24 @@ extension HistoryChecker {
             watches.due = []
         }
         watches.advance(through: archive.revisions.count - 1, in: archive, as: caller)
-        return check(conversation.notifications, of: conversation, &watches)
+        return check(pending + conversation.notifications, of: conversation, &watches)
+    }
+
+    private func isRight(_ reply: ZooKeeperPacket, toLogin call: ZooKeeperCall) -> Bool {
+        guard case .auth(let scheme, let credentials) = call.request, let moment = call.reply?.moment else {
+            return false
+        }
+        let isToken = scheme == "digest" && credentials != ZooKeeperCaller.password
+        return versions[call.sent.index...moment.index].contains { version in
+            var model = version
+            if reply.error != 0 { model.clock = max(model.clock, moment.clock) }
+            let isRefused = call.request.isLast || isToken && model.caller(showing: credentials) == nil
+            return reply == ZooKeeperPacket(xid: 0, zxid: 0, error: isRefused ? -115 : 0)
+        }
     }
 
     private func isTimed(_ conversation: ZooKeeperConversation, from start: Int, to end: Int) -> Bool {
-        !conversation.isHindered && !history.mayShed && isCalm(from: start, to: end)
+        !conversation.isHindered && conversation.flaw == nil && !history.mayShed && isCalm(from: start, to: end)
     }
 
     private func check(
@@ -73,8 +97,7 @@ extension HistoryChecker {
         -> String?
     {
         if let execution = call.execution { return execution == reply ? nil : "\(reply) must be \(execution)" }
-        if call.request.name == "auth" { return reply == ZooKeeperPacket(xid: 0, zxid: 0) ? nil : "\(reply) is wrong" }
-        let isLocal = ["ping", "whoAmI", "checkWatches", "removeWatches"].contains(call.request.name)
+        let isLocal = ["ping", "whoAmI", "checkWatches", "removeWatches", "malformed"].contains(call.request.name)
         let last = call.reply?.moment.index ?? 0
         if case .write(let steps, let isMulti) = call.request, !isCalm(from: call.sent.time, to: call.sent.time) {
             // The disks are full.
@@ -103,9 +126,13 @@ extension HistoryChecker {
 
     private func checkGreeting(of conversation: ZooKeeperConversation) -> String? {
         let call = conversation.calls[0]
-        guard case .connect(let wanted, let password, let timeout) = call.request, let session = conversation.session,
+        guard case .connect(let wanted, let password, let timeout, let zxid) = call.request,
+            let session = conversation.session,
             let last = call.reply?.moment.index
         else { return nil }
+        guard conversation.flaw == nil, wanted != 0 || zxid <= versions[last].revision else {
+            return "\(call.request) must be turned away"
+        }
         let isKnown = history.zooKeeper.contains {
             $0 !== conversation && $0.session?.id == wanted && $0.session?.password == password
         }
@@ -128,21 +155,55 @@ extension HistoryChecker {
     /// The protocol has few errors, so a member often closes a connection instead. A healthy one needs a reason.
     private func checkClose(of conversation: ZooKeeperConversation) -> String? {
         guard conversation.isClosedByMember, let closed = conversation.closed, let last = conversation.calls.last,
-            isTimed(conversation, from: conversation.calls[0].sent.time, to: closed.time), conversation.session?.id != 0
+            isTimed(conversation, from: conversation.calls[0].sent.time, to: closed.time),
+            conversation.session?.id != 0,
+            !last.request.isLast
         else { return nil }
+        if case .connect(0, _, _, 1 << 40) = conversation.calls[0].request { return nil }
         let (model, first) = (versions[closed.index], versions[conversation.calls[0].sent.index])
         // Without a right, or with a history that is too short for the watches.
         guard !model.access.isEnabled, model.floor <= 1, model.settings == first.settings else { return nil }
-        if let session = conversation.session {
-            let hasMoved = history.zooKeeper.contains { other in
-                guard other !== conversation, case .connect(session.id, _, _) = other.calls[0].request else {
-                    return false
-                }
-                return other.calls[0].sent.time >= conversation.calls[0].sent.time - history.slack
+        guard case .connect(let wanted, _, _, _) = conversation.calls[0].request else { return nil }
+        let id = conversation.session?.id ?? wanted
+        let hasMoved = history.zooKeeper.contains { other in
+            guard id != 0, other !== conversation, case .connect(id, _, _, _) = other.calls[0].request else {
+                return false
             }
-            let isSilent = closed.time >= last.sent.time + session.timeoutMilliseconds * 980 - 20_000
-            guard model.isLive(session: session.id), !hasMoved, !isSilent else { return nil }
+            return other.calls[0].sent.time >= conversation.calls[0].sent.time - history.slack
         }
+        // Another client may end a session even before its own has learned the id.
+        let ids =
+            id != 0
+            ? [id]
+            : versions[conversation.calls[0].sent.index...closed.index].flatMap { version in
+                version.leases.filter { $0 > first.revision && $1.attachment != nil }.keys
+            }
+        let timeout = conversation.session?.timeoutMilliseconds
+        let isSilent = timeout.map { closed.time >= last.sent.time + $0 * 980 - 20_000 } ?? false
+        guard ids.allSatisfy({ model.isLive(session: $0) }), !hasMoved, !isSilent else { return nil }
         return "the member has closed the connection at \(closed.time) µs without a reason"
+    }
+
+    func check(_ command: CommandConversation) -> String? {
+        guard command.isClosedByMember, let closed = command.closed, command.flaw == nil,
+            !command.isHindered, isCalm(from: command.sent.time, to: closed.time)
+        else { return nil }
+        let (word, answer) = (command.word, command.answer.text)
+        let isRight = versions[command.sent.localIndex...closed.index].contains { model in
+            let (zxid, count) = (String(model.revision, radix: 16), model.nodesCount + 1)
+            let summary = ["Zookeeper version: 3.9", "\nZxid: 0x\(zxid)\nMode: ", "\nNode count: \(count)\n"]
+            let parts = [
+                "ruok": ["imok"], "isro": ["rw"], "kill": ["not in the whitelist"], "srvr": summary,
+                "stat": summary + ["Clients:\n", " /\(command.address)["], "cons": [" /\(command.address)["],
+                "envi": ["zookeeper.version=3.9"], "wchs": ["Total watches:"],
+                "conf": ["minSessionTimeout=\(APIHistory.sessionMilliseconds.lowerBound)\n"],
+                "mntr": ["zk_znode_count\t\(count)\n"]
+                    + (answer.contains("state\tleader") ? ["zk_synced_followers"] : ["zk_server_state"]),
+            ]
+            let isAllowed =
+                ["ruok", "isro", "kill"].contains(word) || model.allows(model.caller(showing: nil), "cluster", "read")
+            return (isAllowed ? parts[word, default: []] : ["needs the right"]).allSatisfy { answer.contains($0) }
+        }
+        return isRight ? nil : "\(word) at \(command.sent.time) µs gets \(answer)"
     }
 }

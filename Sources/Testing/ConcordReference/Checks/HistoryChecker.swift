@@ -36,6 +36,7 @@ package struct HistoryChecker {
             coverage.count(conversation)
         }
         if problems.isEmpty { problems += checkLifetimes() }
+        if problems.isEmpty { problems += history.commands.compactMap(check) + history.processes.compactMap(check) }
         coverage.count(archive)
     }
 
@@ -107,6 +108,10 @@ package struct HistoryChecker {
             // A client sends nothing before it is connected, and a later connection would have another attachment.
             let conversation = history.zooKeeper.last {
                 $0.session?.id == session && $0.calls[0].reply?.moment.index ?? .max < versions.count
+            }
+            if let token = conversation.flatMap({ caller(on: $0).token }), model.access.isEnabled {
+                guard model.caller(showing: token) != nil else { break }
+                model.leases[session]?.writer = token
             }
             for labels in requests where conversation.map({ execute(labels, of: $0) }) != true {
                 problems.append(

@@ -113,7 +113,7 @@ extension RequestGenerator {
             "GET",
             pick([
                 "/v1/cluster", "/v1/cluster", "/v1/status", "/v1/status", "/v1/version", "/metrics", "/livez",
-                "/readyz",
+                "/readyz", "/", "/openapi.yaml",
             ]))
         switch below(20) {
         case 0..<3: request = changeSettings(isFirst: false)

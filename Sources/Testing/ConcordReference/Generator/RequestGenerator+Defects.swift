@@ -98,6 +98,7 @@ extension RequestGenerator {
         """#.split(separator: "\n")
 
     func invalidRequest() -> APIRequest {
+        if chance(20) { return strayRequest() }
         let parts = pick(Self.invalidRequests).split(separator: " ")
         let target = parts[1].split(separator: "?")
         var request = APIRequest(String(parts[0]), String(target[0]))
@@ -110,11 +111,31 @@ extension RequestGenerator {
         return request
     }
 
+    /// Returns a request for something that does not exist, and what the response must advise.
+    private func strayRequest() -> APIRequest {
+        let (method, path, status, code, hint) = pick([
+            ("GET", "/v1/nothing", 404, "not_found", "/v1/kv"), ("GET", "/v2/kv", 404, "not_found", "/v1/kv"),
+            ("GET", "/a/v1/kv", 400, "invalid_request", "/a"), ("PUT", "/v1/status", 405, "method_not_allowed", "GET"),
+            ("TRACE", "/v1/txn", 405, "method_not_allowed", "POST"), ("PUT", "/", 405, "method_not_allowed", "console"),
+            ("GET", "/v1/kv/a%FF", 400, "invalid_path", ""), ("GET", "/v1/kv/a%2", 400, "invalid_path", ""),
+            ("GET", "/v1/kv/a?chlidern", 400, "invalid_request", "mean children"),
+            ("GET", "/v1/kv/a?rwa", 400, "invalid_request", "mean raw"),
+            ("GET", "/v1/kv/a?imitt", 400, "invalid_request", "mean limit"),
+            ("GET", "/v1/kv/a?zzzzzz", 400, "invalid_request", "valid names"),
+            ("GET", "/v1/kv/a?parents", 400, "invalid_request", "parents"),
+            ("GET", "/v1/kv/a?" + String(repeating: "x", count: (16 << 10) - 9), 400, "invalid_request", "unknown"),
+        ])
+        var request = APIRequest(method, path)
+        request.defect = (status, code)
+        request.hint = hint
+        return request
+    }
+
     /// Adds one defect that any route must notice.
     func spoiled(_ valid: APIRequest) -> APIRequest {
         // These check the caller before the rest.
         guard !valid.readsOwnState, !["/v1/snapshot", "/v1/auth/init"].contains(valid.template) else { return valid }
-        var request = valid.without(header: "Concord-Cluster")
+        var request = ["Concord-Cluster", "Host", "Origin", "Expect"].reduce(valid) { $0.without(header: $1) }
         let isWrite = request.method != "GET" && !request.isHead
         request.defect = (400, "invalid_request")
 
@@ -128,10 +149,11 @@ extension RequestGenerator {
             request.add(header: "Concord-Cluster", "1".padded(to: 32))
             request.defect = (409, "other_cluster")
         case 4:
-            request.add(header: "Host", "evil.example")
+            let others = ["pods.example", "a.b.pods.example", ".pods.example", "[x]", "[::1]x", "10.0.0.2:123456"]
+            request.add(header: "Host", pick(others + ["evil.example", "10.0.0.2:x", "10.0.0", "a!.pods.example"]))
             request.defect = (403, "host_not_allowed")
         case 5:
-            request.add(header: "Origin", "http://evil.example")
+            request.add(header: "Origin", pick(["http://evil.example", "https://10.0.0.2:7400", "null"]))
             request.defect = (403, "origin_not_allowed")
         case 6 where request.template.hasSuffix("{path}"):
             request.names[0] += pick(["/", "//a", "/..", "/\n"])

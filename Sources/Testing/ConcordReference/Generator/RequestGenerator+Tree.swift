@@ -142,8 +142,15 @@ extension RequestGenerator {
 
     func nodeImport() -> APIRequest {
         var request = APIRequest("POST", "/v1/import")
+        if isWide, chance(70) {
+            let (parent, first, step) = (pick(["/a", "/b", "/a/b"]), below(200), pick([1, 1, 2, 7]))
+            let paths = (0..<pick([20, 70, 150])).map { parent.child("\((first + $0 * step) % 1051)") }
+            request.document = ["nodes": paths.map { ["path": $0, "value": "w"] as JSON }, "overwrite": true]
+            known.paths += some(2...2) { pick(paths) }
+            return request
+        }
         let nodes = Set(some(0...3, path)).sorted().map { path -> JSON in
-            let entries: [JSON] = acl().filter { $0.scheme != "auth" }.map {
+            let entries: [JSON] = acl().prefix(2).filter { $0.scheme != "auth" }.map {
                 ["scheme": $0.scheme, "id": $0.id, "permissions": $0.permissions]
             }
             let members: JSON = [

@@ -33,6 +33,10 @@ package final class RequestGenerator {
     let usesACLs: Bool
     /// Whether the simulation changes the members, which no request may then disturb.
     let changesMembers: Bool
+    /// Whether imports make the tree and the history outgrow a page of the product's tables.
+    let isWide: Bool
+    /// How often a request is written in an unusual way.
+    private let unusualPercent: Int
     private var families: [(weight: Int, draw: (RequestGenerator) -> APIRequest)] = []
     private var lastValue = 0
     private var writes: [APIRequest] = []
@@ -43,6 +47,8 @@ package final class RequestGenerator {
         random = SeededRandom(seed: seed ^ 0x4150_4920_4745)
         usesTokens = random.chance(percent: 40)
         usesACLs = random.chance(percent: 30)
+        unusualPercent = random.chance(percent: 25) ? 40 : 4
+        isWide = random.chance(percent: 8)
         self.changesMembers = changesMembers
         let all: [(Int, (RequestGenerator) -> APIRequest)] = [
             (14, { $0.writeNode() }), (12, { $0.readNode() }), (7, { $0.transaction() }), (1, { $0.nodeImport() }),
@@ -52,7 +58,8 @@ package final class RequestGenerator {
         ]
         families = all.enumerated().map { position, family in
             // Nodes and leases are what the other features work with.
-            (family.0 * pick(position == 0 || position == 5 ? [1, 1, 2] : [0, 1, 1, 3]), family.1)
+            let factors = position == 3 && isWide ? [4] : position == 0 || position == 5 ? [1, 1, 2] : [0, 1, 1, 3]
+            return (family.0 * pick(factors), family.1)
         }
     }
 
@@ -120,7 +127,7 @@ package final class RequestGenerator {
         request.isLocal = client == 0
         request.certificate = certificate
         request.isReversed = chance(30)
-        request.isChunked = (request.document != nil || !request.value.isEmpty) && chance(10)
+        request.isChunked = (request.document != nil || !request.value.isEmpty) && chance(6 + unusualPercent)
         guard request.defect == nil else { return request }
         request.isHTTP10 = chance(2)
         if request.method == "GET", chance(request.template == "/v1/kv/{path}" ? 10 : 3) { request.method = "HEAD" }
@@ -129,7 +136,8 @@ package final class RequestGenerator {
             addRetryHeader(to: &request, of: client)
             writes.append(request)
         }
-        return chance(2) ? spoiled(request) : request
+        if chance(2) { return spoiled(request) }
+        return chance(request.hasChunks ? 2 * unusualPercent : unusualPercent / 2) ? reframed(request) : request
     }
 
     private func draw() -> APIRequest {
@@ -150,14 +158,16 @@ package final class RequestGenerator {
     }
 
     private func addCommonOptions(to request: inout APIRequest) {
-        if !["/v1/status", "/v1/version", "/metrics", "/livez", "/readyz"].contains(request.template) {
+        if !APIRequest.localTemplates.contains(request.template) {
             request.add("timeout", maybe(60, pick(["300ms", "300ms", "1s", "1s", "2s", "1ms", "60s"])))
         }
         let token = maybe(
             usesTokens ? 90 : 3, chance(55) ? known.adminToken : maybe(97, recent(known.bearerTokens)) ?? "wrong")
         request.add(header: "Authorization", token.map { "Bearer " + $0 })
         request.add(header: "Concord-Cluster", maybe(10, known.cluster))
-        request.add(header: "Connection", maybe(2, "close"))
+        request.add(header: "Connection", maybe(3, pick(["close", "a ,\tClose , b", "closed, keep-alive"])))
+        request.add(header: "Expect", request.value.isEmpty ? nil : maybe(4, "100-Continue"))
+        if chance(3) { addAllowedSender(to: &request) }
     }
 
     private func addRetryHeader(to request: inout APIRequest, of client: Int) {
@@ -214,6 +224,8 @@ package final class RequestGenerator {
         guard request.method == "GET" else { return }
         var next = request
         next.headers = []
+        next.parts = [:]
+        next.isFatal = false
         next.query.removeAll { ["next", "revision", "wait", "after", "timeout"].contains($0.name) }
         if let cursor = document["next"]?.string {
             let last = (document["nodes"] ?? document["locks"] ?? document["topics"])?.elements.last

@@ -2,6 +2,8 @@
 package struct APIHistory {
     package var calls: [APICall] = []
     package var zooKeeper: [ZooKeeperConversation] = []
+    package var commands: [CommandConversation] = []
+    package var processes: [ProcessRecord] = []
     /// The first has index 1.
     package var log: [LogEntry] = []
     /// The times without any fault, in which every answer is due at once.
@@ -14,7 +16,11 @@ package struct APIHistory {
     package var mayShed = false
     package var containerDelayMilliseconds = 0
 
+    /// What the members are started with.
     package static let sessionMilliseconds = 400...1500
+    package static let allowedHosts = ["https://Concord.example.:7400/x", "*.pods.example"]
+    package static let allowedOrigin = "https://console.example:443/"
+    package static let openAPI = Array("openapi: 3.1.0\n".utf8)
 
     package init() {}
 }

@@ -1,5 +1,13 @@
 /// A client's end of a connection. It records what it receives, and leaves the transport to its owner.
 package class Conversation {
+    /// Why a member serves a connection little or nothing.
+    package enum Flaw: CaseIterable {
+        case lacksTLS, isOneTooMany
+    }
+
+    /// No two connections of a run have the same one, so it identifies their lines in the audit log.
+    package var address = ""
+    package var flaw: Flaw?
     /// What the client has written, and its owner has yet to deliver.
     package var output: [UInt8] = []
     /// Set once the client has stopped reading for a while or ended its input, or the member has begun to stop.
@@ -8,6 +16,8 @@ package class Conversation {
     private(set) var isClosedByMember = false
     /// What has broken the protocol.
     package internal(set) var violation: String?
+    /// Whether the client has shut its side down.
+    package var hasEndedOutput = false
     package var trace: ((String) -> Void)?
 
     /// Whether a request has no complete response yet.
@@ -58,19 +68,28 @@ package final class HTTPConversation: Conversation {
     private var endedCount = 0
     private var reader = ResponseReader()
     private let generator: RequestGenerator
+    /// The body that waits for `100 Continue`.
+    private var withheld: [UInt8]?
 
     package init(_ generator: RequestGenerator) { self.generator = generator }
 
     /// The oldest call without a complete response.
     package var current: APICall? { calls.dropFirst(endedCount).first }
     package override var isWaiting: Bool { current != nil }
-    package var takesRequests: Bool { calls.last?.request.isLast != true }
+    package var takesRequests: Bool { calls.last?.request.isLast != true && withheld == nil }
 
     package func send(_ request: APIRequest, at moment: Moment) -> APICall {
+        var request = request
+        if let flaw { request.expectRefusal(for: flaw) }
         trace?("asks \(request)")
         let call = APICall(request, at: moment, on: self)
         calls.append(call)
-        output += request.bytes
+        if request.expectsContinue, request.isValid {
+            output += request.head
+            withheld = request.framedContent
+        } else {
+            output += request.bytes.dropLast(request.isCutShort ? 1 : 0)
+        }
         return call
     }
 
@@ -84,6 +103,9 @@ package final class HTTPConversation: Conversation {
                 call.answered = moment
                 generator.learn(from: response, to: call.request)
                 if !call.request.isStream || response.status != 200 { endedCount += 1 }
+            case (.proceed, let call?):
+                if !call.request.expectsContinue { violation = "100 Continue was not asked for" }
+                if call === calls.last, !hasEndedOutput { output += withheld.take() ?? [] }
             case (.line(let document), let call?):
                 trace?("reads \(document)")
                 call.lines.append((document, moment))
@@ -100,6 +122,18 @@ package final class HTTPConversation: Conversation {
     package func endInput(at moment: Moment) {
         reader.hasEnded = true
         receive([], at: moment)
+    }
+}
+
+extension APIRequest {
+    fileprivate mutating func expectRefusal(for flaw: Conversation.Flaw) {
+        let isProbe = ["/livez", "/readyz"].contains(template)
+        let isUrgent = isProbe || template == "/metrics" || template.hasSuffix("keepalive")
+        guard !isFatal, flaw == .isOneTooMany || !isProbe else { return }
+        isFatal = true
+        guard flaw == .lacksTLS || !isUrgent else { return }
+        defect = flaw == .lacksTLS ? (400, "invalid_request") : (429, "overloaded")
+        hint = nil
     }
 }
 
@@ -139,9 +173,12 @@ package final class ZooKeeperConversation: Conversation {
     var nextUnmatched = 0
 
     package override var isWaiting: Bool { answeredCount < calls.count }
-    package var takesRequests: Bool { session?.id ?? 0 != 0 && calls.last?.request.name != "closeSession" }
+    package var takesRequests: Bool { session?.id ?? 0 != 0 && calls.last?.request.isLast != true }
     package var callsCount: Int { calls.count }
-    var isUser: Bool { calls.dropFirst().first?.request.name == "auth" }
+    /// The password that the client has shown, which it does first or never.
+    var credentials: String? {
+        if case .auth("digest", let credentials) = calls.dropFirst().first?.request { credentials } else { nil }
+    }
     var lastZxid: Int { calls.prefix(answeredCount).last?.reply?.packet.zxid ?? 0 }
 
     func send(_ request: ZooKeeperRequest, at moment: Moment) {
@@ -162,7 +199,8 @@ package final class ZooKeeperConversation: Conversation {
 
     private func receive(packet bytes: [UInt8], at moment: Moment) {
         var packet = ZooKeeperPacket(xid: 0, zxid: 0)
-        if session == nil {
+        if session == nil, case .connect(_, _, let timeout, _) = calls[0].request {
+            if bytes.count != (timeout == 700 ? 36 : 37) { violation = "the greeting has the wrong size" }
             session = Session(
                 id: Jute.number(bytes[8..<16]), password: Array(bytes.dropFirst(20).prefix(16)),
                 timeoutMilliseconds: Jute.number(bytes[4..<8]))
@@ -179,4 +217,21 @@ package final class ZooKeeperConversation: Conversation {
         swap(&calls[answeredCount].notifications, &notifications)
         answeredCount += 1
     }
+}
+
+/// A connection on which a monitoring tool sends one of ZooKeeper's four-letter words.
+package final class CommandConversation: Conversation {
+    let word: String
+    let sent: Moment
+    private(set) var answer: [UInt8] = []
+
+    init(_ word: String, at moment: Moment) {
+        self.word = word
+        sent = moment
+        super.init()
+        output = word.bytes
+    }
+
+    package override var isWaiting: Bool { closed == nil }
+    package override func receive(_ bytes: [UInt8], at moment: Moment) { answer += bytes }
 }

@@ -10,6 +10,8 @@ struct Lease {
     var process: JSON?
     /// For a ZooKeeper session, the number of its latest connection.
     var attachment: Int?
+    /// The token that last wrote in the session.
+    var writer: String?
 
     var details: JSON { ["process": process, "ending": (!isRenewable).ifTrue] }
 }

@@ -12,15 +12,18 @@ struct Caller {
 extension Model {
     /// Returns `nil` if the request has a token that is not valid.
     func caller(of request: APIRequest) -> Caller? {
-        guard access.isEnabled, !request.isLocal else { return Caller(isUnrestricted: true) }
+        request.isLocal
+            ? Caller(isUnrestricted: true) : caller(showing: request.token, certificate: request.certificate)
+    }
+
+    func caller(showing text: String?, certificate: String? = nil) -> Caller? {
+        guard access.isEnabled else { return Caller(isUnrestricted: true) }
         let found = access.tokens.first { _, token in
             guard clock < token.expiresAt ?? .max else { return false }
-            guard let text = request.token else {
-                return token.certificate != nil && token.certificate == request.certificate
-            }
+            guard let text else { return token.certificate != nil && token.certificate == certificate }
             return token.text == text || token.previous?.text == text && clock < token.previous?.expiresAt ?? 0
         }
-        return found.map { Caller(id: $0, roles: $1.roles) } ?? (request.token == nil ? .anonymous : nil)
+        return found.map { Caller(id: $0, roles: $1.roles) } ?? (text == nil ? .anonymous : nil)
     }
 
     func allows(_ caller: Caller?, _ scope: String, _ level: String, _ path: String = "/") -> Bool {
@@ -42,7 +45,7 @@ extension Model {
     /// Returns the refusal of a request whose caller lacks a right.
     func denial(of request: APIRequest) -> Reply? {
         if request.template == "/v1/auth/init" { return request.isLocal ? nil : .problem("forbidden") }
-        if ["/v1/version", "/livez", "/readyz"].contains(request.template) { return nil }
+        if APIRequest.openTemplates.contains(request.template) { return nil }
         let caller = caller(of: request)
         if let caller, allows(caller, request) { return nil }
         return .problem(caller?.id == nil ? "unauthenticated" : "forbidden")

@@ -1,8 +1,10 @@
-// The tree as ZooKeeper's clients see it. They have no token, so the role `anonymous` applies to them.
+// The tree as ZooKeeper's clients see it.
 
 enum ZooKeeperFailure: Int, Error {
     case noSpace = -1
     case notAttempted = -2
+    case marshallingError = -5
+    case unimplemented = -6
     case badArguments = -8
     case noNode = -101
     case noAuth = -102
@@ -11,20 +13,31 @@ enum ZooKeeperFailure: Int, Error {
     case nodeExists = -110
     case notEmpty = -111
     case invalidACL = -114
+    case authFailed = -115
     case noWatcher = -121
+    case reconfigDisabled = -123
+
+    var name: String { self == .noSpace ? "quotaExceeded" : "\(self)" }
 }
 
 /// What the model knows about a connection.
 struct ZooKeeperCaller {
+    /// It proves `ACLEntry.user`.
+    static let password = "ann:secret"
+
     var session: Int
-    /// Whether it has proved `ACLEntry.user`.
-    var isUser: Bool
+    var address: String
+    /// That password, or a bearer token.
+    var credentials: String?
     var containerDelayMilliseconds: Int
+
+    var token: String? { credentials == Self.password ? nil : credentials }
+    /// Its identity in the scheme `digest`.
+    var digest: String? { credentials.map { token == nil ? ACLEntry.user : $0.split(separator: "_")[1] + ":token" } }
 
     func isGranted(anyOf permissions: Int, by acl: [ACLEntry]) -> Bool {
         acl.contains {
-            $0.permissions & permissions != 0
-                && ($0.scheme == "world" || $0.id == ACLEntry.address || isUser && $0.id == ACLEntry.user)
+            $0.permissions & permissions != 0 && ($0.scheme == "world" || $0.covers(address) || $0.id == digest)
         }
     }
 }
@@ -34,7 +47,18 @@ extension Model {
 
     func isLive(session: Int, attachment: Int? = nil) -> Bool {
         guard let lease = leases[session], lease.isRenewable, let current = lease.attachment else { return false }
-        return current == attachment ?? current
+        return current == attachment ?? current && caller(showing: lease.writer) != nil
+    }
+
+    func allows(_ client: ZooKeeperCaller, _ level: String, _ path: String) -> Bool {
+        // Only a right on the whole tree covers a path without the leading slash.
+        allows(caller(showing: client.token), "kv", level, path.first == "/" ? path : "/")
+    }
+
+    /// A token with the admin right takes the place of ZooKeeper's superuser.
+    private func grants(_ permissions: Int, by node: Node, to client: ZooKeeperCaller, on path: String) -> Bool {
+        client.isGranted(anyOf: permissions, by: node.attributes.acl)
+            || caller(showing: client.token)?.id != nil && allows(client, "admin", path)
     }
 
     /// Runs the steps of one request in one revision, or not at all.
@@ -64,43 +88,47 @@ extension Model {
 
     /// Returns the reply to a write that lacks a right, and therefore stays out of the log.
     func denial(of steps: [Step], isMulti: Bool, as caller: ZooKeeperCaller) -> ZooKeeperPacket? {
-        guard let position = steps.firstIndex(where: { (try? acl(of: $0, caller)) != nil && !hasRight(to: $0) }) else {
+        guard let position = steps.firstIndex(where: { (try? acl(of: $0, caller)) != nil && !hasRight(to: $0, caller) })
+        else {
             return nil
         }
         let step = steps[position]
         // Clients create each ancestor of their path, and ignore only this error.
-        let isAncestor = step.isCreation && !step.isSequential && isOnPathOfRights(step.path) && nodes[step.path] != nil
+        let isAncestor =
+            step.isCreation && !step.isSequential && isOnPath(step.path, of: caller) && nodes[step.path] != nil
         return failure(isAncestor ? .nodeExists : .noAuth, at: position, of: steps, isMulti: isMulti)
     }
 
-    private func hasRight(to step: Step) -> Bool {
-        allows(
-            .anonymous, "kv", step.code == .check ? "read" : "write",
-            step.isSequential ? step.path.parent ?? "/" : step.path)
+    private func hasRight(to step: Step, _ caller: ZooKeeperCaller) -> Bool {
+        allows(caller, step.code == .check ? "read" : "write", step.target)
     }
 
-    private func isOnPathOfRights(_ path: String) -> Bool {
-        access.roles["anonymous", default: []].contains { right in
+    private func isOnPath(_ path: String, of client: ZooKeeperCaller) -> Bool {
+        (caller(showing: client.token)?.roles ?? []).flatMap { access.roles[$0] ?? [] }.contains { right in
             let prefix = right["prefix"]?.string ?? ""
             return right["scope"] == .string("kv") && (path == "/" || String(prefix.dropLast()).isBelow(path))
         }
     }
 
+    /// Makes the checks that need no state, and returns the ACL that the step sets.
     private func acl(of step: Step, _ caller: ZooKeeperCaller) throws(ZooKeeperFailure) -> [ACLEntry] {
-        guard !step.acl.isEmpty, caller.isUser || !step.acl.contains(where: { $0.scheme == "auth" }) else {
+        if let defect = step.defect { throw defect }
+        guard !step.acl.isEmpty, caller.digest != nil || !step.acl.contains(where: { $0.scheme == "auth" }) else {
             throw .invalidACL
         }
-        return step.acl.map {
-            $0.scheme == "auth" ? ACLEntry(permissions: $0.permissions, scheme: "digest", id: ACLEntry.user) : $0
+        return step.acl.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }.map { (entry: ACLEntry) in
+            guard entry.scheme == "auth", let digest = caller.digest else { return entry }
+            return ACLEntry(permissions: entry.permissions, scheme: "digest", id: digest)
         }
     }
 
+    /// - Parameter target: the node that is written, if it is a child.
     @discardableResult
-    private func node(_ path: String, needing permissions: Int, _ caller: ZooKeeperCaller) throws(ZooKeeperFailure)
-        -> Node
+    private func node(_ path: String, needing permissions: Int, _ caller: ZooKeeperCaller, for target: String? = nil)
+        throws(ZooKeeperFailure) -> Node
     {
         guard let node = nodes[path] else { throw .noNode }
-        guard permissions == 0 || caller.isGranted(anyOf: permissions, by: node.attributes.acl) else { throw .noAuth }
+        guard permissions == 0 || grants(permissions, by: node, to: caller, on: target ?? path) else { throw .noAuth }
         return node
     }
 
@@ -110,11 +138,11 @@ extension Model {
             guard step.version == -1 || step.version == version else { throw .badVersion }
         }
         let (path, acl) = (step.path, try acl(of: step, caller))
-        guard hasRight(to: step) else { throw .noAuth }
+        guard hasRight(to: step, caller) else { throw .noAuth }
         switch step.code {
         case .check: try check(version: node(path, needing: 1, caller).attributes.valueVersion)
         case .delete:
-            try node(path.parent ?? "/", needing: 8, caller)
+            try node(path.parent ?? "/", needing: 8, caller, for: path)
             let old = try node(path, needing: 0, caller)
             try check(version: old.attributes.valueVersion)
             guard old.childrenCount == 0 else { throw .notEmpty }
@@ -142,7 +170,7 @@ extension Model {
     private mutating func create(_ step: Step, acl: [ACLEntry], _ caller: ZooKeeperCaller) throws(ZooKeeperFailure)
         -> String
     {
-        let parent = try node(step.path.parent ?? "/", needing: 4, caller)
+        let parent = try node(step.path.parent ?? "/", needing: 4, caller, for: step.target)
         let path =
             step.path
             + (step.isSequential ? "\(parent.attributes.sequenceBase + parent.createdCount)".padded(to: 10) : "")
@@ -185,11 +213,14 @@ extension Model {
     func read(_ code: ZooKeeperRequest.Code, _ path: String, watches: Bool, as caller: ZooKeeperCaller)
         throws(ZooKeeperFailure) -> [UInt8]
     {
-        guard allows(.anonymous, "kv", "read", path) else {
+        guard allows(caller, "read", path) else {
             // Clients look for each ancestor of their path before they create it.
-            guard code == .exists, !watches, isOnPathOfRights(path) else { throw .noAuth }
+            guard code == .exists, !watches, isOnPath(path, of: caller) else { throw .noAuth }
             try node(path, needing: 0, caller)
             return [UInt8](repeating: 0, count: 68)
+        }
+        if ["/zookeeper", "/zookeeper/quota"].contains(path) {
+            return builtIn(code, hasChildren: path == "/zookeeper")
         }
         let node = try node(path, needing: code == .exists ? 0 : code == .getACL ? 17 : 1, caller)
         switch code {
@@ -202,15 +233,29 @@ extension Model {
                 + (code == .getChildren ? [] : stat(of: path))
         case .getACL:
             let acl = node.attributes.acl
-            let isMasked = !caller.isGranted(anyOf: 16, by: acl)
+            let isMasked = !grants(16, by: node, to: caller, on: path)
             let shown = acl.map {
                 isMasked && $0.scheme == "digest"
-                    ? ACLEntry(permissions: $0.permissions, scheme: "digest", id: "ann:x") : $0
+                    ? ACLEntry(permissions: $0.permissions, scheme: "digest", id: $0.id.prefix { $0 != ":" } + ":x")
+                    : $0
             }
             return Jute.list(shown.map(\.bytes)) + stat(of: path)
         case .getAllChildrenNumber:
             return Jute.int(nodes.listing(of: path, isRecursive: true).count + (path == "/" ? 3 : 0))
         default: return stat(of: path)
+        }
+    }
+
+    /// Reads one of the nodes that ZooKeeper itself creates.
+    private func builtIn(_ code: ZooKeeperRequest.Code, hasChildren: Bool) -> [UInt8] {
+        let names = hasChildren ? ["config", "quota"] : []
+        func zeros(_ count: Int) -> [UInt8] { [UInt8](repeating: 0, count: count) }
+        let stat = [zeros(36), Jute.int(-names.count), zeros(16), Jute.int(names.count), zeros(8)].flat
+        return switch code {
+        case .getData: Jute.buffer([]) + stat
+        case .getChildren, .getChildren2: Jute.list(names.map(Jute.text)) + (code == .getChildren ? [] : stat)
+        case .getAllChildrenNumber: Jute.int(names.count)
+        default: stat
         }
     }
 }

@@ -118,6 +118,20 @@ struct Model {
         case "GET /v1/version": return some(["api": ["v1"], "feature_level": 4])
         case "GET /livez": return Reply(200, ["status": "alive"])
         case "GET /readyz": return Reply(200, ["status": "ready"])
+        case "GET /", "GET /openapi.yaml":
+            var reply = Reply(200, request.template == "/" ? .unchecked : .bytes(APIHistory.openAPI))
+            reply.headers = [
+                "content-type": .string(request.template == "/" ? "text/plain; charset=utf-8" : "application/yaml"),
+                "x-frame-options": .string("DENY"), "x-content-type-options": .string("nosniff"), "vary": .any,
+                "content-security-policy": .any, "referrer-policy": .string("same-origin"),
+            ]
+            return reply
+        case "GET /v1/snapshot":
+            var reply = Reply(200, .unchecked)
+            reply.headers = [
+                "content-type": .string("application/octet-stream"), "content-disposition": .any, "concord-index": .any,
+            ]
+            return reply
         default: return Reply(200, .unchecked)
         }
     }

@@ -2,7 +2,7 @@
 struct ZooKeeperWatches {
     struct Notification {
         let packet: ZooKeeperPacket
-        /// Set if the parent's ACL at the moment of sending decides whether the client gets it.
+        /// Set if the parent's ACL or a token's rights at the moment of sending decide whether the client gets it.
         var isOptional = false
     }
 
@@ -34,10 +34,9 @@ struct ZooKeeperWatches {
                 let event: Event = change.before == nil ? .created : change.after == nil ? .deleted : .dataChanged
                 let isWatched = fire(event == .deleted ? [.data, .children] : [.data], on: change.path)
                 let isCovered = watches.contains { $0.kind == .recursive && change.path.isAtOrBelow($0.path) }
-                if isWatched || isCovered,
-                    caller.isGranted(anyOf: 1, by: (change.after ?? change.before)?.attributes.acl ?? [])
-                {
-                    notify(event, change.path, at: number)
+                let isGranted = caller.isGranted(anyOf: 1, by: (change.after ?? change.before)?.attributes.acl ?? [])
+                if isWatched || isCovered, isGranted || caller.token != nil {
+                    notify(event, change.path, at: number, isOptional: !isGranted)
                 }
                 guard event != .dataChanged, let parent = change.path.parent, fire([.children], on: parent) else {
                     continue
@@ -68,7 +67,7 @@ struct ZooKeeperWatches {
     {
         switch request {
         case .read(let code, let path, let setsWatch):
-            if setsWatch, code == .exists, model.allows(.anonymous, "kv", "read", path) {
+            if setsWatch, code == .exists, model.allows(caller, "read", path) {
                 watches.insert(Watch(.data, path))
             }
             let body = try model.read(code, path, watches: setsWatch, as: caller)
@@ -86,11 +85,11 @@ struct ZooKeeperWatches {
         case .sync(let path): return Jute.text(path)
         case .getEphemerals(let prefix):
             let paths = model.paths(ownedBy: caller.session).filter {
-                $0.hasPrefix(prefix) && model.allows(.anonymous, "kv", "read", $0)
+                $0.hasPrefix(prefix) && model.allows(caller, "read", $0)
             }
             return Jute.list(paths.map(Jute.text))
         case .addWatch(let path, let isRecursive):
-            guard model.allows(.anonymous, "kv", "read", path) else { throw .noAuth }
+            guard model.allows(caller, "read", path) else { throw .noAuth }
             watches.insert(Watch(isRecursive ? .recursive : .persistent, path))
             return Jute.int(0)
         case .findWatches(let path, let type, let removes):
@@ -101,12 +100,14 @@ struct ZooKeeperWatches {
             guard !found.isEmpty else { throw .noWatcher }
             if removes { watches.subtract(found) }
         case .setWatches(let zxid, let list):
-            for (kind, path) in list where model.allows(.anonymous, "kv", "read", path) {
+            for (kind, path) in list where model.allows(caller, "read", path) {
                 restore(kind, path, after: zxid, model)
             }
         case .whoAmI:
-            let identities = [("ip", ACLEntry.address)] + (caller.isUser ? [("digest", "ann")] : [])
+            let user = caller.digest.map { [("digest", String($0.prefix { $0 != ":" }))] }
+            let identities = [("ip", caller.address)] + (user ?? [])
             return Jute.list(identities.map { Jute.text($0) + Jute.text($1) })
+        case .malformed(_, _, let failure): throw failure
         case .connect, .write, .auth, .ping, .closeSession: break
         }
         return []

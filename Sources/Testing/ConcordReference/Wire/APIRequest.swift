@@ -26,10 +26,19 @@ package struct APIRequest: Sendable {
     /// The common name in the client's certificate.
     package var certificate: String?
 
-    // These change the bytes, but not their meaning.
+    /// What the response to a defect must mention.
+    var hint: String?
+
+    // These change the bytes, but not their meaning, unless the request has a defect.
     var isChunked = false
     var isReversed = false
     var isHTTP10 = false
+    /// The parts that are not written as usual.
+    var parts: [Part: String] = [:]
+    /// Whether the client never sends the last bytes.
+    package internal(set) var isCutShort = false
+    /// Whether the defect makes the member close the connection.
+    var isFatal = false
 
     init(_ method: String, _ template: String, _ names: String...) {
         self.method = method
@@ -71,16 +80,18 @@ package struct APIRequest: Sendable {
         defect == nil && !isHead && (template == "/v1/watch" || flag("watch") || flag("follow"))
     }
     /// Whether the member closes the connection after the response.
-    package var isLast: Bool { isStream || isHTTP10 || header("Connection") != nil }
+    package var isLast: Bool { isStream || endsConnection }
+    var endsConnection: Bool { isHTTP10 || isFatal || header("Connection")?.hasSuffix("-alive") == false }
+    package var isLinearizable: Bool { self["consistency"] != "local" }
     package var movesLeader: Bool { template == "/v1/cluster/leader" }
 
     /// How long a long poll or a lock request asks to wait.
     var waitMilliseconds: Int { (self["wait"] ?? body["wait"]?.string)?.milliseconds ?? 0 }
     var timeoutMilliseconds: Int { self["timeout"]?.milliseconds ?? 5000 }
     /// The time within which the response must begin, whatever the state of the cluster.
-    package var deadlineMilliseconds: Int { waitMilliseconds + timeoutMilliseconds }
+    package var deadlineMilliseconds: Int { isCutShort ? 5100 : waitMilliseconds + timeoutMilliseconds }
 
-    private var target: String {
+    var target: String {
         var rest = names[...]
         let path = template.split(separator: "/").map {
             $0.first == "{" ? rest.popFirst()?.percentEncoded ?? "" : String($0)
@@ -88,28 +99,14 @@ package struct APIRequest: Sendable {
         let parameters = query.map { name, value in value.map { "\(name)=\($0.percentEncoded)" } ?? name }
         return "/" + path.joined(separator: "/") + (query.isEmpty ? "" : "?" + parameters.joined(separator: "&"))
     }
-
-    package var bytes: [UInt8] {
-        var content = document?.text(isReversed: isReversed).bytes ?? value
-        var fields = header("Host") == nil ? [("Host", "10.0.0.2:7400")] + headers : headers
-        if isChunked, !isHTTP10 {
-            fields.append(("Transfer-Encoding", "chunked"))
-            let chunks = [content.prefix(content.count / 2), content.dropFirst(content.count / 2)].filter {
-                !$0.isEmpty
-            }
-            content = (chunks + [[]]).flatMap { "\(String($0.count, radix: 16))\r\n".bytes + $0 + [0x0D, 0x0A] }
-        } else if !content.isEmpty || !["GET", "HEAD", "DELETE"].contains(method) {
-            fields.append(("Content-Length", "\(content.count)"))
-        }
-        let lines = fields.map { "\(isReversed ? $0.0.lowercased() : $0.0): \($0.1)\r\n" }.joined()
-        return "\(method) \(target) HTTP/1.\(isHTTP10 ? 0 : 1)\r\n\(lines)\r\n".bytes + content
-    }
 }
 
 extension APIRequest: CustomStringConvertible {
     package var description: String {
         let caller = isLocal ? " on the admin socket" : certificate.map { " as \($0)" } ?? ""
         let fields = headers.map { " [\($0.name): \($0.value)]" }.joined()
-        return "\(method) \(target)\(caller)\(fields) \((document?.description ?? value.text).prefix(1000))"
+        let unusual = parts.map { " {\($0): \($1.prefix(80).debugDescription)}" }.sorted().joined()
+        return
+            "\(method) \(target.prefix(300))\(caller)\(fields)\(unusual) \((document?.description ?? value.text).prefix(1000))"
     }
 }

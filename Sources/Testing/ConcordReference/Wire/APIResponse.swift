@@ -3,11 +3,12 @@ package struct APIResponse: Sendable {
     package let status: Int
     /// By their names in lower case.
     let headers: [String: String]
-    var body: [UInt8] = []
+    package var body: [UInt8] = []
     /// The body, if it is JSON.
     package var document: JSON?
 
     var revision: Int? { headers["concord-revision"].flatMap { Int($0) } }
+    package var backupIndex: Int? { headers["concord-index"].flatMap { Int($0) } }
     var code: String? { status >= 400 ? document?["code"]?.string : nil }
 }
 
@@ -24,6 +25,8 @@ package struct ResponseReader {
     package enum Part {
         /// A whole response, or the head of a stream.
         case response(APIResponse)
+        /// `100 Continue`.
+        case proceed
         case line(JSON)
         case endOfStream
         case malformed(String)
@@ -80,6 +83,7 @@ package struct ResponseReader {
         guard let first = lines.first, first.starts(with: "HTTP/1.1 ".utf8),
             let status = Int(first.dropFirst(9).prefix(3).text)
         else { return .malformed("a response has no status line") }
+        if status == 100 { return .proceed }
         let length =
             request.isHead || status == 204 || status == 304 ? 0 : headers["content-length"].flatMap { Int($0) }
         let isChunked = headers["transfer-encoding"] == "chunked"

@@ -9,9 +9,13 @@ enum ZooKeeperRequest {
         var mode = 0
         var ttlMilliseconds = 0
         var version = -1
+        /// What a step gets that is invalid on purpose, whatever the state.
+        var defect: ZooKeeperFailure?
 
         var isCreation: Bool { [.create, .create2, .createContainer, .createTTL].contains(code) }
         var isSequential: Bool { [2, 3, 6].contains(mode) }
+        /// The node on which the step needs a right.
+        var target: String { isSequential ? path.parent ?? "/" : path }
         var isEphemeral: Bool { mode == 1 || mode == 3 }
     }
 
@@ -31,7 +35,7 @@ enum ZooKeeperRequest {
         case data, exists, children, persistent, recursive
     }
 
-    case connect(session: Int, password: [UInt8], timeoutMilliseconds: Int)
+    case connect(session: Int, password: [UInt8], timeoutMilliseconds: Int, lastZxid: Int)
     case write([Step], isMulti: Bool)
     case read(Code, path: String, watches: Bool)
     case multiRead([(code: Code, path: String)])
@@ -41,8 +45,9 @@ enum ZooKeeperRequest {
     /// `checkWatches` or `removeWatches`, with ZooKeeper's `WatcherType`.
     case findWatches(path: String, type: Int, removes: Bool)
     case setWatches(after: Int, [(kind: WatchKind, path: String)])
-    /// Proves the identity `ACLEntry.user`.
-    case auth
+    case auth(scheme: String, credentials: String)
+    /// A packet that cannot be decoded, or that has an unknown type.
+    case malformed(type: Int, body: [UInt8], ZooKeeperFailure)
     case whoAmI
     case ping
     case closeSession
@@ -60,16 +65,28 @@ enum ZooKeeperRequest {
         case .getEphemerals: "getEphemerals"
         case .addWatch: "addWatch"
         case .auth: "auth"
+        case .malformed: "malformed"
         case .whoAmI: "whoAmI"
         case .ping: "ping"
         case .closeSession: "closeSession"
         }
     }
 
+    /// Whether the member closes the connection after it.
+    var isLast: Bool {
+        switch self {
+        case .closeSession, .malformed(_, _, .unimplemented): true
+        case .auth(let scheme, _): scheme != "digest" && scheme != "ip"
+        default: false
+        }
+    }
+
     func bytes(xid: Int) -> [UInt8] {
-        if case .connect(let session, let password, let timeout) = self {
+        if case .connect(let session, let password, let timeout, let zxid) = self {
+            // Old clients send no read-only flag.
+            let flag: [UInt8] = timeout == 700 ? [] : [0]
             return Jute.buffer(
-                [Jute.int(0), Jute.long(0), Jute.int(timeout), Jute.long(session), Jute.buffer(password), [0]].flat)
+                [Jute.int(0), Jute.long(zxid), Jute.int(timeout), Jute.long(session), Jute.buffer(password), flag].flat)
         }
         let (type, body) = content
         return Jute.buffer(Jute.int(xid) + Jute.int(type) + body.flat)
@@ -98,7 +115,8 @@ enum ZooKeeperRequest {
                 Jute.list(all.filter { $0.kind == kind }.map { Jute.text($0.path) })
             }
             return (isOld ? 101 : 105, [Jute.long(zxid)] + lists)
-        case .auth: return (100, [Jute.int(0), Jute.text("digest"), Jute.text("ann:secret")])
+        case .auth(let scheme, let credentials): return (100, [Jute.int(0), Jute.text(scheme), Jute.text(credentials)])
+        case .malformed(let type, let body, _): return (type, [body])
         case .whoAmI: return (107, [])
         case .ping, .connect: return (11, [])
         case .closeSession: return (-11, [])
@@ -127,8 +145,16 @@ struct ACLEntry: Equatable {
     static let open = [ACLEntry(permissions: 31, scheme: "world", id: "anyone")]
     /// The digest of `ann:secret`.
     static let user = "ann:7RJfAeIvrl4zdj6sS2fXrQHDvHM="
-    /// The address of every client.
-    static let address = "10.0.0.1"
+
+    /// Whether this entry names the address, alone or as part of a network.
+    func covers(_ address: String) -> Bool {
+        func number(_ text: some StringProtocol) -> Int {
+            text.split(separator: ".").reduce(0) { $0 << 8 | (Int($1) ?? 0) }
+        }
+        let halves = id.split(separator: "/")
+        let hostBits = 32 - (halves.dropFirst().first.flatMap { Int($0) } ?? 32)
+        return scheme == "ip" && number(halves[0]) >> hostBits == number(address) >> hostBits
+    }
 
     var bytes: [UInt8] { Jute.int(permissions) + Jute.text(scheme) + Jute.text(id) }
 }

@@ -11,6 +11,8 @@ import ConcordState
 extension ClusterSimulation {
     func checkAPIClients() {
         guard let api else { return }
+        closeRecords()
+        checkBackups(among: api.history.calls)
         var history = api.history
         history.log = committedLog(api)
         history.hasTrueClocks = plan.classes.isDisjoint(with: [.wildDrift, .clockJump])
@@ -24,7 +26,7 @@ extension ClusterSimulation {
         history.mayShed = history.mayShed || plan.pendingWriteBytesMax <= 1 << 20
         if plan.classes.contains(.membership) {
             // A member that is removed ends its requests and its streams.
-            for conversation in api.conversations { conversation.isHindered = true }
+            for conversation in history.processes.flatMap(\.conversations) { conversation.isHindered = true }
         } else if let mustServeSince {
             history.calmTimes.append(Int(mustServeSince)...Int(now))
         }

@@ -23,9 +23,9 @@ struct APIWorkload {
     var clients: [APIClient] = []
     /// The connections that neither side has closed.
     var links: [APILink] = []
-    /// The history refers to all connections without owning them.
-    var conversations: [Conversation] = []
     var labels = CallLabels()
+    var connectionsCount = 0
+    var isAuditing = false
     var limits = OverloadLimits()
     var zooKeeper = ZooKeeperSettings()
     /// When each entry was committed.
@@ -45,6 +45,8 @@ final class APIClient {
     let speaksZooKeeper: Bool
     let certificate: String?
     var requestsLeft = 60
+    /// Whether it begins a request and never finishes it.
+    var isSlow = false
     var link: APILink?
     /// The last connection that had a session.
     var session: ZooKeeperConversation?
@@ -66,8 +68,6 @@ final class APILink {
     let member: SimulatedMember
     let process: UInt64
     var stalledUntil: UInt64 = 0
-    /// Whether the client has shut its side down.
-    var hasEndedInput = false
 
     init(client: Int, _ conversation: Conversation, _ channel: Channel, to member: SimulatedMember) {
         self.client = client
@@ -103,6 +103,8 @@ extension ClusterSimulation {
             api.clients.append(
                 APIClient(speaksZooKeeper: number >= httpCount, certificate: number == 2 ? "client" : nil))
         }
+        api.clients[httpCount - 1].isSlow = api.random.chance(percent: 20)
+        api.isAuditing = api.random.chance(percent: 50)
         self.api = api
         for number in api.clients.indices { wakeAPIClient(number, at: SimulationPlan.tenantStartMicroseconds) }
     }
@@ -126,7 +128,9 @@ extension ClusterSimulation {
         if let link = client.link { supervise(link, of: client) }
         if let mustServeSince, now > mustServeSince + ClusterSimulation.finaleMicroseconds {
             for link in api?.links ?? [] where link.client == number { reset(link) }
-            return client.isDone = true
+            // The members get some time to come to rest.
+            client.isDone = now > mustServeSince + ClusterSimulation.finaleMicroseconds + 150_000
+            return wakeAPIClient(number, at: now + 160_000)
         }
         // The clients share their beats, so that their requests meet.
         let beat = mustServeSince != nil ? 60_000 : healing != nil ? 500_000 : max(plan.faultyMicroseconds / 50, 20_000)
@@ -156,7 +160,12 @@ extension ClusterSimulation {
     }
 
     private func send(on conversation: HTTPConversation, of client: APIClient, _ link: APILink) {
-        guard let request = api?.generator.next(for: link.client, certificate: client.certificate) else { return }
+        guard let generator = api?.generator else { return }
+        let request =
+            client.isSlow && conversation.flaw == nil && !conversation.isWaiting
+            ? generator.unfinishedRequest() : generator.next(for: link.client, certificate: client.certificate)
+        client.isSlow = false
+        guard conversation.flaw != .lacksTLS || !request.isHead else { return }
         // The last phases have transfers of their own, whose outcome they prescribe.
         guard !request.movesLeader || now + 500_000 < plan.faultyMicroseconds else { return }
         let call = conversation.send(request, at: moment(at: link.member))
@@ -171,15 +180,29 @@ extension ClusterSimulation {
             member.ingress?.isStopping == false, let port = member.ingress?.port
         else { return }
         port.gateway.beginTurn(now: member.clock.milliseconds(now), wallMilliseconds: 0)
-        let channel = port.connect(toZooKeeper: client.speaksZooKeeper, isAdmin: number == 0)
+        let conversation: Conversation =
+            !client.speaksZooKeeper
+            ? HTTPConversation(generator)
+            : chance(12)
+                ? generator.command(at: moment(at: member))
+                : generator.connect(after: client.session, at: moment(at: member))
+        let count = (api?.connectionsCount ?? 0) + 1
+        api?.connectionsCount = count
+        conversation.address = "10.0.\(count / 256).\(count % 256)"
+        if number > 0, chance(4) { conversation.flaw = random.draw(from: Conversation.Flaw.allCases) }
+        let origin = Channel.Origin(
+            address: conversation.address, isAdmin: number == 0,
+            excess: conversation.flaw == .isOneTooMany ? .connections : nil)
+        let channel = port.connect(toZooKeeper: client.speaksZooKeeper, from: origin)
+        channel.lacksTLS = conversation.flaw == .lacksTLS
         if let name = client.certificate { channel.certificate = Principal(certificate: Array(name.utf8)) }
-        let session = client.speaksZooKeeper ? generator.connect(after: client.session, at: moment(at: member)) : nil
-        let link = APILink(client: number, session ?? HTTPConversation(generator), channel, to: member)
+        let link = APILink(client: number, conversation, channel, to: member)
         if trace != nil {
             link.conversation.trace = { [unowned self] in traceEvent("client \(number) at \(member.name) \($0)") }
         }
-        if let session { api?.history.zooKeeper.append(session) }
-        api?.conversations.append(link.conversation)
+        if let session = conversation as? ZooKeeperConversation { api?.history.zooKeeper.append(session) }
+        if let command = conversation as? CommandConversation { api?.history.commands.append(command) }
+        member.ingress?.record?.conversations.append(conversation)
         api?.links.append(link)
         client.link = link
     }
@@ -195,6 +218,8 @@ extension ClusterSimulation {
             || healing != nil && call?.request.movesLeader == true
         {
             reset(link)
+        } else if call?.request.isCutShort == true {
+            // It waits until the member gives up.
         } else if chance(isTired ? 40 : conversation.isWaiting ? 4 : 7) {
             if chance(70) { reset(link) } else { endInput(of: link) }
         } else if chance(2) {
@@ -203,7 +228,7 @@ extension ClusterSimulation {
             events.schedule(.api(.arrival(link)), at: link.stalledUntil)
         }
         if let session = conversation as? ZooKeeperConversation, session.takesRequests { client.session = session }
-        if conversation.closed != nil || link.hasEndedInput { client.link = nil }
+        if conversation.closed != nil || link.conversation.hasEndedOutput { client.link = nil }
     }
 
     private func checkDeadline(of call: APICall, on link: APILink) {
@@ -234,10 +259,10 @@ extension ClusterSimulation {
         } else if link.channel.wantsInput, link.channel.stage == .open {
             let bytes = conversation.output.prefix(chance(15) ? Int(below(UInt64(waiting) + 1)) : waiting)
             conversation.output.removeFirst(bytes.count)
-            link.channel.hasInputEnded = link.hasEndedInput && conversation.output.isEmpty
+            link.channel.hasInputEnded = link.conversation.hasEndedOutput && conversation.output.isEmpty
             port.receive(Array(bytes), on: link.channel)
         }
-        port.gateway.markDirty(link.channel)
+        if !link.channel.output.isEmpty || link.channel.stage != .open { port.gateway.markDirty(link.channel) }
         step(link.member, .pollCompleted)
         if !conversation.output.isEmpty {
             events.schedule(.api(.arrival(link)), at: now + (link.channel.wantsInput ? 200 : 2000))
@@ -254,13 +279,14 @@ extension ClusterSimulation {
     /// The client shuts its side down, and still reads.
     private func endInput(of link: APILink) {
         link.conversation.isHindered = true
-        link.hasEndedInput = true
+        link.conversation.hasEndedOutput = true
         events.schedule(.api(.arrival(link)), at: now + 100)
     }
 
     func readAPIOutput(of channel: Channel) {
         guard let link = api?.links.first(where: { $0.channel === channel }), now >= link.stalledUntil else { return }
         let (conversation, moment) = (link.conversation, moment(at: link.member))
+        let wasSilent = conversation.output.isEmpty
         if !channel.output.isEmpty {
             let wasWaiting = conversation.isWaiting
             channel.lastSent = link.member.clock.milliseconds(now)
@@ -272,6 +298,12 @@ extension ClusterSimulation {
         }
         if channel.stage == .closing, channel.unsentBytes == 0 {
             (conversation as? HTTPConversation)?.endInput(at: moment)
+        }
+        if wasSilent, !conversation.output.isEmpty { events.schedule(.api(.arrival(link)), at: now + 100) }
+        if conversation is HTTPConversation, !conversation.isWaiting, channel.stage == .open,
+            channel.held.requests + channel.held.responses != 0
+        {
+            problem("\(link.member.name) holds memory for the idle client \(link.client)")
         }
         if let violation = conversation.violation { problem("client \(link.client): \(violation)") }
     }

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordGateway
+import ConcordReference
 import ConcordReplica
 
 // Gives a member's front ends their turns, in the order of the server's loop.
@@ -11,7 +12,8 @@ struct MemberIngress {
     var requests: [RequestID: RequestID] = [:]
     var hasJobScheduled = false
     var isStopping = false
-
+    /// Only the clients of the whole API have one.
+    var record: ProcessRecord?
 }
 
 extension ClusterSimulation {
@@ -30,7 +32,7 @@ extension ClusterSimulation {
             port: SimulatedIngress(
                 status: status, environment: environment, budgets: etcd.budgets, consul: consul.settings,
                 zooKeeper: api?.zooKeeper, now: now))
-        if let limits = api?.limits { member.ingress?.port.gateway.limits = limits }
+        startRecord(of: member)
     }
 
     /// ZooKeeper's front end times its sessions by this clock, so a step that runs out of time gets only a few
@@ -73,6 +75,7 @@ extension ClusterSimulation {
         noteClosedLinks(of: member)
         // The next turn's inputs are passed on as they arrive, and the result of a job changes the state at once.
         running.withReplica { $0.trackChanges(port.gateway.isWatching) }
+        recordNotices(of: member)
         port.gateway.notices = []
         guard !port.gateway.jobs.isEmpty, member.ingress?.hasJobScheduled == false else { return }
         member.ingress?.hasJobScheduled = true

@@ -5,6 +5,7 @@ import ConcordBytes
 import ConcordEndpoints
 package import ConcordEtcd
 package import ConcordGateway
+import ConcordReference
 package import ConcordReplica
 package import ConcordState
 
@@ -15,6 +16,11 @@ package final class SimulatedIngress {
     private var zooKeeper: ZooKeeperFrontEnd?
     private let queues = ChannelQueues()
     private var channelsCount: UInt64 = 0
+    private var frontEnds: [any FrontEnd] = []
+    /// Those that have not been seen closed.
+    private(set) var channels: [Channel] = []
+    /// Whether a client that makes no progress is disconnected.
+    var enforcesDeadlines = false
 
     /// - Parameter consul: makes this the port of Consul's API instead.
     /// - Parameter zooKeeper: makes the member serve ZooKeeper's protocol instead of etcd's.
@@ -27,14 +33,15 @@ package final class SimulatedIngress {
         let service = consul.map { [gateway] in ConsulFrontEnd(settings: $0, gateway) }
         let endpoints = Endpoints(settings: .simulated)
         http = HTTPFrontEnd(endpoints, gateway, service: service)
-        gateway.add(http)
+        add(http)
+        http.renderMetrics = { [unowned self] in Array(metrics.utf8) }
         if let service {
-            gateway.add(service)
+            add(service)
             return
         }
         self.zooKeeper = zooKeeper.map { ZooKeeperFrontEnd(settings: $0, gateway) }
         if let frontEnd = self.zooKeeper {
-            gateway.add(frontEnd)
+            add(frontEnd)
             return
         }
         var settings = EtcdSettings { password, salt, _ in SHA256.digest((salt + password)[...]) }
@@ -43,7 +50,7 @@ package final class SimulatedIngress {
         let etcd = EtcdFrontEnd(settings: settings, gateway)
         http.guest = HTTPGuest(
             etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
-        gateway.add(etcd)
+        add(etcd)
     }
 
     deinit {
@@ -51,13 +58,37 @@ package final class SimulatedIngress {
         while queues.takeDirty() ?? queues.takeRunnable() != nil {}
     }
 
-    package var nextDeadline: UInt64 { queues.runnableCount + queues.dirtyCount > 0 ? 0 : gateway.nextDeadline }
+    private func add(_ frontEnd: any FrontEnd) {
+        frontEnds.append(frontEnd)
+        gateway.add(frontEnd)
+    }
+
+    package var nextDeadline: UInt64 {
+        guard queues.runnableCount + queues.dirtyCount == 0 else { return 0 }
+        return channels.reduce(gateway.nextDeadline) { min($0, deadline(of: $1)) }
+    }
+
+    private func deadline(of channel: Channel) -> UInt64 {
+        enforcesDeadlines && channel.stage == .open ? channel.frontEnd.deadline(of: channel) : .max
+    }
+
+    /// The part of `/metrics` that the gateway and the front ends write.
+    var metrics: String {
+        var page = MetricsText()
+        gateway.metrics.write(to: &page)
+        for frontEnd in frontEnds { frontEnd.writeMetrics(to: &page) }
+        return page.text
+    }
 
     package func connect(toZooKeeper: Bool = false, isAdmin: Bool = false) -> Channel {
+        connect(toZooKeeper: toZooKeeper, from: Channel.Origin(address: "10.0.0.1", isAdmin: isAdmin))
+    }
+
+    func connect(toZooKeeper: Bool, from origin: Channel.Origin) -> Channel {
         channelsCount += 1
         let frontEnd: any FrontEnd = (toZooKeeper ? zooKeeper : nil) ?? http
-        return gateway.open(
-            frontEnd, key: channelsCount, from: Channel.Origin(address: "10.0.0.1", isAdmin: isAdmin), queues: queues)
+        channels.append(gateway.open(frontEnd, key: channelsCount, from: origin, queues: queues))
+        return channels[channels.count - 1]
     }
 
     package func receive(_ bytes: [UInt8], on channel: Channel) {
@@ -65,7 +96,7 @@ package final class SimulatedIngress {
         channel.input.append(bytes)
         channel.receivedBytes += UInt64(bytes.count)
         _ = channel.frontEnd.wake(channel)
-        gateway.markDirty(channel)
+        gateway.didReceive(on: channel)
     }
 
     /// - Returns: the requests for the replica.
@@ -75,6 +106,10 @@ package final class SimulatedIngress {
             guard let channel = queues.takeRunnable(), channel.stage == .open else { continue }
             _ = channel.frontEnd.wake(channel)
             gateway.markDirty(channel)
+        }
+        for channel in channels where deadline(of: channel) <= now {
+            channel.frontEnd.timeOut(channel)
+            if channel.stage == .closing { gateway.markDirty(channel) } else { gateway.close(channel) }
         }
         gateway.serveQueue()
         gateway.prepare(state)
@@ -105,6 +140,7 @@ package final class SimulatedIngress {
             } while wasTaken && !channel.output.isEmpty
             if channel.stage == .closing, channel.output.isEmpty { gateway.close(channel) }
         }
+        channels.removeAll { $0.stage == .closed }
     }
 }
 
@@ -112,6 +148,9 @@ extension EndpointSettings {
     static var simulated: EndpointSettings {
         var settings = EndpointSettings(version: "simulated", build: "simulated")
         settings.probeAllowList = (try? ProbeAllowList(parsing: "10.1.0.0/16")) ?? .none
+        settings.allowedHosts = APIHistory.allowedHosts
+        settings.allowedOrigins = [PageOrigin(APIHistory.allowedOrigin)].compactMap(\.self)
+        settings.openAPI = APIHistory.openAPI
         return settings
     }
 }

@@ -20,7 +20,7 @@ import Testing
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
-        #expect(Set(counts.filter { $0.key != "jobs" }.values) == [3] && counts["jobs"] == 16)
+        #expect(Set(counts.filter { $0.key != "jobs" }.values) == [2, 3] && counts["jobs"] == 16)
     }
 
     @Test func `the seed decides the forty different pairs`() {
@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("98", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("108", []), ("upgrade", []),
         ("jobs-release", ["80"]),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {

@@ -33,6 +33,7 @@ enum CheckedProperties {
         case "service": "listings agree with the registrations and the health of the instances"
         case "zookeeper": "a session's requests keep their order, and its ephemeral nodes end with it"
         case "jobs": "no more jobs work at once than their lock, election or semaphore allows"
+        case "reads": "reads are linearizable in every protocol, and local reads are true to their revision"
         default: Workloads.mixed.map { "\($0): \(of(workload: $0))" }.joined(separator: "; ")
         }
     }

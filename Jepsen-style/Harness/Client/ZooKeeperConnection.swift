@@ -1,10 +1,25 @@
-/// One connection in ZooKeeper's wire protocol, with just the requests that the workload needs. It never retries.
+/// One connection in ZooKeeper's wire protocol, with just the requests that the workloads need. It never retries.
 final class ZooKeeperConnection {
     enum Request {
         case ping
         case createEphemeral(path: String)
         case children(path: String)
         case close
+        case read(Read, path: String, setsWatch: Bool)
+        case setData(path: String, String)
+    }
+
+    /// The raw values are ZooKeeper's operation codes.
+    enum Read: Int32, CaseIterable {
+        case exists = 3
+        case data = 4
+        case children = 8
+    }
+
+    struct Response {
+        let zxid: Int64
+        /// It is `nil` if the node does not exist.
+        var body: JuteRecord?
     }
 
     struct Credentials {
@@ -24,9 +39,10 @@ final class ZooKeeperConnection {
     /// ZooKeeper's own limit for a packet.
     private static let packetBytesMax = 1 << 20
     private static let pingID: Int32 = -2
+    private static let noNode: Int32 = -101
     private static let sessionExpired: Int32 = -112
     /// The codes for a request that is malformed or does not fit the tree, from MarshallingError to NotEmpty.
-    private static let impossibleCodes: Set<Int32> = [-5, -6, -8, -101, -102, -103, -108, -110, -111, -114]
+    private static let impossibleCodes: Set<Int32> = [-5, -6, -8, -102, -103, -108, -110, -111, -114]
 
     /// The highest zxid in any reply.
     private(set) var zxid: Int64 = 0
@@ -77,13 +93,26 @@ final class ZooKeeperConnection {
 
     /// - Returns: the body of the reply to the oldest pending request.
     func receive(until deadline: ContinuousClock.Instant) throws(Failure) -> JuteRecord {
+        guard let body = try response(until: deadline).body else { throw .wrong("a request found no node") }
+        return body
+    }
+
+    /// Sends one request and waits for its reply.
+    func call(_ request: Request, until deadline: ContinuousClock.Instant) throws(Failure) -> Response {
+        try send([request], until: deadline)
+        return try response(until: deadline)
+    }
+
+    private func response(until deadline: ContinuousClock.Instant) throws(Failure) -> Response {
         var reply = try packet(until: deadline)
         let id = try reply.integer(Int32.self)
         let expected = pending.popFirst()
         guard id == expected else { throw .wrong("a reply had the xid \(id) instead of \(expected ?? 0)") }
-        zxid = max(zxid, try reply.integer())
+        let revision = try reply.integer(Int64.self)
+        zxid = max(zxid, revision)
         switch try reply.integer(Int32.self) {
-        case 0: return reply
+        case 0: return Response(zxid: revision, body: reply)
+        case Self.noNode: return Response(zxid: revision)
         case Self.sessionExpired: throw .expired
         case let code where Self.impossibleCodes.contains(code): throw .wrong("a request failed with error \(code)")
         case let code: throw .lost("error \(code)")
@@ -124,10 +153,17 @@ extension ZooKeeperConnection.Request {
         switch self {
         case .ping: record.append(Int32(11))
         case .close: record.append(Int32(-11))
-        case .children(let path):
-            record.append(Int32(8))
+        case .children(let path): return Self.read(.children, path: path, setsWatch: false).record(id: id)
+        case .read(let read, let path, let setsWatch):
+            record.append(read.rawValue)
             record.append(path)
-            record.append(UInt8(0))
+            record.append(UInt8(setsWatch ? 1 : 0))
+        case .setData(let path, let text):
+            let anyVersion: Int32 = -1
+            record.append(Int32(5))
+            record.append(path)
+            record.append(text)
+            record.append(anyVersion)
         case .createEphemeral(let path):
             let create2: Int32 = 15
             let entriesCount: Int32 = 1

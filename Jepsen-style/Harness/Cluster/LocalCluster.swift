@@ -9,6 +9,7 @@ package final class LocalCluster: Sendable {
         package let clientPort: UInt16
         let peerPort: UInt16
         let zooKeeperPort: UInt16
+        let consulPort: UInt16
     }
 
     private struct Member {
@@ -58,11 +59,12 @@ package final class LocalCluster: Sendable {
     }
 
     init(_ count: Int, target: any Target, directory: String, clock: MemberClock?, hasFaultyDisks: Bool) throws {
-        reservation = try LocalCluster.reservePorts(3 * count)
+        reservation = try LocalCluster.reservePorts(4 * count)
         let base = reservation.port
         addresses = (1...UInt16(count)).map { (number: UInt16) in
-            let port = base + 3 * number
-            return MemberAddress(name: "m\(number)", clientPort: port - 2, peerPort: port - 1, zooKeeperPort: port)
+            let port = base + 4 * number
+            return MemberAddress(
+                name: "m\(number)", clientPort: port - 3, peerPort: port - 2, zooKeeperPort: port - 1, consulPort: port)
         }
         self.target = target
         self.directory = directory

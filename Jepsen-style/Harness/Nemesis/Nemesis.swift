@@ -94,6 +94,7 @@ final class FaultContext: Sendable {
             name: kind.name, start: began, end: began, members: fault.members.sorted().map { cluster.names([$0]) },
             description: fault.description)
         recorder.record(fault: kind.name, .text(fault.description), isCounted: true)
+        recorder.struckMember = fault.members.first
         defer {
             record.end = recorder.time
             recorder.record(healed: record)

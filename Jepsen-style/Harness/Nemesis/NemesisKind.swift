@@ -67,6 +67,7 @@ struct NemesisKind: Sendable {
         .init(
             "rebuild", RebuildNemesis.rebuild, "jobs: an empty cluster takes over", .jobs, .holderProxy, .spareMember),
         .init("restore", RebuildNemesis.restore, "jobs: the same, with a raised revision", .jobs, .spareMember),
+        .init("depose", DeposingNemesis(), "the leader is paused, and resumes cut off from its successor"),
     ]
 
     static let names = all.map(\.name)

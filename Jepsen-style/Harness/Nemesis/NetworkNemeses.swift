@@ -1,3 +1,5 @@
+import Foundation
+
 /// The links that a partition cuts.
 package enum PartitionShape: String, CaseIterable, Sendable {
     case leaderAlone = "leader alone"
@@ -59,6 +61,29 @@ struct PartitionNemesis: Nemesis {
             members: members, description: "\(shape.rawValue): \(link) \(names.joined(separator: " "))",
             duration: random.duration(1...6),
             heal: { evidence("connections \(link)", cluster.proxy.heal(fault, closingHeld: closingHeld)) })
+    }
+}
+
+/// Pauses the leader until it is replaced, and keeps the news from it when it resumes. A leader that is only cut off
+/// steps down before it has a successor, and one that is only paused hears of its successor at once.
+struct DeposingNemesis: Nemesis {
+    /// Twice the election timeout, within which the leader steps down by itself.
+    private static let ignoranceSeconds = 0.5
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        guard let leader = cluster.leader() else { return nil }
+        let others = cluster.addresses.indices.filter { $0 != leader }
+        cluster.pause(leader)
+        let fault = cluster.proxy.inject(.cut, on: routes(between: [leader], others[...]))
+        return InjectedFault(
+            members: [leader], description: "paused and cut off \(cluster.names([leader]))",
+            duration: random.duration(1...2),
+            heal: {
+                cluster.resume(leader)
+                Thread.sleep(forTimeInterval: Self.ignoranceSeconds)
+                return evidence("connections cut", cluster.proxy.heal(fault))
+            })
     }
 }
 

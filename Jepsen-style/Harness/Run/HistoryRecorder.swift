@@ -19,6 +19,7 @@ package final class HistoryRecorder: Sendable {
         var faults: [FaultRecord] = []
         var strikesBegun = 0
         var strikesEnded = 0
+        var struckMember: Int?
         var text = ""
         /// Whether a write failed. A history truncated by a full disk must not pass as valid.
         var isBroken = false
@@ -81,6 +82,12 @@ package final class HistoryRecorder: Sendable {
     /// Called before a nemesis strikes, and again after it has healed its fault.
     func noteStrike(hasEnded: Bool) {
         state.withLock { if hasEnded { $0.strikesEnded += 1 } else { $0.strikesBegun += 1 } }
+    }
+
+    /// The first member that the latest fault has hit. It lags during the fault, and for a while afterwards.
+    var struckMember: Int? {
+        get { state.withLock { $0.struckMember } }
+        set { state.withLock { $0.struckMember = newValue } }
     }
 
     /// Numbers the periods without a fault; `nil` during one.

@@ -58,7 +58,7 @@ package struct RunCommand {
 
     private static func concord(_ options: RunOptions) throws -> ConcordTarget {
         var target = ConcordTarget(program: try server(options.program), snapshotAfter: "32KiB")
-        target.servesZooKeeper = options.workload == "zookeeper"
+        target.listeners = Workloads.listeners(options.workload)
         if ["service", "mix"].contains(options.workload) {
             let programs = [target.program, options.oldProgram].compactMap { $0 }
             target.probingPrograms = programs.filter(ConcordTarget.canProbe)
@@ -72,8 +72,8 @@ package struct RunCommand {
             throw RunError("--nemesis must not repeat a kind or combine 'none' with others")
         }
         let workload = arguments[RunDeclaration.workload]
-        guard workload != "zookeeper" || !names.contains("upgrade") else {
-            throw RunError("the workload 'zookeeper' cannot run with 'upgrade', because old builds do not support it")
+        guard Workloads.listeners(workload).isEmpty || !names.contains("upgrade") else {
+            throw RunError("the workload '\(workload)' cannot run with 'upgrade', because old builds do not support it")
         }
         if workload != "jobs" {
             if let kind = NemesisKind.all.first(where: { $0.isForJobs && names.contains($0.name) }) {

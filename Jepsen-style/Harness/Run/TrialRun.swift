@@ -127,7 +127,7 @@ struct TrialRun {
         WorkloadClient(
             index, of: options.clientsCount + 1, ports: cluster.addresses.map(\.clientPort), recorder: recorder,
             seed: options.seed, pause: .seconds(Double(options.clientsCount) / Double(options.rate)),
-            zooKeeperPorts: cluster.addresses.map(\.zooKeeperPort))
+            addresses: cluster.addresses)
     }
 
     /// Injects faults for the duration of the run, then heals them.

@@ -38,9 +38,10 @@ package struct SuiteCommand {
     }
 
     private func selected(from plan: [SuitePlan.Run]) throws -> [SuiteRunner.Run] {
-        let time = arguments[SuiteDeclaration.time] ?? .seconds(arguments[SuiteDeclaration.name] == "full" ? 60 : 10)
+        let seconds = arguments[SuiteDeclaration.name] == "full" ? 60 : 10
         let oldProgram = try RunCommand.oldServer(arguments)
         let runs = plan.enumerated().map { index, run in
+            let time = arguments[SuiteDeclaration.time] ?? .seconds(run.isBrief ? 4 : seconds)
             let options = RunOptions(
                 target: arguments[RunDeclaration.target], workload: run.workload, nemeses: run.nemeses, time: time,
                 seed: run.seed, membersCount: run.membersCount,

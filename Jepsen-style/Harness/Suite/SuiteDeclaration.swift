@@ -9,7 +9,7 @@ enum SuiteDeclaration {
         help: "Selects runs by number (7), range (1-39), workload, fault or name (lock-pause).")
     static let time = OptionalFlag(
         "time", short: "t", .duration(in: .seconds(1)...(.seconds(86_400))),
-        help: "The length of each run; by default 10s for quick and 60s for full.")
+        help: "The length of each run; by default up to 10s for quick and 60s for full.")
     static let rate = Flag(
         "rate", .integer(in: 1...100_000), default: "150", help: "Operations per second in each run.")
     static let dryRun = Switch("dry-run", help: "Only print the command of each run.")
@@ -17,8 +17,8 @@ enum SuiteDeclaration {
     static let command = CommandDeclaration(
         "suite", summary: "Runs every workload and every fault.",
         discussion: """
-            'quick' has 15 short runs. 'full' runs each workload with three faults in turn, then 40 random pairs of \
-            faults, and then 'jobs' with each of its faults. Each result is printed with the command that repeats it.
+            'quick' has a short run of each workload. 'full' runs each with two or three faults in turn, 40 random \
+            pairs of faults, and 'jobs' with each of its faults. Each result is printed with the command that repeats it.
             """,
         arguments: [name],
         flags: [
@@ -28,7 +28,7 @@ enum SuiteDeclaration {
         ],
         examples: [
             .init("suite quick", "Everything once"),
-            .init("suite full --jobs 4 --seed 1", "97 runs of a minute, four at a time"),
+            .init("suite full --jobs 4 --seed 1", "Runs of a minute, four at a time"),
             .init("suite full --only lock,power-all", "The runs with locks or power cuts"),
         ])
 

@@ -4,6 +4,8 @@ package enum SuitePlan {
         package let workload: String
         package let nemeses: [String]
         package let seed: UInt64
+        /// Whether the run takes a fraction of the suite's usual time.
+        var isBrief = false
 
         /// Among three members, these partitions only isolate one member or cut one direction.
         var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }
@@ -17,7 +19,7 @@ package enum SuitePlan {
         "service": "disk-hang halves descriptors", "mix": "kill-one restart", "zookeeper": "kill pause partition",
     ]
 
-    /// The runs of `jobs` come last in both suites. Its faults fit no other workload.
+    /// The faults of `jobs` fit no other workload.
     private static let quickJobs = [
         "release delete wrapper-term wrapper-stop proxy restore",
         "revoke evict wrapper-int wrapper-kill freeze rebuild",
@@ -36,17 +38,22 @@ package enum SuitePlan {
         "zookeeper": "kill pause partition",
     ]
 
+    /// These workloads come last. The quick suite runs each briefly with its first fault, and the full suite with both.
+    private static let aimed: KeyValuePairs = ["reads": "depose kill"]
+
     private static let pairsCount = 40
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {
         var random = RunRandom(seed: seed)
         var runs: [Run] = []
-        func add(_ workload: String, _ nemeses: [String]) {
-            runs.append(Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000))))
+        func add(_ workload: String, _ nemeses: [String], isBrief: Bool = false) {
+            let seed = UInt64(random.below(1_000_000_000))
+            runs.append(Run(workload: workload, nemeses: nemeses, seed: seed, isBrief: isBrief))
         }
         guard suite == "full" else {
             for (workload, faults) in quick { add(workload, faults.split(separator: " ").map(String.init)) }
             for faults in quickJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
+            for (workload, faults) in aimed { add(workload, [String(faults.prefix { $0 != " " })], isBrief: true) }
             return runs
         }
         for (workload, faults) in singles {
@@ -60,6 +67,9 @@ package enum SuitePlan {
             if pairs.insert(pair).inserted { add(workloads[pairs.count % workloads.count], pair) }
         }
         for faults in fullJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
+        for (workload, faults) in aimed {
+            for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
+        }
         return runs
     }
 }

@@ -36,13 +36,15 @@ struct ConcordTarget: Target {
         static let storageFailed: Int32 = 74
     }
 
+    enum Listener { case zooKeeper, etcd, consul }
+
     let name = "concord"
     let storageExits: Set = [Exit.storageFailed]
     let program: String
     /// A low threshold makes even short runs take snapshots.
     var snapshotAfter = "1MiB"
-    /// Only the workload that needs the listener asks for it, because older builds do not know its flags.
-    var servesZooKeeper = false
+    /// Only the workloads that need a listener ask for it, because older builds do not know its flags.
+    var listeners: Set<Listener> = []
     /// The builds that are allowed to probe the workload's backends.
     var probingPrograms: [String] = []
     var arguments: [String] = []
@@ -67,7 +69,9 @@ struct ConcordTarget: Target {
             command += ["--join", urls]
         }
         if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }
-        if servesZooKeeper {
+        if listeners.contains(.etcd) { command += ["--etcd"] }
+        if listeners.contains(.consul) { command += ["--consul-listen", "127.0.0.1:\(member.address.consulPort)"] }
+        if listeners.contains(.zooKeeper) {
             command += ["--zookeeper-listen", "127.0.0.1:\(member.address.zooKeeperPort)"]
             command += ["--zookeeper-session-min", "1s"]
         }

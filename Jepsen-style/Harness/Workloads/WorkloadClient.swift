@@ -23,7 +23,8 @@ package final class WorkloadClient {
     package var random: RunRandom
     let recorder: HistoryRecorder
     private let ports: [UInt16]
-    private let zooKeeperPorts: [UInt16]
+    /// It is empty unless the harness has started the members.
+    let addresses: [LocalCluster.MemberAddress]
     /// Includes the client that sets up the run.
     package let clientsCount: Int
     private let http = HTTPClient()
@@ -45,16 +46,16 @@ package final class WorkloadClient {
 
     /// - Parameter ports: the members' client ports.
     /// - Parameter pause: the mean pause before each operation.
-    /// - Parameter zooKeeperPorts: in the same order as `ports`.
+    /// - Parameter addresses: in the same order as `ports`.
     package init(
         _ index: Int, of clientsCount: Int, ports: [UInt16], recorder: HistoryRecorder, seed: UInt64, pause: Duration,
-        zooKeeperPorts: [UInt16] = [], remote: RemoteCluster? = nil
+        addresses: [LocalCluster.MemberAddress] = [], remote: RemoteCluster? = nil
     ) {
         self.remote = remote
         self.index = index
         self.clientsCount = clientsCount
         self.ports = ports
-        self.zooKeeperPorts = zooKeeperPorts
+        self.addresses = addresses
         self.recorder = recorder
         self.pause = pause
         random = RunRandom(seed: seed, stream: UInt64(index) + 1000)
@@ -74,10 +75,10 @@ package final class WorkloadClient {
 
     /// The ZooKeeper port of the member that has the client port `port`.
     func zooKeeperPort(of port: UInt16) -> UInt16 {
-        guard let found = zip(ports, zooKeeperPorts).first(where: { $0.0 == port }) else {
+        guard let found = addresses.first(where: { $0.clientPort == port }) else {
             preconditionFailure("the client does not know the member's ZooKeeper port")
         }
-        return found.1
+        return found.zooKeeperPort
     }
 
     /// The path below which the workloads of `RemoteCluster` keep their nodes. It is empty on a local cluster.
@@ -126,9 +127,14 @@ package final class WorkloadClient {
     func note(_ port: UInt16, hasAnswered: Bool) { silentSince[port] = hasAnswered ? nil : .now }
 
     private func send(_ request: HTTPClient.Request, to port: UInt16, within time: Duration) -> Effect {
+        reply(to: request, at: port, within: time).effect
+    }
+
+    /// Sends a request of any API without retrying.
+    func reply(to request: HTTPClient.Request, at port: UInt16, within time: Duration) -> Reply {
         let reply = remote?.send(request, to: Int(port), within: time) ?? http.send(request, to: port, within: time)
         if case .answered = reply { silentSince[port] = nil } else { silentSince[port] = .now }
-        return reply.effect
+        return reply
     }
 
     /// Records an invocation, runs `body` and records the completion.

@@ -13,12 +13,22 @@ enum Workloads {
         "topic": "publishers and subscribers of one topic",
         "service": "instances are registered, drained, taken over, probed and looked up",
         "zookeeper": "ZooKeeper sessions pipeline ephemeral nodes, move, close or fall silent",
-        "mix": "all but tree, zookeeper and jobs, on one cluster",
+        "mix": "all of the above but tree and zookeeper, on one cluster",
         "jobs": "real processes run jobs under locks, elections and permits",
+        "reads": "each write is read back at a lagging member, in four protocols",
     ]
 
     static let names = summaries.map(\.key)
-    static let mixed = names.filter { !["tree", "zookeeper", "mix", "jobs"].contains($0) }
+    static let mixed = names.prefix { $0 != "mix" }.filter { $0 != "tree" && $0 != "zookeeper" }
+
+    /// What the members must serve for a workload, beside the HTTP API.
+    static func listeners(_ name: String) -> Set<ConcordTarget.Listener> {
+        switch name {
+        case "zookeeper": [.zooKeeper]
+        case "reads": [.zooKeeper, .etcd, .consul]
+        default: []
+        }
+    }
 
     /// Watches and topics need a reader and a writer.
     static func clientsMin(_ name: String) -> Int {
@@ -26,6 +36,7 @@ enum Workloads {
         case "mix": 2 * mixed.count
         case "jobs": JobLock.seats.count
         case "watch", "topic": 2
+        case "reads": ReadsWorkload.Dialect.allCases.count
         default: 1
         }
     }
@@ -45,6 +56,7 @@ enum Workloads {
         case "zookeeper": ZooKeeperWorkload()
         case "mix": MixedWorkload(parts: mixed.map { ($0, named($0)) })
         case "jobs": JobsWorkload()
+        case "reads": ReadsWorkload()
         default: RegisterWorkload()
         }
     }

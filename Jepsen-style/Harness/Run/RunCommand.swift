@@ -57,7 +57,8 @@ package struct RunCommand {
     }
 
     private static func concord(_ options: RunOptions) throws -> ConcordTarget {
-        var target = ConcordTarget(program: try server(options.program), snapshotAfter: "32KiB")
+        var target = ConcordTarget(program: try server(options.program))
+        target.snapshotAfter = ClusterSizes(options)?.snapshotAfter ?? "32KiB"
         target.listeners = Workloads.listeners(options.workload)
         if ["service", "mix"].contains(options.workload) {
             let programs = [target.program, options.oldProgram].compactMap { $0 }

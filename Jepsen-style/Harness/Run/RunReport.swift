@@ -41,6 +41,7 @@ struct RunReport {
 
             """
         if counts.deliveries > 0 { text += "deliveries  \(counts.deliveries)\n" }
+        if let sizes = ClusterSizes(options) { text += "sizes       \(sizes)\n" }
         if let summary { text += "covered     \(summary)\n" }
         if counts.faults.isEmpty { text += "faults      none\n" }
         for (name, count) in counts.faults.sorted(by: { $0.key < $1.key }) {

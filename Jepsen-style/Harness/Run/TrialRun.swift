@@ -73,6 +73,7 @@ struct TrialRun {
         guard absent.isEmpty else {
             throw RunError("the cluster did not start; see the log of \(cluster.names(absent)) in \(directory)")
         }
+        try ClusterSizes(options)?.apply(client(options.clientsCount))
         try workload.prepare(client(options.clientsCount))
     }
 
@@ -144,6 +145,7 @@ struct TrialRun {
                 }
             }
         }
+        if let sizes = ClusterSizes(options) { threads.start("ballast") { sizes.writeBallast(context) } }
         eventually(within: options.time) { context.end.isSet || isBroken }
         eventually(within: options.time * 3) {
             context.end.isSet || isBroken || recorder.counts.ok >= options.operationsMin

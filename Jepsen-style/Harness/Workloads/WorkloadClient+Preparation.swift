@@ -34,6 +34,15 @@ extension WorkloadClient {
         }
     }
 
+    /// Repeats a request until it succeeds.
+    @discardableResult
+    func prepare(_ method: String, _ target: String, body: HistoryValue? = nil) throws -> Answer {
+        try prepare(target) {
+            guard case .done(let answer) = send(method, target, body: body) else { return nil }
+            return answer
+        }
+    }
+
     /// Retries `attempt`, which may fail for a while after the cluster starts.
     private func prepare<Result>(_ what: String, _ attempt: () throws -> Result?) throws -> Result {
         let deadline = ContinuousClock.now + .seconds(30)

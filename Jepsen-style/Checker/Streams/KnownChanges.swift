@@ -56,6 +56,9 @@ struct KnownChanges {
         var path: WatchPath
     }
 
+    /// Acknowledged deletes, in the order of their revisions.
+    private typealias Deletions = [(key: Int64, value: Write)]
+
     private var acknowledged: [Int64: Write] = [:]
     /// Writes that were not acknowledged. Failed ones are included so that a violation can name them.
     private var others: [Write] = []
@@ -187,18 +190,35 @@ struct KnownChanges {
     /// Finds a change that a stream skipped.
     func missing(in streams: [WatchStream]) -> Violation? {
         let changes = inOrder
+        let deletions = acknowledged.filter { $0.value.operation.function == "delete" }.sorted { $0.key < $1.key }
         for stream in streams {
-            if let found = missing(in: stream, of: changes) { return found }
+            if let found = outdatedListing(in: stream, of: changes) { return found }
+            if let found = missing(in: stream, of: changes, deletions) { return found }
         }
         return nil
     }
 
-    private func missing(in stream: WatchStream, of changes: [Change]) -> Violation? {
+    /// Finds a node of the initial listing that had changed again by the revision of `synced`.
+    private func outdatedListing(in stream: WatchStream, of changes: [Change]) -> Violation? {
+        guard stream.from == nil, let first = stream.first else { return nil }
+        let known = changes.prefix(changes.prefixCount { $0.revision < first })
+        for case (.initial(let path, let revision?), let operation) in stream.documents {
+            let later = known.dropFirst(changes.prefixCount { $0.revision <= revision })
+            guard let change = later.first(where: { $0.path == path }) else { continue }
+            return .of(
+                "the initial state at revision \(first - 1) has \(path) of revision \(revision), which had changed at "
+                    + "\(change.revision)", [stream.opening, operation, change.source])
+        }
+        return nil
+    }
+
+    private func missing(in stream: WatchStream, of changes: [Change], _ deletions: Deletions) -> Violation? {
         guard let first = stream.first, let horizon = stream.progressMarks.max(by: { $0.revision < $1.revision }) else {
             return nil
         }
         let delivered = Set(stream.events.map { ChangeKey(revision: $0.revision, path: $0.path) })
-        for change in changes where change.revision >= first && change.revision <= horizon.revision {
+        let later = changes.dropFirst(changes.prefixCount { $0.revision < first })
+        for change in later.prefix(while: { $0.revision <= horizon.revision }) {
             guard stream.scope.contains(change.path),
                 !delivered.contains(ChangeKey(revision: change.revision, path: change.path))
             else { continue }
@@ -208,18 +228,19 @@ struct KnownChanges {
                     + "\(horizon.revision), but not \(change.isPut ? "put" : "delete") \(change.path) at "
                     + "\(change.revision), which \(how)", [stream.opening, change.source, horizon.operation])
         }
-        return incompleteDeletion(in: stream, from: first, to: horizon)
+        return incomplete(deletions, in: stream, from: first, to: horizon)
     }
 
     /// Checks that a stream covering a deleted subtree has one event for each node that the delete counted.
-    private func incompleteDeletion(in stream: WatchStream, from first: Int64, to horizon: WatchStream.ProgressMark)
+    private func incomplete(
+        _ deletions: Deletions, in stream: WatchStream, from first: Int64, to horizon: WatchStream.ProgressMark
+    )
         -> Violation?
     {
         guard stream.scope.kind == .subtree, first <= horizon.revision else { return nil }
         var delivered: [Int64: Int] = [:]
         for event in stream.events { delivered[event.revision, default: 0] += 1 }
-        for (revision, write) in acknowledged.sorted(by: { $0.key < $1.key })
-        where first...horizon.revision ~= revision && write.operation.function == "delete" {
+        for (revision, write) in deletions where first...horizon.revision ~= revision {
             guard let number = write.operation.result["number"]?.int, stream.scope.contains(write.path) else {
                 continue
             }

@@ -79,6 +79,16 @@ private struct TopicHistory {
             streams[stream].ending = operation
             return
         }
+        if operation.result["type"]?.text == "progress" {
+            let next = try operation.requireInteger("next", operation.result["next"])
+            let due = streams[stream].messages.last.map { $0.offset + 1 } ?? streams[stream].next ?? next
+            if streams[stream].messages.isEmpty { streams[stream].next = due }
+            guard next != due, early == nil else { return }
+            early = .of(
+                "a stream had to read offset \(due) next, and was told to go on at \(next)",
+                [streams[stream].opening, operation])
+            return
+        }
         let position = Position(
             offset: try TopicHistory.offset(operation),
             message: try TopicHistory.message(operation.result["value"] ?? .null, operation), source: operation)

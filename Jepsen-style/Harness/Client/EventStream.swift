@@ -27,13 +27,17 @@ package final class EventStream {
     }
 
     package static func open(_ target: String, port: UInt16, within time: Duration) -> Opening {
+        open(HTTPClient.Request("GET", target), port: port, within: time)
+    }
+
+    static func open(_ request: HTTPClient.Request, port: UInt16, within time: Duration) -> Opening {
         let deadline = ContinuousClock.now + time
         let socket: LoopbackSocket
         switch HTTPClient.connect(to: port, until: deadline) {
         case .success(let made): socket = made
         case .failure(let error): return .failed(error.description)
         }
-        if HTTPClient.write(HTTPClient.Request("GET", target).bytes, to: socket, until: deadline) != nil {
+        if HTTPClient.write(request.bytes, to: socket, until: deadline) != nil {
             return .failed("the request could not be sent")
         }
         let stream = EventStream(socket, AnswerReader())

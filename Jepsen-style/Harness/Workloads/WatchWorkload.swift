@@ -19,13 +19,15 @@ package final class WatchWorkload: Workload {
         var problems: [String] = []
     }
 
+    let isVaried: Bool
     private let state = Mutex(State())
 
-    package init() {}
+    /// - Parameter isVaried: `false` keeps to one flat directory and to `after`, which is all that a mock must know.
+    package init(isVaried: Bool = false) { self.isVaried = isVaried }
 
     package func prepare(_ client: WorkloadClient) throws {
         let revision = try client.makeDirectory(Self.root)
-        let target = WatchActor.target(after: revision)
+        let target = "/v1/watch?path=\(Self.root)&scope=subtree&after=\(revision)"
         if case .refused(let answer) = EventStream.open(target, port: client.port(0), within: .seconds(5)) {
             throw RunError("this server has no \(target): \(answer.document["code"]?.text ?? "\(answer.status)")")
         }
@@ -46,16 +48,23 @@ package final class WatchWorkload: Workload {
 
     package var problems: [String] { state.withLock { $0.problems } }
 
+    /// Picks one of the nodes that the writers change.
+    func anyPath(_ random: inout RunRandom) -> String {
+        guard isVaried else { return "\(Self.root)/n\(random.below(Self.nodesCount))" }
+        // One name begins with another, which a comparison of prefixes must not confuse.
+        return Self.root + (0...random.below(3)).map { ["/n", "/n1", "/m"][random.below($0 == 0 ? 3 : 2)] }.joined()
+    }
+
     fileprivate func acknowledged(_ revision: Int64) { state.withLock { $0.highest = max($0.highest, revision) } }
 
     fileprivate func finishedWriting() { state.withLock { $0.finishedWritersCount += 1 } }
 
     /// The revision that every watcher must reach, or `nil` while writers are still running.
-    fileprivate var lastRevision: Int64? {
+    var lastRevision: Int64? {
         state.withLock { $0.finishedWritersCount < $0.writersCount ? nil : $0.highest }
     }
 
-    fileprivate func report(_ problem: String) { state.withLock { $0.problems.append(problem) } }
+    func report(_ problem: String) { state.withLock { $0.problems.append(problem) } }
 }
 
 private final class ChangeActor: WorkloadActor {
@@ -65,7 +74,7 @@ private final class ChangeActor: WorkloadActor {
     init(_ workload: WatchWorkload) { self.workload = workload }
 
     func step(_ client: WorkloadClient) {
-        let path = "\(WatchWorkload.root)/n\(client.random.below(WatchWorkload.nodesCount))"
+        let path = workload.anyPath(&client.random)
         let completion = client.random.oneIn(4) ? delete(path, client) : put(path, client)
         if case .ok(let value, let revision?) = completion, value["refused"] == nil { workload.acknowledged(revision) }
     }
@@ -84,104 +93,10 @@ private final class ChangeActor: WorkloadActor {
     }
 
     private func delete(_ path: String, _ client: WorkloadClient) -> WorkloadClient.Completion {
-        client.perform("delete", key: path) {
-            client.send("DELETE", "/v1/kv\(path)").completion { .object(["number": $0.document["deleted_count"]]) }
-        }
-    }
-}
-
-private final class WatchActor: WorkloadActor {
-    /// Progress notifications are due every second, so this much silence means a dead stream or a paused member.
-    private static let quietMax = Duration.seconds(5)
-
-    private let workload: WatchWorkload
-    private var stream: EventStream?
-    /// Everything up to this revision has been received.
-    private var delivered: Int64
-    private var lastHeard = ContinuousClock.now
-
-    init(_ workload: WatchWorkload, after revision: Int64) {
-        self.workload = workload
-        delivered = revision
-    }
-
-    func step(_ client: WorkloadClient) {
-        guard let stream else { return open(client) }
-        switch stream.next(within: .milliseconds(250)) {
-        case .document(let document):
-            lastHeard = .now
-            receive(document, client)
-            if client.random.oneIn(10) { read(client) }
-        case .quiet: if .now - lastHeard > Self.quietMax { self.stream = nil }
-        case .ended:
-            if let line = stream.invalidLine { workload.report("a watch received invalid JSON: \(line)") }
-            self.stream = nil
-        }
-    }
-
-    func finish(_ client: WorkloadClient) {
-        var deadline: ContinuousClock.Instant?
-        while true {
-            if let last = workload.lastRevision {
-                if delivered >= last { return }
-                let end = deadline ?? .now + WatchWorkload.catchUpTime
-                deadline = end
-                if ContinuousClock.now > end {
-                    return workload.report(
-                        "client \(client.index) received everything up to \(delivered), but never reached \(last)")
-                }
-            }
-            step(client)
-        }
-    }
-
-    static func target(after revision: Int64) -> String {
-        "/v1/watch?path=\(WatchWorkload.root)&scope=subtree&after=\(revision)&progress=1s"
-    }
-
-    private func open(_ client: WorkloadClient) {
-        let argument = HistoryValue.object(["scope": .text("subtree"), "after": .int(delivered)])
-        client.perform("watch", key: WatchWorkload.root, argument) {
-            switch EventStream.open(
-                Self.target(after: delivered), port: client.anyPort(), within: WorkloadClient.answerTime)
-            {
-            case .open(let stream):
-                self.stream = stream
-                lastHeard = .now
-                return .ok()
-            case .refused(let answer):
-                let problem = answer.document
-                guard problem["code"] == .text("compacted"), let first = problem["revision"]?.int else {
-                    return .fail(problem["code"]?.text ?? "status \(answer.status)")
-                }
-                delivered = first - 1
-                return .ok(.object(["refused": .text("compacted"), "first_available": .int(first)]))
-            case .failed(let reason): return .fail(reason)
-            }
-        }
-    }
-
-    private func receive(_ document: HistoryValue, _ client: WorkloadClient) {
-        let type = document["type"]?.text
-        // These two documents concern the member, not the tree. Any other `end` is unexpected here, so it is recorded
-        // verbatim, which prevents a valid verdict.
-        if type == "no_leader" { return }
-        if type == "end", document["reason"] == .text("stopping") { return stream = nil }
-        client.deliver("event", document)
-        let isWhole = document["part"] == nil || document["last"] == .bool(true)
-        if let revision = document["revision"]?.int, isWhole { delivered = max(delivered, revision) }
-    }
-
-    /// Reads a node, so that the checker can verify that reads are never older than a delivered event.
-    private func read(_ client: WorkloadClient) {
-        let path = "\(WatchWorkload.root)/n\(client.random.below(WatchWorkload.nodesCount))"
-        client.perform("get", key: path) {
-            switch client.send("GET", "/v1/kv\(path)") {
-            case .done(let answer): .ok(.object(["value": answer.document["value"]]), revision: answer.revision)
-            case .refused("not_found", let answer):
-                .ok(.object(["refused": .text("not_found")]), revision: answer.revision)
-            case .refused(let reason, _), .none(let reason), .unknown(let reason): .fail(reason)
-            }
+        let isRecursive = workload.isVaried && client.random.oneIn(4)
+        return client.perform("delete", key: path, isRecursive ? .object(["recursive": .bool(true)]) : .null) {
+            client.send("DELETE", "/v1/kv\(path)\(isRecursive ? "?recursive" : "")")
+                .completion { .object(["number": $0.document["deleted_count"]]) }
         }
     }
 }

@@ -160,6 +160,16 @@ package final class WorkloadClient {
         return completion
     }
 
+    /// Records what `body` does under another process ID, because a process has only one stream at a time.
+    /// - Parameter lane: 0 for the client's usual ID.
+    func inLane(_ lane: Int, _ body: () -> Void) {
+        // No run has this many unknown outcomes, each of which takes an ID.
+        let offset = lane * 1_000_000 * clientsCount
+        process += offset
+        body()
+        process -= offset
+    }
+
     /// Records a message received on a stream.
     package func deliver(_ function: String, _ value: HistoryValue, key: String? = nil, revision: Int64? = nil) {
         recorder.record(

@@ -50,7 +50,7 @@ enum Workloads {
         case "queue": ObjectWorkload(.queue) { QueueDriver() }
         case "lock": LockWorkload()
         case "lease": LeaseWorkload()
-        case "watch": WatchWorkload()
+        case "watch": WatchWorkload(isVaried: true)
         case "topic": TopicWorkload()
         case "service": ServiceWorkload()
         case "zookeeper": ZooKeeperWorkload()

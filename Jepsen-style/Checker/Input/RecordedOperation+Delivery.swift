@@ -10,5 +10,5 @@ extension RecordedOperation {
     }
 
     /// The functions that are deliveries. Their `ok` events have no matching invocation.
-    package static let deliveryFunctions: Set<String> = ["event", "message", "grant", "lease-expired"]
+    package static let deliveryFunctions: Set<String> = ["event", "message", "grant", "lease-expired", "notification"]
 }

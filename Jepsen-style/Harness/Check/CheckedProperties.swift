@@ -34,6 +34,10 @@ enum CheckedProperties {
         case "zookeeper": "a session's requests keep their order, and its ephemeral nodes end with it"
         case "jobs": "no more jobs work at once than their lock, election or semaphore allows"
         case "reads": "reads are linearizable in every protocol, and local reads are true to their revision"
+        case "poll": "a long poll misses no change, and returns neither early nor late"
+        case "rights": "each request and stream is judged by the rights that its token has at that point"
+        case "lifetime": "no container, TTL node or ephemeral node goes early, and each one goes"
+        case "zookeeper-watch": "a watch fires for exactly its changes, before any reply shows them"
         default: Workloads.mixed.map { "\($0): \(of(workload: $0))" }.joined(separator: "; ")
         }
     }

@@ -32,19 +32,38 @@ package final class EventStream {
 
     static func open(_ request: HTTPClient.Request, port: UInt16, within time: Duration) -> Opening {
         let deadline = ContinuousClock.now + time
-        let socket: LoopbackSocket
-        switch HTTPClient.connect(to: port, until: deadline) {
-        case .success(let made): socket = made
-        case .failure(let error): return .failed(error.description)
-        }
-        if HTTPClient.write(request.bytes, to: socket, until: deadline) != nil {
-            return .failed("the request could not be sent")
-        }
-        let stream = EventStream(socket, AnswerReader())
+        let stream: EventStream
+        do { stream = try begin(request, port: port, until: deadline) } catch { return .failed("\(error)") }
         while !stream.reader.hasHeaders || (stream.reader.status != 200 && !stream.reader.isComplete) {
             guard stream.receive(until: deadline) else { return .failed(stream.failure ?? "no answer in time") }
         }
         return stream.reader.status == 200 ? .open(stream) : .refused(stream.reader.answer)
+    }
+
+    /// Sends a request on a connection of its own, and does not wait for the response.
+    static func begin(_ request: HTTPClient.Request, port: UInt16, until deadline: ContinuousClock.Instant) throws
+        -> EventStream
+    {
+        try begin(request, on: HTTPClient.connect(to: port, until: deadline).get(), until: deadline)
+    }
+
+    static func begin(_ request: HTTPClient.Request, on socket: LoopbackSocket, until deadline: ContinuousClock.Instant)
+        throws -> EventStream
+    {
+        guard HTTPClient.write(request.bytes, to: socket, until: deadline) == nil else {
+            throw RunError("the request could not be sent")
+        }
+        return EventStream(socket, AnswerReader())
+    }
+
+    /// Waits for the whole response.
+    /// - Returns: `nil` if it may still come.
+    func reply(within time: Duration) -> Reply? {
+        let deadline = ContinuousClock.now + time
+        while !reader.isComplete {
+            guard receive(until: deadline) else { return failure.map(Reply.unanswered) }
+        }
+        return .answered(reader.answer)
     }
 
     /// The start of a complete line that was not JSON. Unlike a broken connection, no fault explains this.

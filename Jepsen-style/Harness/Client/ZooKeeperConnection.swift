@@ -7,10 +7,13 @@ final class ZooKeeperConnection {
         case close
         case read(Read, path: String, setsWatch: Bool)
         case setData(path: String, String)
+        case addWatch(path: String, isRecursive: Bool)
+        /// The five lists of `setWatches2`.
+        case setWatches(after: Int64, [[String]])
     }
 
     /// The raw values are ZooKeeper's operation codes.
-    enum Read: Int32, CaseIterable {
+    enum Read: Int32 {
         case exists = 3
         case data = 4
         case children = 8
@@ -20,6 +23,12 @@ final class ZooKeeperConnection {
         let zxid: Int64
         /// It is `nil` if the node does not exist.
         var body: JuteRecord?
+    }
+
+    struct Notification {
+        let type: String
+        let path: String
+        let zxid: Int64
     }
 
     struct Credentials {
@@ -38,6 +47,8 @@ final class ZooKeeperConnection {
 
     /// ZooKeeper's own limit for a packet.
     private static let packetBytesMax = 1 << 20
+    private static let notificationID: Int32 = -1
+    private static let eventTypes: [Int32: String] = [1: "created", 2: "deleted", 3: "changed", 4: "children"]
     private static let pingID: Int32 = -2
     private static let noNode: Int32 = -101
     private static let sessionExpired: Int32 = -112
@@ -48,6 +59,7 @@ final class ZooKeeperConnection {
     private(set) var zxid: Int64 = 0
     private let socket: LoopbackSocket
     private var input: [UInt8] = []
+    private var notifications: [Notification] = []
     private var lastID: Int32 = 0
     /// The xids of the requests that await a reply.
     private var pending: ArraySlice<Int32> = []
@@ -103,9 +115,20 @@ final class ZooKeeperConnection {
         return try response(until: deadline)
     }
 
+    /// Returns the notifications that have arrived ahead of replies since the last call.
+    func takeNotifications() -> [Notification] {
+        defer { notifications = [] }
+        return notifications
+    }
+
     private func response(until deadline: ContinuousClock.Instant) throws(Failure) -> Response {
         var reply = try packet(until: deadline)
-        let id = try reply.integer(Int32.self)
+        var id = try reply.integer(Int32.self)
+        while id == Self.notificationID {
+            notifications.append(try Self.notification(&reply))
+            reply = try packet(until: deadline)
+            id = try reply.integer()
+        }
         let expected = pending.popFirst()
         guard id == expected else { throw .wrong("a reply had the xid \(id) instead of \(expected ?? 0)") }
         let revision = try reply.integer(Int64.self)
@@ -117,6 +140,15 @@ final class ZooKeeperConnection {
         case let code where Self.impossibleCodes.contains(code): throw .wrong("a request failed with error \(code)")
         case let code: throw .lost("error \(code)")
         }
+    }
+
+    private static func notification(_ record: inout JuteRecord) throws(Failure) -> Notification {
+        let zxid = try record.integer(Int64.self)
+        // An error code comes before the type, and the state of the connection after it.
+        _ = try record.integer(Int32.self)
+        guard let type = eventTypes[try record.integer()] else { throw .wrong("a notification had an unknown type") }
+        _ = try record.integer(Int32.self)
+        return Notification(type: type, path: try record.text(), zxid: zxid)
     }
 
     private func write(_ bytes: [UInt8], until deadline: ContinuousClock.Instant) throws(Failure) {
@@ -164,6 +196,19 @@ extension ZooKeeperConnection.Request {
             record.append(path)
             record.append(text)
             record.append(anyVersion)
+        case .addWatch(let path, let isRecursive):
+            record.append(Int32(106))
+            record.append(path)
+            record.append(Int32(isRecursive ? 1 : 0))
+        case .setWatches(let zxid, let lists):
+            // Like ZooKeeper's client, this one sends the older request unless it has persistent watches.
+            let isOld = lists.dropFirst(3).allSatisfy(\.isEmpty)
+            record.append(Int32(isOld ? 101 : 105))
+            record.append(zxid)
+            for paths in lists.prefix(isOld ? 3 : 5) {
+                record.append(Int32(paths.count))
+                for path in paths { record.append(path) }
+            }
         case .createEphemeral(let path):
             let create2: Int32 = 15
             let entriesCount: Int32 = 1

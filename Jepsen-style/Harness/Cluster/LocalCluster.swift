@@ -10,6 +10,11 @@ package final class LocalCluster: Sendable {
         let peerPort: UInt16
         let zooKeeperPort: UInt16
         let consulPort: UInt16
+
+        /// It is not in the run's directory, because the path of a socket has at most 107 bytes.
+        var adminSocket: String {
+            FileManager.default.temporaryDirectory.path + "/concord-jepsen-\(getpid())-\(clientPort).sock"
+        }
     }
 
     private struct Member {
@@ -155,6 +160,7 @@ package final class LocalCluster: Sendable {
 
     /// Removes the files that controlled faults. Call it after `end`.
     func removeFiles(includingData: Bool) {
+        for address in addresses { try? FileManager.default.removeItem(atPath: address.adminSocket) }
         let suffixes = [".disk", ".clock"] + (includingData ? [""] : [])
         for name in addresses.flatMap({ address in suffixes.map { address.name + $0 } }) + [Self.diskLibrary] {
             try? FileManager.default.removeItem(atPath: "\(directory)/\(name)")

@@ -73,7 +73,8 @@ package struct RunCommand {
             throw RunError("--nemesis must not repeat a kind or combine 'none' with others")
         }
         let workload = arguments[RunDeclaration.workload]
-        guard Workloads.listeners(workload).isEmpty || !names.contains("upgrade") else {
+        let isTooNew = !Workloads.listeners(workload).isEmpty || workload == "lifetime"
+        guard !isTooNew || !names.contains("upgrade") else {
             throw RunError("the workload '\(workload)' cannot run with 'upgrade', because old builds do not support it")
         }
         if workload != "jobs" {

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A non-blocking TCP socket on 127.0.0.1, closed on deinit.
+/// A non-blocking socket on this machine, closed on deinit.
 ///
 /// This file contains all of the harness's calls that take pointers.
 package final class LoopbackSocket: Sendable {
@@ -56,6 +56,25 @@ package final class LoopbackSocket: Sendable {
         return socket
     }
 
+    /// Connects to a Unix socket.
+    static func connecting(toPath path: String) throws(SocketError) -> LoopbackSocket {
+        let socket = try make(family: AF_UNIX)
+        var address = sockaddr_un()
+        address.sun_family = sa_family_t(AF_UNIX)
+        guard path.utf8.count < MemoryLayout.size(ofValue: address.sun_path) else {
+            throw SocketError("connect to \(path)", code: ENAMETOOLONG)
+        }
+        unsafe withUnsafeMutableBytes(of: &address.sun_path) { unsafe $0.copyBytes(from: path.utf8) }
+        let size = socklen_t(MemoryLayout<sockaddr_un>.size)
+        let result = unsafe withUnsafePointer(to: &address) { pointer in
+            unsafe pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                unsafe connect(socket.descriptor, $0, size)
+            }
+        }
+        guard result == 0 else { throw SocketError("connect to \(path)") }
+        return socket
+    }
+
     /// The reason why the connection attempt failed, or `nil` if it succeeded.
     package var connectionError: SocketError? {
         var code: Int32 = 0
@@ -81,9 +100,9 @@ package final class LoopbackSocket: Sendable {
         return number >= 0 ? LoopbackSocket(owning: number) : nil
     }
 
-    private static func make() throws(SocketError) -> LoopbackSocket {
+    private static func make(family: Int32 = AF_INET) throws(SocketError) -> LoopbackSocket {
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
-        let number = socket(AF_INET, kind, 0)
+        let number = socket(family, kind, 0)
         guard number >= 0 else { throw SocketError("create a socket") }
         return LoopbackSocket(owning: number)
     }

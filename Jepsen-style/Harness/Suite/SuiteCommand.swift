@@ -38,15 +38,17 @@ package struct SuiteCommand {
     }
 
     private func selected(from plan: [SuitePlan.Run]) throws -> [SuiteRunner.Run] {
-        let seconds = arguments[SuiteDeclaration.name] == "full" ? 60 : 10
+        let time = arguments[SuiteDeclaration.time] ?? .seconds(arguments[SuiteDeclaration.name] == "full" ? 60 : 10)
         let oldProgram = try RunCommand.oldServer(arguments)
         let runs = plan.enumerated().map { index, run in
-            let time = arguments[SuiteDeclaration.time] ?? .seconds(run.isBrief ? 4 : seconds)
+            let divisor = run.isBrief && arguments[SuiteDeclaration.time] == nil ? 2 : 1
             let options = RunOptions(
-                target: arguments[RunDeclaration.target], workload: run.workload, nemeses: run.nemeses, time: time,
+                target: arguments[RunDeclaration.target], workload: run.workload, nemeses: run.nemeses,
+                time: time / divisor,
                 seed: run.seed, membersCount: run.membersCount,
                 clientsCount: RunOptions.defaultClients(of: run.workload),
-                rate: arguments[SuiteDeclaration.rate], operationsMin: arguments[RunDeclaration.operationsMin],
+                rate: arguments[SuiteDeclaration.rate],
+                operationsMin: arguments[RunDeclaration.operationsMin] / divisor,
                 checkSeconds: arguments[JepsenDeclaration.seconds],
                 program: arguments[RunDeclaration.program], oldProgram: oldProgram, tool: arguments[RunDeclaration.tool]
             )

@@ -4,7 +4,7 @@ package enum SuitePlan {
         package let workload: String
         package let nemeses: [String]
         package let seed: UInt64
-        /// Whether the run takes a fraction of the suite's usual time.
+        /// Whether the run takes half of the suite's usual time, and needs half as many operations.
         var isBrief = false
 
         /// Among three members, these partitions only isolate one member or cut one direction.
@@ -39,7 +39,10 @@ package enum SuitePlan {
     ]
 
     /// These workloads come last. The quick suite runs each briefly with its first fault, and the full suite with both.
-    private static let aimed: KeyValuePairs = ["reads": "depose kill"]
+    private static let aimed: KeyValuePairs = [
+        "reads": "depose kill", "poll": "kill-one partition", "rights": "leader-alone pause",
+        "lifetime": "kill-one clock-jump", "zookeeper-watch": "kill-one partition",
+    ]
 
     private static let pairsCount = 40
 

@@ -36,7 +36,7 @@ struct ConcordTarget: Target {
         static let storageFailed: Int32 = 74
     }
 
-    enum Listener { case zooKeeper, etcd, consul }
+    enum Listener { case zooKeeper, etcd, consul, admin }
 
     let name = "concord"
     let storageExits: Set = [Exit.storageFailed]
@@ -69,6 +69,7 @@ struct ConcordTarget: Target {
             command += ["--join", urls]
         }
         if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }
+        if listeners.contains(.admin) { command += ["--admin-socket", member.address.adminSocket] }
         if listeners.contains(.etcd) { command += ["--etcd"] }
         if listeners.contains(.consul) { command += ["--consul-listen", "127.0.0.1:\(member.address.consulPort)"] }
         if listeners.contains(.zooKeeper) {

@@ -89,10 +89,7 @@ final class CheckedBackend {
             let effect = client.send("GET", "/v1/services/checked")
             guard case .done(let answer) = effect else { return .fail("no list") }
             let isListed = answer.document["instances"]?.list?.contains { $0["id"]?.text == id } == true
-            // A fault or an election begins another calm period.
-            let calm = client.recorder.calmPeriod.map { "\($0)/\(answer.headers["concord-epoch"] ?? "")" }
-            return .ok(
-                .object(["listed": .bool(isListed), "calm": calm.map(HistoryValue.text)]), revision: answer.revision)
+            return .ok(.object(["listed": .bool(isListed), "calm": client.calm(effect)]), revision: answer.revision)
         }
         guard nextChange == nil, completion.value?["listed"] == .bool(state == .healthy) else { return }
         nextChange = .now + client.random.duration(state == .healthy ? 2...12 : 0...2)

@@ -44,7 +44,7 @@ extension WorkloadClient {
     }
 
     /// Retries `attempt`, which may fail for a while after the cluster starts.
-    private func prepare<Result>(_ what: String, _ attempt: () throws -> Result?) throws -> Result {
+    func prepare<Result>(_ what: String, _ attempt: () throws -> Result?) throws -> Result {
         let deadline = ContinuousClock.now + .seconds(30)
         while ContinuousClock.now < deadline {
             if let result = try attempt() { return result }

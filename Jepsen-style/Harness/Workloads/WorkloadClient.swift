@@ -177,6 +177,15 @@ package final class WorkloadClient {
                 .ok, process: .int(Int64(process)), function, value, key: key.map { .text($0) }, revision: revision))
     }
 
+    /// Names the period without a fault or an election in which a response has just arrived; `nil` during a fault.
+    func calm(_ effect: Effect) -> HistoryValue? {
+        switch effect {
+        case .done(let answer), .refused(_, let answer):
+            recorder.calmPeriod.map { .text("\($0)/\(answer.headers["concord-epoch"] ?? "")") }
+        case .none, .unknown: nil
+        }
+    }
+
     package func wait(_ time: Duration) {
         if time > .zero { Thread.sleep(forTimeInterval: time / .seconds(1)) }
     }

@@ -16,6 +16,10 @@ enum Workloads {
         "mix": "all of the above but tree and zookeeper, on one cluster",
         "jobs": "real processes run jobs under locks, elections and permits",
         "reads": "each write is read back at a lagging member, in four protocols",
+        "poll": "long polls wait for changes of nodes and listings",
+        "rights": "tokens change, expire or are revoked while they are used",
+        "lifetime": "containers, TTL nodes and ephemeral nodes live and go",
+        "zookeeper-watch": "ZooKeeper sessions set watches, write, and reconnect with setWatches",
     ]
 
     static let names = summaries.map(\.key)
@@ -24,18 +28,19 @@ enum Workloads {
     /// What the members must serve for a workload, beside the HTTP API.
     static func listeners(_ name: String) -> Set<ConcordTarget.Listener> {
         switch name {
-        case "zookeeper": [.zooKeeper]
+        case "zookeeper", "zookeeper-watch": [.zooKeeper]
+        case "rights": [.admin]
         case "reads": [.zooKeeper, .etcd, .consul]
         default: []
         }
     }
 
-    /// Watches and topics need a reader and a writer.
+    /// Some workloads give their clients different parts.
     static func clientsMin(_ name: String) -> Int {
         switch name {
         case "mix": 2 * mixed.count
         case "jobs": JobLock.seats.count
-        case "watch", "topic": 2
+        case "watch", "topic", "poll", "rights", "lifetime", "zookeeper-watch": 2
         case "reads": ReadsWorkload.Dialect.allCases.count
         default: 1
         }
@@ -57,6 +62,10 @@ enum Workloads {
         case "mix": MixedWorkload(parts: mixed.map { ($0, named($0)) })
         case "jobs": JobsWorkload()
         case "reads": ReadsWorkload()
+        case "poll": PollWorkload()
+        case "rights": RightsWorkload()
+        case "lifetime": MixedWorkload(parts: [("node", LifetimeWorkload()), ("lease", LeaseWorkload(ttl: 1...1.5))])
+        case "zookeeper-watch": NotificationWorkload()
         default: RegisterWorkload()
         }
     }

@@ -53,6 +53,22 @@ import Testing
         #expect(TopicChecker.check(recorder.operations).violation?.explanation.contains("was not gone") == true)
     }
 
+    @Test func `progress names the offset that is due, or fixes it for a stream without a start`() {
+        func verdict(from: Int?, _ offsets: Int...) -> Verdict {
+            var recorder = StoryRecorder()
+            let start = HistoryValue.fields(["from": from.map { .number($0) } ?? .null])
+            recorder.run("subscribe", start, key: .text("t"), process: .text("r"))
+            for next in offsets {
+                let progress = HistoryValue.fields(["type": .text("progress"), "next": .number(next)])
+                recorder.deliver("message", progress, key: .text("t"), process: .text("r"))
+            }
+            return TopicChecker.check(recorder.operations)
+        }
+        #expect(verdict(from: 5, 5, 5) == .valid && verdict(from: nil, 7, 7) == .valid)
+        #expect(verdict(from: 5, 6).violation?.explanation.contains("told to go on at 6") == true)
+        #expect(verdict(from: nil, 7, 8).violation?.explanation.contains("had to read offset 7") == true)
+    }
+
     @Test func `a message without a sequence number makes the verdict unknown`() {
         var recorder = StoryRecorder()
         recorder.run("publish", .fields(["sender": .text("a")]), key: .text("t"))

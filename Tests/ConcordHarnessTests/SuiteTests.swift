@@ -39,10 +39,11 @@ import Testing
         #expect(lines.compactMap(\.last) == numbers && (outcome.code == .usage) == numbers.isEmpty)
     }
 
-    @Test func `the ZooKeeper workload never runs with old builds`() throws {
+    @Test(arguments: ["zookeeper", "zookeeper-watch", "reads", "rights", "lifetime"])
+    func `a workload that needs a new build never runs with old ones`(workload: String) throws {
         let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) + SuitePlan.runs(of: "quick", seed: $0) }
-        #expect(!runs.contains { $0.workload == "zookeeper" && $0.nemeses.contains("upgrade") })
-        let outcome = RunCommand(try parse("run --workload zookeeper --nemesis upgrade")).run()
+        #expect(!runs.contains { $0.workload == workload && $0.nemeses.contains("upgrade") })
+        let outcome = RunCommand(try parse("run --workload \(workload) --nemesis upgrade")).run()
         #expect(outcome.code == .usage && outcome.error.contains("old builds"))
     }
 

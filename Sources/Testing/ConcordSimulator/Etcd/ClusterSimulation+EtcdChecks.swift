@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordState
 
@@ -14,6 +15,7 @@ private struct Prediction {
 
 extension ClusterSimulation {
     func checkEtcdClients() {
+        runEtcdTrial()
         var (model, predictions, floor) = replayOnEtcdModel()
         for call in etcd.calls where problems.isEmpty {
             guard let wrong = check(call, model, &predictions, floor: floor) else { continue }
@@ -40,6 +42,13 @@ extension ClusterSimulation {
                 problem("a watch at \(watch.covered) was compacted at \(compacted), and the floor is \(floor)")
             }
         }
+    }
+
+    private func runEtcdTrial() {
+        let trial = EtcdTrial(seed: plan.seed)
+        trial.trace = trace
+        if let wrong = trial.run() { problem(wrong) }
+        mixIntoEventHash(trial.random.state)
     }
 
     private func replayOnEtcdModel() -> (EtcdModel, [Prediction], floor: Int64) {

@@ -9,7 +9,7 @@ extension WireMessage {
                 let request = [WireMessage(step, isSerializable: isSerializable)]
                 return switch step {
                 case .read: WireMessage().with(1, "request_range", request)
-                case .put: WireMessage().with(2, "requestPut", request)
+                case .put: WireMessage().with(2, "request_put", request)
                 case .delete: WireMessage().with(3, "request_delete_range", request)
                 case .nested: WireMessage().with(4, "request_txn", request)
                 }
@@ -17,10 +17,10 @@ extension WireMessage {
         }
         let comparisons = transaction.comparisons.map { comparison in
             let target = Int(comparison.target.rawValue)
-            let start = WireMessage().with(1, "result", Int64(comparison.relation.rawValue)).with(
-                2, "target", Int64(target)
-            )
-            .with(3, "key", comparison.range.key).with(64, "range_end", comparison.range.end)
+            let start = WireMessage()
+                .with(1, "result", comparison.relation.rawValue, of: ["EQUAL", "GREATER", "LESS", "NOT_EQUAL"])
+                .with(2, "target", target, of: ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"])
+                .with(3, "key", comparison.range.key).with(64, "range_end", comparison.range.end)
             let name = ["version", "create_revision", "mod_revision", "value", "lease"][target]
             return comparison.target == .value
                 ? start.with(7, name, comparison.value) : start.with(4 + target, name, comparison.number)
@@ -33,7 +33,8 @@ extension WireMessage {
         switch step {
         case .read(let read):
             self = WireMessage(read.range).with(3, "limit", read.limit).with(4, "revision", read.revision)
-                .with(5, "sort_order", Int64(read.order.rawValue)).with(6, "sort_target", Int64(read.target.rawValue))
+                .with(5, "sort_order", read.order.rawValue, of: ["NONE", "ASCEND", "DESCEND"])
+                .with(6, "sort_target", read.target.rawValue, of: ["KEY", "VERSION", "CREATE", "MOD", "VALUE"])
                 .with(7, "serializable", isSerializable).with(8, "keys_only", read.isKeysOnly)
                 .with(9, "count_only", read.isCountOnly).with(10, "min_mod_revision", read.modifiedMin)
                 .with(11, "max_mod_revision", read.modifiedMax).with(12, "min_create_revision", read.createdMin)
@@ -48,6 +49,45 @@ extension WireMessage {
     }
 
     package init(_ range: EtcdRange) { self = WireMessage().with(1, "key", range.key).with(2, "range_end", range.end) }
+
+    init(_ entry: EtcdKeyValue) {
+        self = WireMessage().with(1, "key", entry.key).with(2, "create_revision", unsigned: entry.created)
+            .with(3, "mod_revision", unsigned: entry.modified).with(4, "version", unsigned: entry.version)
+            .with(5, "value", Array(entry.value)).with(6, "lease", entry.lease)
+    }
+
+    init(_ event: EtcdEvent) {
+        self = WireMessage().with(1, "type", event.isDeletion ? 1 : 0, of: ["PUT", "DELETE"])
+            .with(2, "kv", [WireMessage(event.current)])
+            .with(3, "prev_kv", event.previous.map { [WireMessage($0)] } ?? [])
+    }
+
+    /// Adds the fields that follow the header of a response.
+    func with(_ result: EtcdResponse) -> WireMessage {
+        func step(_ number: Int, _ name: String, at revision: UInt64, _ result: EtcdResponse) -> WireMessage {
+            let start = WireMessage().with(1, "header", [WireMessage().with(3, "revision", unsigned: revision)])
+            return WireMessage().with(number, name, [start.with(result)])
+        }
+        switch result {
+        case .read(_, let entries, let count, let hasMore):
+            return with(2, "kvs[]", entries.map { WireMessage($0) }).with(3, "more", hasMore)
+                .with(4, "count", unsigned: count)
+        case .put(_, let previous): return with(2, "prev_kv", previous.map { WireMessage($0) })
+        case .delete(_, let count, let previous):
+            return with(2, "deleted", unsigned: count).with(3, "prev_kvs[]", previous.map { WireMessage($0) })
+        case .transaction(let succeeded, let results):
+            let steps = results.map { result in
+                switch result {
+                case .read(let revision, _, _, _): step(1, "response_range", at: revision, result)
+                case .put(let revision, _): step(2, "response_put", at: revision, result)
+                case .delete(let revision, _, _): step(3, "response_delete_range", at: revision, result)
+                case .transaction, .tooLarge: step(4, "response_txn", at: 0, result)
+                }
+            }
+            return with(2, "succeeded", succeeded).with(3, "responses[]", steps)
+        case .tooLarge: return self
+        }
+    }
 
     package var revision: UInt64 { UInt64(clamping: messages(1, "header").first?.number(3, "revision") ?? 0) }
 

@@ -45,7 +45,8 @@ package struct EtcdModel {
                 run.remove(entry)
             }
             commit(run)
-        case .access, .importing, .alarm: break
+        case .importing(let step): load(step)
+        case .access, .alarm: break
         }
         return .success(nil)
     }
@@ -54,6 +55,21 @@ package struct EtcdModel {
     package func answer(_ transaction: EtcdTransaction, at revision: UInt64) -> Result<EtcdResponse, EtcdRule> {
         var run = Run(self, at: revision, floor: -1)
         return run.result(of: transaction)
+    }
+
+    /// Imported keys keep their revisions, and have no history.
+    private mutating func load(_ step: EtcdImport) {
+        var keys = keys(at: revision)
+        leases.formUnion(step.leases.map(\.id))
+        for entry in step.keys {
+            keys[entry.key] = entry
+            advance(to: entry.modified)
+        }
+        for key in step.deletedKeys { keys[key] = nil }
+        versions = [(0, keys)]
+        guard step.finalRevision > 0 else { return }
+        advance(to: step.finalRevision + 1)
+        compacted = Int64(step.finalRevision + 1)
     }
 
     private mutating func commit(_ run: Run) {
@@ -141,6 +157,11 @@ package struct EtcdModel {
                 !read.isCountOnly && entry.modified >= read.modifiedMin && entry.created >= read.createdMin
                     && (read.modifiedMax == 0 || entry.modified <= read.modifiedMax)
                     && (read.createdMax == 0 || entry.created <= read.createdMax)
+            }
+            // Without an order or a bound, etcd stops one key after the limit, and sorts only then.
+            let bounds = [read.modifiedMin, read.modifiedMax, read.createdMin, read.createdMax]
+            if read.order == .none, read.limit > 0, bounds == [0, 0, 0, 0] {
+                shown = Array(shown.prefix(Int(read.limit) + 1))
             }
             func rank(_ entry: EtcdKeyValue) -> [UInt64] {
                 [

@@ -3,16 +3,20 @@ import ConcordAPI
 /// A message of a simulated client, in protobuf or in the JSON of etcd's gateway. It shares no description of the
 /// messages with the product, so every use names a field both ways.
 package struct WireMessage {
-    private enum Value {
+    enum Value {
         case number(Int64)
         case bool
         case bytes([UInt8])
         case message(WireMessage)
         /// A string of JSON, which may be a number, a name or Base64.
         case text(String)
+        /// A number that JSON spells in another way.
+        case spelled(Int64, json: String)
+        /// The bytes of a protobuf field, with its tag.
+        case raw([UInt8])
     }
 
-    private var fields: [(number: Int, name: String, value: Value)] = []
+    var fields: [(number: Int, name: String, value: Value)] = []
 
     package init() {}
 
@@ -35,7 +39,7 @@ package struct WireMessage {
         messages.reduce(self) { $0.adding(number, name, .message($1)) }
     }
 
-    private func adding(_ number: Int, _ name: String, _ value: Value) -> WireMessage {
+    func adding(_ number: Int, _ name: String, _ value: Value) -> WireMessage {
         var copy = self
         copy.fields.append((number, name, value))
         return copy
@@ -50,7 +54,9 @@ package struct WireMessage {
                 varint(UInt64(number << 3 | 2)) + varint(UInt64(bytes.count)) + bytes
             }
             return switch value {
-            case .number(let content): varint(UInt64(number << 3)) + varint(UInt64(bitPattern: content))
+            case .number(let content), .spelled(let content, _):
+                varint(UInt64(number << 3)) + varint(UInt64(bitPattern: content))
+            case .raw(let bytes): bytes
             case .bool: varint(UInt64(number << 3)) + [1]
             case .bytes(let bytes): sized(bytes)
             case .text(let text): sized(Array(text.utf8))
@@ -71,7 +77,9 @@ package struct WireMessage {
             if members.last?.name != name { members.append((name, [])) }
             let text =
                 switch value {
-                case .number(let number): "\(number)"
+                case .number(let number): "\"\(number)\""
+                case .spelled(_, let json): json
+                case .raw: "null"
                 case .bool: "true"
                 case .bytes(let bytes): "\"\(String(decoding: Base64.encode(bytes), as: UTF8.self))\""
                 case .text(let text): "\"\(text)\""

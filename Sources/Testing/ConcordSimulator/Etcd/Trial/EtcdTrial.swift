@@ -1,0 +1,172 @@
+import ConcordBytes
+import ConcordEtcd
+import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+/// Sends all of etcd's calls to one member, and predicts every byte of their answers, the audit log and the metrics.
+///
+/// The clients of a cluster run race with each other and with faults, so they can judge only what the log explains.
+/// Here the cluster comes to rest after each step, so it is known what must have arrived, and that nothing else may.
+final class EtcdTrial {
+    private static let stepsCount = 220
+
+    let cluster: EtcdTrialCluster
+    let budgets: EtcdBudgets
+    var random: SeededRandom
+    var requests: EtcdRequests
+    var trace: ((String) -> Void)?
+
+    var model = EtcdModel()
+    var users = EtcdUsers()
+    var facts = Facts()
+    var records = Records()
+    var streams = Streams()
+    /// Who makes the next call.
+    var caller = EtcdUsers.Caller.anonymous
+    /// The connections that most calls share, by whether they speak JSON.
+    var sharedLinks: [Bool: EtcdLink] = [:]
+
+    /// What the cluster holds besides its keys and users.
+    struct Facts {
+        var settings: [Setting: UInt64] = [:]
+        /// The seconds of each lease, and when they began.
+        var leases: [Int64: (seconds: Int64, since: UInt64)] = [:]
+        /// The ids of those leases, oldest first.
+        var grants: [Int64] = []
+        var alarms: Set<UInt64> = []
+        /// Every token that was handed out.
+        var tokens: [EtcdUsers.Caller] = []
+        var lastSecret = 0
+        /// The claims that were granted.
+        var leaders: [(key: [UInt8], created: UInt64, lease: Int64)] = []
+        /// Requests that have succeeded.
+        var samples: [(route: EtcdRoute, request: WireMessage, subject: [UInt8])] = []
+    }
+
+    /// The calls that go on beside the steps.
+    struct Streams {
+        var watches: [EtcdWatchStream] = []
+        var waiters: [Waiter] = []
+        var observers: [Observer] = []
+    }
+
+    init(seed: UInt64) {
+        var (random, budgets) = (SeededRandom(seed: seed ^ 0x4554_5249_414C), EtcdBudgets())
+        if random.chance(percent: 50) {
+            budgets.inlineSteps = random.draw(from: [0, 10, budgets.inlineSteps])
+            budgets.scanStride = random.draw(from: [1, 2, 16, 256])
+            budgets.eventBytes = random.draw(from: [1, 60, 1 << 20])
+            budgets.streamBytes = random.draw(from: [1, 300, 1 << 20])
+            budgets.pendingEvents = random.draw(from: [1, 6, 1000])
+        }
+        cluster = EtcdTrialCluster(
+            membersCount: random.draw(from: [1, 3]), budgets: budgets,
+            hurryPercent: random.draw(from: [0, 0, 30, 100]), seed: random.next())
+        requests = EtcdRequests(seed: random.next())
+        self.budgets = budgets
+        self.random = random
+    }
+
+    /// - Returns: the first violation.
+    func run() -> String? {
+        var number = 0
+        do {
+            try begin()
+            while number < EtcdTrial.stepsCount {
+                number += 1
+                caller = drawCaller()
+                try step()
+                try checkStreams()
+            }
+            try end()
+            return nil
+        } catch {
+            return "etcd trial, step \(number): \((error as? EtcdViolation)?.description ?? "\(error)")"
+        }
+    }
+
+    private func begin() throws {
+        try cluster.form()
+        cluster.port.gateway.isAuditing = chance(85)
+        model.advance(to: cluster.state.etcdRevision)
+        if chance(60) { try set(.etcdRequestBytesMax, 1024) }
+        if chance(40) { try set(.etcdStepsMax, random.draw(from: [3, 5, 6])) }
+        if chance(25) { try set(.historyRevisionsMax, random.draw(from: [0, 2, 10])) }
+        if chance(40) { try importKeys() }
+        if chance(50) { try setUpUsers() }
+    }
+
+    private func step() throws {
+        switch random.below(200) {
+        case ..<52: try useKeys()
+        case ..<58: try writeAtOnce()
+        case ..<80: try useLeases()
+        case ..<104: try useClaims()
+        case ..<128: try useWatches()
+        case ..<160: try useAuth()
+        case ..<173: try maintain()
+        case ..<174: try importKeys()
+        case ..<183: try sendMalformed()
+        case ..<188: try failRequest()
+        case ..<191: try advanceFrontEnd(by: random.draw(from: [200, 200, 1000]))
+        case ..<194: try stall()
+        case ..<199: try meetLimit()
+        default: try checkMetrics()
+        }
+    }
+
+    // MARK: Helpers of the steps
+
+    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
+
+    func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
+        if !condition { throw EtcdViolation(wrong()) }
+    }
+
+    func setting(_ setting: Setting) -> Int { Int(facts.settings[setting] ?? setting.defaultValue) }
+
+    func set(_ setting: Setting, _ value: UInt64) throws {
+        facts.settings[setting] = value
+        try administer(.changeSettings([SettingValue(setting, value)]))
+    }
+
+    func administer(_ operation: Operation) throws {
+        try cluster.administer(operation)
+        model.advance(to: cluster.state.etcdRevision)
+    }
+
+    var hasShortHistory: Bool { facts.settings[.historyRevisionsMax] != nil }
+
+    /// The oldest revision that can be read. Only the member knows what a short history still has.
+    var floor: Int64 { hasShortHistory ? max(model.compacted, cluster.state.etcdFloor) : model.compacted }
+
+    /// The beginning of a response.
+    func header(at revision: UInt64? = nil, term: UInt64? = nil) -> WireMessage {
+        let status = cluster.port.gateway.member.status
+        let header = WireMessage().with(
+            1, "cluster_id", unsigned: UInt64(truncatingIfNeeded: status.clusterNumber ?? 0)
+        )
+        .with(2, "member_id", unsigned: UInt64(truncatingIfNeeded: EtcdTrialCluster.ids[0]))
+        .with(3, "revision", unsigned: revision ?? model.revision)
+        .with(4, "raft_term", unsigned: term ?? status.epoch.rawValue)
+        return WireMessage().with(1, "header", [header])
+    }
+
+    /// Checks everything that goes on beside the calls.
+    func checkStreams() throws {
+        try checkWaiters()
+        try checkObservers()
+        for stream in streams.watches { try check(stream) }
+        try checkAudit()
+        let revision = cluster.port.gateway.member.status.revision.rawValue
+        try require(max(revision, 1) == model.revision, "the member is at \(revision), not at \(model.revision)")
+    }
+
+    func closeStreams() throws {
+        try dropWaiters()
+        for exchange in streams.watches.map(\.exchange) + streams.observers.map(\.exchange) { try cancel(exchange) }
+        streams = Streams()
+    }
+}

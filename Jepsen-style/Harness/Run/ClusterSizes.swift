@@ -12,9 +12,12 @@ struct ClusterSizes: Sendable, CustomStringConvertible {
     private let historyRevisions: Int64?
     private let hasBallast: Bool
 
-    /// Returns `nil` unless the harness starts Concord's members. The jobs are timed too closely for small sizes.
+    /// Returns `nil` unless the harness starts Concord's members, all of this build. The jobs are timed too closely for
+    /// small sizes.
     init?(_ options: RunOptions) {
-        guard options.target == "concord", options.remote == nil, options.workload != "jobs" else { return nil }
+        guard options.target == "concord", options.remote == nil, options.workload != "jobs",
+            !options.kinds.contains(where: { $0.name == "upgrade" })
+        else { return nil }
         var random = RunRandom(seed: options.seed, stream: 998)
         historyRevisions = [30, 300, nil][random.below(3)]
         let isTiny = random.oneIn(2)

@@ -122,9 +122,9 @@ def places(file):
             initializer = indent
         elif initializer is not None and indent <= initializer and code.endswith("}"):
             initializer = None
-        elif initializer is None and is_statement(codes[before].strip(), code.strip(), codes[after].strip()):
-            if not initializes(code.strip(), local_lines(codes, number)):
-                yield Mutant("dropped", file, number + 1, indent, line[indent:len(code)], "")
+        elif (initializer is None and is_statement(codes[before].strip(), code.strip(), codes[after].strip())
+              and not initializes(code.strip(), local_lines(codes, number))):
+            yield Mutant("dropped", file, number + 1, indent, line[indent:len(code)], "")
 
 
 def everywhere():

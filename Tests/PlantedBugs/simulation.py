@@ -27,7 +27,7 @@ def simulate(program, number, first, last, backtrace=False, seconds=SECONDS_FOR_
     trace = "enable=yes,color=no,interactive=no" if backtrace else "enable=no"
     run = subprocess.run(
         [program, "--seeds", f"{first}..{last}", "--jobs", "1", "--stop-at-first"], capture_output=True, text=True,
-        env={**os.environ, "PLANTED_BUG": str(number), "SWIFT_BACKTRACE": trace},
+        env={**os.environ, "PLANTED_BUG": str(number), "SWIFT_BACKTRACE": trace}, check=False,
         preexec_fn=lambda: confine(limit))
     if run.returncode == 0:
         return None

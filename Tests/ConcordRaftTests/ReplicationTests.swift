@@ -321,14 +321,34 @@ struct ReplicationTests {
         #expect(node.raft.configuration == voters(3))
     }
 
-    @Test func `a new leader continues the cluster clock from the highest value it has seen`() {
-        var node = TestNode(1)
+    @Test func `a new leader continues the cluster clock of the leader that wrote its last entry`() {
+        var node = TestNode(1, term: 1, log: entries([1]))
         node.receive(message(2, 1, 1, heartbeat(clock: 5_000)))
         node.win(by: 3)
         #expect(node.raft.clusterClock == 5_000)
         node.turn(at: node.now + 40) { _ = $0.propose([1]) }
-        node.receive(message(2, 1, 2, matched(2)))
-        #expect(node.committed.map(\.clock) == [5_000, 5_040])
+        node.receive(message(2, 1, 2, matched(3)))
+        #expect(node.committed.map(\.clock) == [0, 5_000, 5_040])
         #expect(node.raft.clusterClock == 5_040)
+    }
+
+    @Test func `a pause of a former leader does not count once its successor has written`() {
+        var node = TestNode(1)
+        node.win(by: 2)
+        node.turn(at: node.now + 8_000)
+        #expect(node.raft.clusterClock == 8_000)
+        node.receive(message(2, 1, 2, append(after: 1, 1, [2])), message(2, 1, 2, heartbeat(clock: 300)))
+        #expect(node.raft.clusterClock == 300)
+        node.win(by: 3)
+        #expect(node.raft.clusterClock == 300)
+    }
+
+    @Test(arguments: [100, 9_000] as [UInt64])
+    func `a leader that has left no entry neither adds time nor takes any`(clock: UInt64) {
+        var node = TestNode(1, term: 1, log: entries([1]))
+        node.receive(message(2, 1, 1, heartbeat(clock: 5_000)))
+        node.receive(message(3, 1, 2, heartbeat(clock: clock)), message(2, 1, 3, heartbeat(clock: clock)))
+        node.win(by: 3)
+        #expect(node.raft.clusterClock == 5_000)
     }
 }

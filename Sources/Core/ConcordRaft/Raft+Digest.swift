@@ -26,6 +26,7 @@ extension Raft {
         hash.add(commitIndex.rawValue)
         hash.add(deliveredIndex.rawValue)
         hash.add(clusterClock)
+        hash.add(clock.start(after: log))
         hash.add(contradictionsCount)
         if acknowledged.term == term {
             hash.add(acknowledged.index.rawValue)

@@ -16,8 +16,7 @@ package struct Raft: Sendable {
     var persistence: PersistenceTracker
     package internal(set) var commitIndex: LogIndex
     var deliveredIndex: LogIndex
-    /// The highest cluster clock that this member has seen or assigned, in milliseconds.
-    package internal(set) var clusterClock: UInt64
+    var clock: ClusterClock
     var timer: ElectionTimer
     /// What this follower's latest acknowledgement told its leader.
     var acknowledged: (term: Term, index: LogIndex, round: UInt64) = (.zero, .zero, 0)
@@ -51,7 +50,7 @@ package struct Raft: Sendable {
         persistence = PersistenceTracker(durableIndex: log.lastIndex)
         commitIndex = restored.base.position.index
         deliveredIndex = restored.base.position.index
-        clusterClock = log.lastClock
+        clock = ClusterClock(log)
         // Mix in the id, so that members with the same seed get different timeouts.
         var ownRandom = SeededRandom(seed: UInt64(truncatingIfNeeded: id.rawValue ^ id.rawValue >> 64))
         let ownSeed = seed ^ ownRandom.next()
@@ -63,6 +62,9 @@ package struct Raft: Sendable {
             timer.restart(now: now)
         }
     }
+
+    /// The cluster clock of the latest leader, in milliseconds. A change of leader can set it back.
+    @inline(__always) package var clusterClock: UInt64 { clock.value }
 
     /// Calls `allowForStall` and `tick`.
     /// - Returns: the cluster clock.
@@ -79,7 +81,7 @@ package struct Raft: Sendable {
         requestLastEntries()
         switch role {
         case .leader:
-            clusterClock = max(clusterClock, leaderState.clusterClock(now: now))
+            clock.advance(to: leaderState.clusterClock(now: now), in: term, log)
             if now >= earliestContactEnd, now >= quorumContactEnd { giveUpLeadership() } else { giveUpIfDiskHangs() }
             giveUpIfReadHangs()
             giveUpIfQuorumHangs()
@@ -262,8 +264,8 @@ extension Raft {
     }
 
     mutating func appendToLog(_ entry: Entry) {
+        clock.advance(to: entry.clock, in: entry.term, log)
         log.append(entry)
-        clusterClock = max(clusterClock, entry.clock)
     }
 
     mutating func truncateLog(from index: LogIndex) {

@@ -33,7 +33,7 @@ extension Raft {
         }
         commitIndex = position.index
         deliveredIndex = position.index
-        clusterClock = max(clusterClock, position.clock)
+        clock.advance(to: position.clock, in: position.term, log)
         if let leader {
             send(
                 .appendResponse(.init(result: .matched(position.index), round: 0)), to: leader, durable: position.index)

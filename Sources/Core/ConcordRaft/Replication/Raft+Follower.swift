@@ -10,7 +10,7 @@ extension Raft {
         }
         becomeFollower(of: member)
         timer.heardLeader(now: now)
-        self.clusterClock = max(self.clusterClock, clusterClock)
+        clock.advance(to: clusterClock, in: term, log)
         return true
     }
 

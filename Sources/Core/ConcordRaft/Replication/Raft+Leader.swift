@@ -7,7 +7,7 @@ extension Raft {
         setLeader(id)
         votes = []
         leaderState = LeaderState(
-            firstIndex: log.lastIndex.next, clusterClock: clusterClock, uncommittedBytes: uncommittedBytes,
+            firstIndex: log.lastIndex.next, clusterClock: clock.start(after: log), uncommittedBytes: uncommittedBytes,
             now: now)
         trackUncommittedConfigurations()
         _ = appendAsLeader([], kind: .noop)

@@ -40,7 +40,10 @@ extension EtcdCall {
         gateway.audit(entry)
     }
 
-    func audit(denial: GRPCStatus) {
+    /// - Parameter key: names one watch of a stream.
+    func audit(denial: GRPCStatus, of key: [UInt8]? = nil) {
+        guard gateway.isAuditing else { return }
+        if let key { subject = key }
         var entry = auditEntry
         (entry.result, entry.isDenial) = ("\(denial.code)", true)
         gateway.audit(entry)

@@ -178,7 +178,7 @@ final class EtcdCall {
         onDrain = nil
         if let watches = watches.take() { frontEnd.watches.close(watches) }
         onEnd.take()?(status)
-        if gateway.isAuditing, !isAudited, status.isDenial { audit(denial: status) }
+        if !isAudited, status.isDenial { audit(denial: status) }
         gateway.finish(record, result: Int(status.code.rawValue), in: frontEnd.metrics, on: channel) {
             SlowRequest(method: "etcd \(method.name)", path: shownSubject, result: "\(status.code)")
         }

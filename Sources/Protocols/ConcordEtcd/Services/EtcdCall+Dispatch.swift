@@ -92,6 +92,7 @@ extension EtcdCall {
         if isOpen, !method.hasRequestStream, let token = gateway.trackedToken(of: principal, on: channel),
             gateway.delay(for: token, isRenewal: false) != nil
         {
+            audit(denial: .tooManyRequests)
             end(.tooManyRequests)
         }
         return isOpen

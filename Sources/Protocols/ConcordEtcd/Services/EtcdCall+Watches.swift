@@ -71,8 +71,7 @@ extension EtcdCall {
         -> String?
     {
         if let denial = denial(of: .reading(options.range), in: state) {
-            subject = options.range.key
-            if gateway.isAuditing { audit(denial: denial) }
+            audit(denial: denial, of: options.range.key)
             return denial.goText
         }
         guard Key(options.range.lower) < Key(options.range.upper) else { return "mvcc: watcher range is empty" }

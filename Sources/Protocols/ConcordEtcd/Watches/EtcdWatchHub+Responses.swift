@@ -46,6 +46,7 @@ extension EtcdWatchHub {
         guard watch.checkedAccess != current else { return true }
         watch.checkedAccess = current
         guard let denial = call.denial(of: .reading(watch.options.range), in: state) else { return true }
+        call.audit(denial: denial, of: watch.options.range.key)
         cancel(watch, reason: denial.goText, at: state.etcdRevision)
         return false
     }

@@ -60,6 +60,11 @@ package struct HTTPRequestParser: Sendable {
     /// Whether the request that failed was a HEAD, whose response must have no body.
     package private(set) var hasRefusedHead = false
 
+    /// Whether the unfinished request is a HEAD.
+    package func isReadingHeadRequest(_ input: borrowing ByteQueue) -> Bool {
+        stage == .head ? input.storage[input.head...].starts(with: "HEAD ".utf8) : line.method == .head
+    }
+
     private mutating func noteProgress() {
         bufferedBytes = (request?.bytesCount ?? 0) + body.count
         phase =
@@ -97,7 +102,7 @@ package struct HTTPRequestParser: Sendable {
                 return .needMore
             }
         } catch {
-            hasRefusedHead = hasHead ? line.method == .head : input.storage[input.head...].starts(with: "HEAD ".utf8)
+            hasRefusedHead = hasHead ? line.method == .head : isReadingHeadRequest(input)
             abandon()
             return .failed(error)
         }

@@ -36,7 +36,7 @@ extension HTTPFrontEnd {
         connection.request.call.startNanoseconds = gateway.environment.nanoseconds()
         guard !connection.channel.lacksTLS || kind == .healthCheck else {
             let problem = Problem(.invalidRequest, "this port requires TLS: use https:// instead of http://")
-            return fail(connection.request.call, problem, on: connection)
+            return fail(connection.request.call, problem, on: connection, isHead: request.method == .head)
         }
         if let service { return pass(request, to: service, on: connection) }
         if route == otherRoute, pass(request, on: connection) { return }

@@ -120,7 +120,7 @@ extension HTTPFrontEnd {
 
     /// Responds with 429.
     func refuse(
-        _ call: Call, _ reason: OverloadReason, on connection: HTTPConnection, isHead: Bool = false, keepAlive: Bool
+        _ call: Call, _ reason: OverloadReason, on connection: HTTPConnection, isHead: Bool, keepAlive: Bool
     ) {
         let (keepAlive, offset) = (keepAlive && staysOpen(connection), connection.channel.output.count)
         if let service {
@@ -136,9 +136,8 @@ extension HTTPFrontEnd {
     }
 
     /// Responds with an error after which the connection cannot continue.
-    func fail(_ call: Call, _ problem: Problem, on connection: HTTPConnection) {
+    func fail(_ call: Call, _ problem: Problem, on connection: HTTPConnection, isHead: Bool) {
         let offset = connection.channel.output.count
-        let isHead = connection.parser.hasRefusedHead
         if let service {
             service.response(to: problem).write(isHead: isHead, keepAlive: false, to: connection.channel)
         } else {

@@ -109,11 +109,12 @@ package final class HTTPFrontEnd: FrontEnd {
 
     package func timeOut(_ channel: Channel) {
         guard let connection = connections[channel.slot], channel.stage == .open, channel.output.isEmpty else { return }
+        let isHead = connection.parser.isReadingHeadRequest(channel.input)
         if let reason = channel.origin.excess {
-            refuse(Call(route: otherRoute), reason, on: connection, keepAlive: false)
+            refuse(Call(route: otherRoute), reason, on: connection, isHead: isHead, keepAlive: false)
         } else if connection.isMidRequest {
             let problem = Problem(.timeout, "the request arrived too slowly; send it without pauses")
-            fail(Call(route: otherRoute), problem, on: connection)
+            fail(Call(route: otherRoute), problem, on: connection, isHead: isHead)
         }
     }
 
@@ -210,7 +211,9 @@ package final class HTTPFrontEnd: FrontEnd {
                 begin(request, on: connection)
                 connection.updatePhase(now: gateway.now, isNewRequest: true)
             case .failed(let failure):
-                if !passHTTP2(on: connection) { fail(Call(route: otherRoute), Problem(failure), on: connection) }
+                if passHTTP2(on: connection) { continue }
+                let isHead = connection.parser.hasRefusedHead
+                fail(Call(route: otherRoute), Problem(failure), on: connection, isHead: isHead)
             }
         }
     }
@@ -223,6 +226,7 @@ package final class HTTPFrontEnd: FrontEnd {
         gateway.account(connection.channel)
         let isUrgent = service == nil && routes.kind(ofRoute: route).isUrgent
         guard gateway.exceedsRequestBytes(share: isUrgent ? .urgent : .ordinary) else { return }
+        let isHead = connection.parser.isReadingHeadRequest(connection.channel.input)
         connection.channel.input = ByteQueue()
         connection.parser.abandon()
         connection.updateHeldBytes()
@@ -232,7 +236,7 @@ package final class HTTPFrontEnd: FrontEnd {
             connection.closesAfterResponse = true
             if !connection.hasRequestInFlight { connection.channel.stage = .closing }
         } else if connection.channel.stage == .open {
-            refuse(Call(route: route), .requestBytes, on: connection, keepAlive: false)
+            refuse(Call(route: route), .requestBytes, on: connection, isHead: isHead, keepAlive: false)
         }
     }
 }

@@ -50,8 +50,8 @@ let folders = [
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
     "Testing": [
-        "ConcordSimulator", "ConcordReference", "ConcordLoad", "ConcordBench", "concord-sim", "concord-bench",
-        "concord-work",
+        "ConcordSimulator", "ConcordReference", "ConcordScenarios", "ConcordLoad", "ConcordBench", "concord-sim",
+        "concord-bench", "concord-work",
     ],
 ]
 
@@ -64,9 +64,9 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
     .target(name: name, path: path(name), linkerSettings: libraries.map { .linkedLibrary($0) })
 }
 
-/// The first three give orders to other code and to processes, and wait for them. Optimizing the model would add a minute
-/// and a half to every build, and save a fifth of a second for each seed.
-let unoptimizedModules = ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference"]
+/// The first three give orders to other code and to processes, and wait for them. Optimizing the other two would add
+/// minutes to every build, and save a fifth of a second for each seed.
+let unoptimizedModules = ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference", "ConcordScenarios"]
 
 func settings(_ name: String) -> [SwiftSetting] {
     strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
@@ -236,6 +236,14 @@ let package = Package(
                 "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
             ]),
         module("ConcordReference", ["ConcordBytes"]),
+        module(
+            "ConcordScenarios",
+            [
+                "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState",
+                "ConcordRaft",
+                "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
+                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper",
+            ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),
         checker(
@@ -246,7 +254,9 @@ let package = Package(
         program("concord", ["ConcordTool", "ConcordCommandLine"]),
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
-        program("concord-sim", ["ConcordSimulator", "ConcordReference", "ConcordLinux", "ConcordCommandLine"]),
+        program(
+            "concord-sim",
+            ["ConcordSimulator", "ConcordScenarios", "ConcordReference", "ConcordLinux", "ConcordCommandLine"]),
         program(
             "concord-work",
             [

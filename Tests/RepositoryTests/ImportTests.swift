@@ -69,6 +69,11 @@ import Testing
             "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd", "ConcordHTTP",
             "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
         ],
+        "ConcordScenarios": [
+            "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
+            "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
+            "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper",
+        ],
         // The model and the checker must not share code, and therefore bugs, with the system they check. The model takes
         // only its random numbers from there.
         "ConcordReference": ["ConcordBytes"],
@@ -80,7 +85,9 @@ import Testing
         "concord": ["ConcordTool", "ConcordCommandLine"],
         "concord-bench": ["ConcordBench", "ConcordCommandLine"],
         "concord-jepsen": ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"],
-        "concord-sim": ["ConcordSimulator", "ConcordReference", "ConcordLinux", "ConcordCommandLine"],
+        "concord-sim": [
+            "ConcordSimulator", "ConcordScenarios", "ConcordReference", "ConcordLinux", "ConcordCommandLine",
+        ],
         "concord-work": [
             "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
             "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "CConcordAllocator",

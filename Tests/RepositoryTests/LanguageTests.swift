@@ -120,7 +120,7 @@ import Testing
     @Test func `only tests, the harness, the model and the benchmarks' commands are compiled without optimization`() {
         let uses = Repository.package.code.indices.filter { Repository.package.code[$0].mentions("unoptimized") }
         let allowed = ["let unoptimized =", ".testTarget(", "(unoptimizedModules.contains(name) ? [unoptimized] : [])"]
-        let modules = #"["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference"]"#
+        let modules = #"["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference", "ConcordScenarios"]"#
         #expect(Repository.package.lines.contains("let unoptimizedModules = \(modules)"))
         #expect(uses.count == allowed.count)
         for index in uses { #expect(allowed.contains { Repository.package.lines[index].contains($0) }) }

@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordScenarios
 import ConcordSimulator
 import Foundation
 
@@ -16,6 +17,11 @@ struct OneSeed {
     private var report: StandardStream { parsed[SimulatorFlags.history] == "-" ? .error : .output }
 
     func run() -> ExitCode {
+        let trace = parsed[SimulatorFlags.trace] ? { report.write($0 + "\n") } : nil as ((String) -> Void)?
+        if let result = SeedResult.runScenario(seed: seed, trace: trace) {
+            report.write("seed \(seed): \(result.operationsCount) steps\n")
+            return verdict(result.problems)
+        }
         guard let reduction else { return refuse("--faults takes comma-separated numbers, or none") }
         let whole = SimulationPlan(seed: seed)
         if let unknownFault = reduction.faults?.first(where: { !(1...max(1, whole.faults.count)).contains($0) }) {
@@ -23,10 +29,8 @@ struct OneSeed {
         }
         let plan = whole.reduced(by: reduction)
         let simulation = ClusterSimulation(plan: plan)
-        if parsed[SimulatorFlags.trace] {
-            printDetails(plan)
-            simulation.trace = { report.write($0 + "\n") }
-        }
+        if trace != nil { printDetails(plan) }
+        simulation.trace = trace
         simulation.run()
         if parsed[SimulatorFlags.trace] {
             for line in simulation.committedLog { report.write("log \(line)\n") }
@@ -35,8 +39,12 @@ struct OneSeed {
         report.write(
             "seed \(seed): \(simulation.eventsCount) events in \(simulation.now / 1000) virtual ms, "
                 + "\(simulation.operationsCount) operations, hash \(String(simulation.eventHash, radix: 16))\n")
-        for problem in simulation.problems { report.write("FAILED \(problem)\n") }
-        return simulation.problems.isEmpty ? .success : .failure
+        return verdict(simulation.problems)
+    }
+
+    private func verdict(_ problems: [String]) -> ExitCode {
+        for problem in problems { report.write("FAILED \(problem)\n") }
+        return problems.isEmpty ? .success : .failure
     }
 
     private var reduction: PlanReduction? {

@@ -40,6 +40,7 @@ enum SimulatorFlags {
             .init("--seeds 10000..19999 --jobs 4 --append seeds.csv", "Ten thousand others, on four cores"),
             .init("--seeds 1000000001..1000002000", "Seeds from a billion on test transactions, topics and tokens"),
             .init("--seeds 4000000001..4000001000", "From four billion on, clients use the whole API, as bytes"),
+            .init("--seeds 5000000001..5000000300", "From five billion on, scenarios predict every answer"),
             .init("--seed 4711 --trace", "What happens in one of them"),
             .init("--seed 4711 --faults 3,8 --faulty 900ms", "The same with two of its faults"),
         ])

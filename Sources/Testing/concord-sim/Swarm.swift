@@ -1,6 +1,7 @@
 import ConcordCommandLine
 import ConcordLinux
 import ConcordReference
+import ConcordScenarios
 import ConcordSimulator
 import Foundation
 import Synchronization
@@ -52,7 +53,7 @@ struct Swarm {
         DispatchQueue.concurrentPerform(iterations: parsed[SimulatorFlags.jobs]) { _ in
             while let seed = state.withLock({ takeSeed(&$0) }) {
                 CrashMessage.set("concord-sim: died at seed \(seed); again: concord-sim --seed \(seed) --trace\n")
-                let result = SeedResult.run(SimulationPlan(seed: seed))
+                let result = SeedResult.runScenario(seed: seed) ?? SeedResult.run(SimulationPlan(seed: seed))
                 state.withLock { state in
                     state.summary.add(result)
                     if stops, !result.problems.isEmpty { state.next = nil }
@@ -77,7 +78,10 @@ struct Swarm {
 
     private func printDetails(_ result: SeedResult) {
         for problem in result.problems.prefix(3) { print("FAILED \(problem)") }
-        guard !parsed[SimulatorFlags.stop] else { return print("again: concord-sim --seed \(result.seed) --trace") }
+        // A scenario has no events, and no plan that could shrink.
+        guard !parsed[SimulatorFlags.stop], result.eventsCount > 0 else {
+            return print("again: concord-sim --seed \(result.seed) --trace")
+        }
         var shrinker = Shrinker(SimulationPlan(seed: result.seed)) { !SeedResult.run($0).problems.isEmpty }
         print("smaller: concord-sim --seed \(result.seed)\(shrinker.run().flags) --trace")
     }
@@ -90,7 +94,7 @@ struct Swarm {
             table += "\(occurrence.rawValue)\n"
         }
         for mark in Sometimes.allCases { table += "\(summary.coverage[mark]) seeds: \(mark.rawValue)\n" }
-        print(table)
+        if summary.eventsCount > 0 { print(table) }
         let ratio = usage.processor > 0 ? summary.virtualHours * 3600 / usage.processor : 0
         print(
             "\(summary.seeds) seeds, \(summary.failed.count) failed; \(summary.eventsCount) events, "

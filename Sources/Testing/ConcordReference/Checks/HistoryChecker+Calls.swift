@@ -153,11 +153,20 @@ extension HistoryChecker {
             return "the member has given up before the timeout"
         }
         guard request.timeoutMilliseconds * 1000 > history.slack, !awaitsRevision(call) else { return nil }
+        guard !awaitsLongerClaim(call) else { return nil }
         return isCalm(from: call.sent.time, to: call.ended.time) ? "a healthy cluster has not served it" : nil
     }
 
     private func awaitsRevision(_ call: APICall) -> Bool {
         call.request.number("min_revision") ?? 0 > versions[call.sent.index].revision
+    }
+
+    /// Whether another request has asked to wait longer for the same claim, which a repetition never shortens.
+    private func awaitsLongerClaim(_ call: APICall) -> Bool {
+        guard let execution = call.execution, execution.reply.isQueued else { return false }
+        let end = versions[execution.index].clock + call.request.waitMilliseconds
+        let queue = versions[call.ended.index].locks.held[call.request.path]?.queue ?? []
+        return queue.contains { $0.lease == call.request.claimingLease && $0.deadline > end }
     }
 
     private func checkClose(of call: APICall) -> String? {

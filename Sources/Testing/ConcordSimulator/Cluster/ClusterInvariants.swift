@@ -67,6 +67,10 @@ package struct ClusterInvariants {
         }
     }
 
+    func term(before entry: Entry) -> Term {
+        written[Place(index: entry.index.rawValue, term: entry.term.rawValue)]?.previousTerm ?? .zero
+    }
+
     func durableTerm(of member: Int) -> Term { shadowMembers[member].hardState.term }
 
     private mutating func note(_ violation: String) {

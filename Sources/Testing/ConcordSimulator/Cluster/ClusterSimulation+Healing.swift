@@ -282,29 +282,6 @@ extension ClusterSimulation {
         }
     }
 
-    /// Whether a forwarded write was last sent to this member on a connection that has closed since. It must then be sent
-    /// again, however often that happens.
-    func isResentAfterReconnect(_ message: PeerMessage, from sender: SimulatedMember, to target: SimulatedMember?)
-        -> Bool
-    {
-        guard case .forward(let command) = message, let origin = command.origin, let target else { return false }
-        let connection = network.connection(from: sender.position, to: target.position)
-        let last = sender.forwards.updateValue((target.position, connection), forKey: origin.sequence)
-        return last?.member == target.position && last?.connection != connection
-    }
-
-    /// Checks for message storms, which are bugs even if the run succeeds. The budget covers heartbeats and a few
-    /// messages per request. Appends get more, because reordered ones are rejected and resent.
-    private func checkMessages() {
-        let pairs = UInt64(members.count * (members.count - 1))
-        let requests = lastRequest + coordination.requestsCount
-        let others = pairs * (now / 25_000) + requests * 5 + UInt64(health.rounds.count) * 2 + 1_000
-        let appends = pairs * (now / 10_000) + UInt64(lastRequest) * 100 + 10_000
-        for (count, allowed) in [(otherMessagesCount, others), (replicationCount, appends)] where count > allowed {
-            problem("\(count) messages exceed the budget of \(allowed)")
-        }
-    }
-
     func describe(_ operations: [RecordedOperation]) -> String {
         operations.map { operation in
             "\n  \(operation.invokedTime ?? 0)–\(operation.returnedTime.map { "\($0)" } ?? "") \(operation.process) "

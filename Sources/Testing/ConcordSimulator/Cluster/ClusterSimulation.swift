@@ -58,6 +58,7 @@ package final class ClusterSimulation {
     let members: [SimulatedMember]
     var network: SimulatedNetwork
     var invariants: ClusterInvariants
+    var leaderClocks = LeaderClocks()
     var clients: [SimulatedClient] = []
     var clientRandom: [SeededRandom] = []
     var lastRequest: UInt64 = 0
@@ -313,11 +314,13 @@ package final class ClusterSimulation {
         if !effects.logWrites.isEmpty {
             member.queue(effects.logWrites, milliseconds: member.clock.milliseconds(now))
             invariants.recordPendingWrites(effects.logWrites, by: member.position)
+            checkClusterClock(in: effects.logWrites, of: member)
             if !coordination.holders.isEmpty {
                 for write in effects.logWrites { coordination.observations.recordWritten(write.entries, at: now) }
             }
             if !invariants.configurations.unchecked.isEmpty { appendedConfiguration(member) }
         }
+        member.lastTurnMilliseconds = member.clock.milliseconds(now)
         member.readsQueued += effects.logReads
         if plan.hasTenants { noteClusterClock(of: member) }
         if let record = effects.memberRecord { member.recordQueued = record }
@@ -352,49 +355,5 @@ package final class ClusterSimulation {
     func rescheduleTick(of member: SimulatedMember) {
         member.tickAt = nil
         scheduleTick(of: member)
-    }
-
-    func send(_ message: PeerMessage, from sender: SimulatedMember, _ id: MemberID, to receiver: MemberID) {
-        let target = members.first { $0.id == receiver }
-        if message.isReplication {
-            replicationCount += 1
-        } else if !isResentAfterReconnect(message, from: sender, to: target) {
-            otherMessagesCount += 1
-        }
-        if case .raft(let inner) = message {
-            invariants.checkMessage(inner, from: sender.position, to: target?.position)
-            checkLeaderStickiness(of: sender, inner)
-        }
-        if plan.hasHealthChecks { checkProbeMessage(message, from: sender) }
-        if case .announce = message { sender.hasAnnounced = true }
-        if case .forward = message { coverage.count(.changedByFollowers) }
-        guard let member = target else { return }
-        guard sender.targets.contains(member.address) else { return excuseUnreportedMove(of: member, to: sender) }
-        let delivered = plan.encodesMessages ? coded(message) : message
-        let times = network.deliveries(of: message, from: sender.position, to: member.position, now: now)
-        count(times, message)
-        for case let time? in [times.0, times.1] {
-            events.schedule(
-                .deliver(
-                    delivered, from: sender.position, id: id, to: member, process: member.process,
-                    connection: network.connection(from: sender.position, to: member.position)), at: time)
-        }
-    }
-
-    private func count(_ times: (UInt64?, UInt64?), _ message: PeerMessage) {
-        guard let first = times.0 else { return coverage.count(.lostMessages) }
-        if times.1 != nil { coverage.count(.doubledMessages) }
-        if first > now + 10_000 { coverage.count(.overtakenMessages) }
-    }
-
-    private func coded(_ message: PeerMessage) -> PeerMessage {
-        var writer = ByteWriter()
-        message.encode(into: &writer)
-        var reader = ByteReader(writer.bytes)
-        guard let decoded = try? PeerMessage(decoding: &reader), decoded == message else {
-            problem("a message changed when encoded and decoded: \(message)")
-            return message
-        }
-        return decoded
     }
 }

@@ -24,6 +24,19 @@ package struct SeedResult: Sendable {
         responses = ResponseCoverage { simulation.seen.count($0, $1) > 0 }
     }
 
+    /// The result of a scenario, which has neither virtual time nor faults.
+    package init(scenario seed: UInt64, stepsCount: Int, problems: [String]) {
+        self.seed = seed
+        self.problems = problems
+        eventHash = 0
+        virtualMicroseconds = 0
+        eventsCount = 0
+        operationsCount = stepsCount
+        coverage = Coverage()
+        shapes = ShapeCoverage()
+        responses = ResponseCoverage()
+    }
+
     package static func run(_ plan: SimulationPlan) -> SeedResult {
         let simulation = ClusterSimulation(plan: plan)
         simulation.run()
@@ -65,6 +78,7 @@ package struct SwarmSummary: Sendable {
 
     /// Descriptions of what the seeds failed to cover.
     package var gaps: [String] {
+        guard eventsCount > 0 else { return [] }
         guard apiSeeds == 0 else { return shapes.gaps }
         guard consulSeeds == 0 else { return coverage.gaps(among: Sometimes.ofConsul) }
         guard etcdSeeds == 0 else { return coverage.gaps(among: Sometimes.ofEtcd) }

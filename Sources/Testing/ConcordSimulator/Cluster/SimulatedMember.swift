@@ -95,6 +95,8 @@ final class SimulatedMember {
     /// Where each write was last forwarded, by its sequence.
     var forwards: [UInt64: (member: Int, connection: UInt64)] = [:]
     var heardClock = HeardClock()
+    /// The member's time at the end of its last turn.
+    var lastTurnMilliseconds: UInt64 = 0
     var ingress: MemberIngress?
     /// The clock of the front ends' time budgets, which may run on when they look at it.
     var extraNanoseconds: UInt64 = 0

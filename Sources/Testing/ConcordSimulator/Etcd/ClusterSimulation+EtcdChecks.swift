@@ -15,7 +15,6 @@ private struct Prediction {
 
 extension ClusterSimulation {
     func checkEtcdClients() {
-        runEtcdTrial()
         var (model, predictions, floor) = replayOnEtcdModel()
         for call in etcd.calls where problems.isEmpty {
             guard let wrong = check(call, model, &predictions, floor: floor) else { continue }
@@ -42,13 +41,6 @@ extension ClusterSimulation {
                 problem("a watch at \(watch.covered) was compacted at \(compacted), and the floor is \(floor)")
             }
         }
-    }
-
-    private func runEtcdTrial() {
-        let trial = EtcdTrial(seed: plan.seed)
-        trial.trace = trace
-        if let wrong = trial.run() { problem(wrong) }
-        mixIntoEventHash(trial.random.state)
     }
 
     private func replayOnEtcdModel() -> (EtcdModel, [Prediction], floor: Int64) {

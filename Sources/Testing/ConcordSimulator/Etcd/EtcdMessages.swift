@@ -50,20 +50,20 @@ extension WireMessage {
 
     package init(_ range: EtcdRange) { self = WireMessage().with(1, "key", range.key).with(2, "range_end", range.end) }
 
-    init(_ entry: EtcdKeyValue) {
+    package init(_ entry: EtcdKeyValue) {
         self = WireMessage().with(1, "key", entry.key).with(2, "create_revision", unsigned: entry.created)
             .with(3, "mod_revision", unsigned: entry.modified).with(4, "version", unsigned: entry.version)
             .with(5, "value", Array(entry.value)).with(6, "lease", entry.lease)
     }
 
-    init(_ event: EtcdEvent) {
+    package init(_ event: EtcdEvent) {
         self = WireMessage().with(1, "type", event.isDeletion ? 1 : 0, of: ["PUT", "DELETE"])
             .with(2, "kv", [WireMessage(event.current)])
             .with(3, "prev_kv", event.previous.map { [WireMessage($0)] } ?? [])
     }
 
     /// Adds the fields that follow the header of a response.
-    func with(_ result: EtcdResponse) -> WireMessage {
+    package func with(_ result: EtcdResponse) -> WireMessage {
         func step(_ number: Int, _ name: String, at revision: UInt64, _ result: EtcdResponse) -> WireMessage {
             let start = WireMessage().with(1, "header", [WireMessage().with(3, "revision", unsigned: revision)])
             return WireMessage().with(number, name, [start.with(result)])
@@ -109,7 +109,7 @@ extension WireMessage {
     }
 
     /// - Parameter kind: the number of the response in a `ResponseOp`.
-    func result(ofKind kind: Int) -> EtcdResponse {
+    package func result(ofKind kind: Int) -> EtcdResponse {
         switch kind {
         case 1:
             .read(

@@ -200,7 +200,7 @@ package struct EtcdModel {
 }
 
 extension EtcdRange {
-    func holds(_ other: [UInt8]) -> Bool {
+    package func holds(_ other: [UInt8]) -> Bool {
         guard !end.isEmpty else { return other == key }
         return !other.lexicographicallyPrecedes(key) && (end == [0] || other.lexicographicallyPrecedes(end))
     }

@@ -1,4 +1,4 @@
-import ConcordBytes
+package import ConcordBytes
 import ConcordModel
 import ConcordReplica
 
@@ -189,5 +189,5 @@ struct TenantRequests {
 }
 
 extension SeededRandom {
-    mutating func draw<Element>(from elements: [Element]) -> Element { elements[Int(below(UInt64(elements.count)))] }
+    package mutating func draw<Element>(from elements: [Element]) -> Element { elements[Int(below(UInt64(elements.count)))] }
 }

@@ -2,7 +2,7 @@ package import ConcordZooKeeper
 package import ConcordConsul
 import ConcordAPI
 import ConcordBytes
-import ConcordEndpoints
+package import ConcordEndpoints
 package import ConcordEtcd
 package import ConcordGateway
 import ConcordReference
@@ -16,23 +16,21 @@ package final class SimulatedIngress {
     private var zooKeeper: ZooKeeperFrontEnd?
     private let queues = ChannelQueues()
     private var channelsCount: UInt64 = 0
-    private var frontEnds: [any FrontEnd] = []
+    package private(set) var frontEnds: [any FrontEnd] = []
     /// Those that have not been seen closed.
-    private(set) var channels: [Channel] = []
+    package private(set) var channels: [Channel] = []
     /// Whether a client that makes no progress is disconnected.
-    var enforcesDeadlines = false
+    package var enforcesDeadlines = false
 
     /// - Parameter consul: makes this the port of Consul's API instead.
     /// - Parameter zooKeeper: makes the member serve ZooKeeper's protocol instead of etcd's.
     package init(
         status: StatusView, environment: Gateway.Environment, budgets: EtcdBudgets, consul: ConsulSettings? = nil,
-        zooKeeper: ZooKeeperSettings? = nil,
-        now: UInt64
+        zooKeeper: ZooKeeperSettings? = nil, endpoints: EndpointSettings = .simulated, now: UInt64
     ) {
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: now)
         let service = consul.map { [gateway] in ConsulFrontEnd(settings: $0, gateway) }
-        let endpoints = Endpoints(settings: .simulated)
-        http = HTTPFrontEnd(endpoints, gateway, service: service)
+        http = HTTPFrontEnd(Endpoints(settings: endpoints), gateway, service: service)
         add(http)
         http.renderMetrics = { [unowned self] in Array(metrics.utf8) }
         if let service {
@@ -73,7 +71,7 @@ package final class SimulatedIngress {
     }
 
     /// The part of `/metrics` that the gateway and the front ends write.
-    var metrics: String {
+    package var metrics: String {
         var page = MetricsText()
         gateway.metrics.write(to: &page)
         for frontEnd in frontEnds { frontEnd.writeMetrics(to: &page) }
@@ -84,7 +82,7 @@ package final class SimulatedIngress {
         connect(toZooKeeper: toZooKeeper, from: Channel.Origin(address: "10.0.0.1", isAdmin: isAdmin))
     }
 
-    func connect(toZooKeeper: Bool, from origin: Channel.Origin) -> Channel {
+    package func connect(toZooKeeper: Bool, from origin: Channel.Origin) -> Channel {
         channelsCount += 1
         let frontEnd: any FrontEnd = (toZooKeeper ? zooKeeper : nil) ?? http
         channels.append(gateway.open(frontEnd, key: channelsCount, from: origin, queues: queues))
@@ -145,7 +143,7 @@ package final class SimulatedIngress {
 }
 
 extension EndpointSettings {
-    static var simulated: EndpointSettings {
+    package static var simulated: EndpointSettings {
         var settings = EndpointSettings(version: "simulated", build: "simulated")
         settings.probeAllowList = (try? ProbeAllowList(parsing: "10.1.0.0/16")) ?? .none
         settings.allowedHosts = APIHistory.allowedHosts

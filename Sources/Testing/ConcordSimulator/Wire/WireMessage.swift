@@ -3,7 +3,7 @@ import ConcordAPI
 /// A message of a simulated client, in protobuf or in the JSON of etcd's gateway. It shares no description of the
 /// messages with the product, so every use names a field both ways.
 package struct WireMessage {
-    enum Value {
+    package enum Value {
         case number(Int64)
         case bool
         case bytes([UInt8])
@@ -16,7 +16,7 @@ package struct WireMessage {
         case raw([UInt8])
     }
 
-    var fields: [(number: Int, name: String, value: Value)] = []
+    package var fields: [(number: Int, name: String, value: Value)] = []
 
     package init() {}
 
@@ -34,12 +34,26 @@ package struct WireMessage {
         value.isEmpty ? self : adding(number, name, .bytes(value))
     }
 
+    package func with(_ number: Int, _ name: String, unsigned value: UInt64) -> WireMessage {
+        value == 0 ? self : adding(number, name, .spelled(Int64(bitPattern: value), json: "\"\(value)\""))
+    }
+
+    package func with(_ number: Int, _ name: String, text: String) -> WireMessage {
+        text.isEmpty ? self : adding(number, name, .text(text))
+    }
+
+    /// Adds a member of an enumeration, which JSON spells by its name if it has one.
+    package func with(_ number: Int, _ name: String, _ choice: some BinaryInteger, of names: [String]) -> WireMessage {
+        let json = names.indices.contains(Int(choice)) ? "\"\(names[Int(choice)])\"" : "\(choice)"
+        return choice == 0 && !name.hasSuffix("[]") ? self : adding(number, name, .spelled(Int64(choice), json: json))
+    }
+
     /// - Parameter name: ends with `[]` if the field is repeated.
     package func with(_ number: Int, _ name: String, _ messages: [WireMessage]) -> WireMessage {
         messages.reduce(self) { $0.adding(number, name, .message($1)) }
     }
 
-    func adding(_ number: Int, _ name: String, _ value: Value) -> WireMessage {
+    package func adding(_ number: Int, _ name: String, _ value: Value) -> WireMessage {
         var copy = self
         copy.fields.append((number, name, value))
         return copy
@@ -71,7 +85,7 @@ package struct WireMessage {
         return [0] + [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: body.count >> $0) } + body
     }
 
-    var json: String {
+    package var json: String {
         var members: [(name: String, values: [String])] = []
         for (_, name, value) in fields {
             if members.last?.name != name { members.append((name, [])) }
@@ -128,7 +142,7 @@ package struct WireMessage {
         return messages
     }
 
-    init?(json: [UInt8]) {
+    package init?(json: [UInt8]) {
         guard var cursor = try? JSONCursor(json), (try? readObject(&cursor)) != nil else { return nil }
     }
 
@@ -170,7 +184,7 @@ package struct WireMessage {
         }
     }
 
-    func text(_ name: String) -> String { if case .text(let text) = values(-1, name).last { text } else { "" } }
+    package func text(_ name: String) -> String { if case .text(let text) = values(-1, name).last { text } else { "" } }
 
     package func messages(_ number: Int, _ name: String) -> [WireMessage] {
         values(number, name).compactMap {

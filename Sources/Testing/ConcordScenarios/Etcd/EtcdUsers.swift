@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordModel
 
 /// etcd's users, roles and permissions, by the rules of docs/guide/from-etcd.md.

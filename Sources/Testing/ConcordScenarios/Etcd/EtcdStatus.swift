@@ -75,10 +75,3 @@ struct EtcdStatus: Error, Equatable {
         }
     }
 }
-
-/// Something that the member has done wrong.
-struct EtcdViolation: Error {
-    let description: String
-
-    init(_ description: String) { self.description = description }
-}

@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
@@ -7,7 +8,7 @@ import ConcordHTTP2
 ///
 /// It writes and reads the frames of HTTP/2 by itself, so that it can send a stream in parts, reset it and close its
 /// windows. The library only translates the headers.
-final class EtcdLink {
+final class EtcdLink: ScenarioLink {
     let channel: Channel
     /// Whether the client leaves its socket unread.
     var isDeaf = false

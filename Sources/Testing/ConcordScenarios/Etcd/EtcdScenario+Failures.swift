@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
@@ -5,7 +6,7 @@ import ConcordReplica
 
 // Requests that the replica fails or leaves unanswered, and the ways in which a member stops serving.
 
-extension EtcdTrial {
+extension EtcdScenario {
     private static let failures: [(failure: RequestFailure, status: EtcdStatus)] = [
         (.timeout, .timeout), (.outcomeUnknown, .timeout), (.noLeader(retryAfterMilliseconds: 1), .noLeader),
         (.recovering, .noLeader), (.diverged, .noLeader), (.overloaded, .overloaded), (.noSpace, .noSpace),
@@ -14,7 +15,7 @@ extension EtcdTrial {
 
     func failRequest() throws {
         caller = .local
-        let (failure, status) = random.draw(from: EtcdTrial.failures)
+        let (failure, status) = random.draw(from: EtcdScenario.failures)
         let put = request(for: EtcdTransaction(then: [.put(EtcdPut([0x61], []))]))
         cluster.holdsRequests = true
         defer { cluster.holdsRequests = false }

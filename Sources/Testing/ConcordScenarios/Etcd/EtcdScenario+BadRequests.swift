@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
@@ -5,7 +6,7 @@ import ConcordModel
 
 // Requests that the member must refuse for their form or their connection. None has an effect.
 
-extension EtcdTrial {
+extension EtcdScenario {
     func sendMalformed() throws {
         guard !facts.samples.isEmpty else { return }
         let (route, request, _) = random.draw(from: facts.samples)
@@ -44,7 +45,7 @@ extension EtcdTrial {
     }
 
     private func refuse(_ route: EtcdRoute, body: [UInt8], inJSON: Bool, _ status: EtcdStatus) throws {
-        trace?("etcd trial: \(route.name) gets \(inJSON ? String(decoding: body, as: UTF8.self) : "\(body)")")
+        trace?("\(route.name) gets \(inJSON ? String(decoding: body, as: UTF8.self) : "\(body)")")
         let exchange = start(route, body: body, on: drawLink(speaksJSON: inJSON))
         try cluster.settle()
         try expectEnd(status, of: exchange)

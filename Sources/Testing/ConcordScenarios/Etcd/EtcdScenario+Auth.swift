@@ -1,10 +1,11 @@
+import ConcordSimulator
 import ConcordAPI
 import ConcordBytes
 import ConcordModel
 
 // The Auth service.
 
-extension EtcdTrial {
+extension EtcdScenario {
     private static let permissionKinds = ["READ", "WRITE", "READWRITE"]
 
     func drawCaller() -> EtcdUsers.Caller {
@@ -192,7 +193,7 @@ extension EtcdTrial {
     }
 
     private func message(_ permission: EtcdUsers.Permission) -> WireMessage {
-        WireMessage().with(1, "permType", permission.kind, of: EtcdTrial.permissionKinds)
+        WireMessage().with(1, "permType", permission.kind, of: EtcdScenario.permissionKinds)
             .with(2, "key", permission.range.key).with(3, "range_end", permission.range.end)
     }
 

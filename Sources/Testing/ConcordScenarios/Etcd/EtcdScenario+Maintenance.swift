@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordAPI
 import ConcordBackup
 import ConcordBytes
@@ -8,7 +9,7 @@ import ConcordState
 
 // The Cluster and Maintenance services, and imports.
 
-extension EtcdTrial {
+extension EtcdScenario {
     private static let alarmKinds = ["NONE", "NOSPACE", "CORRUPT"]
 
     func maintain() throws {
@@ -38,7 +39,7 @@ extension EtcdTrial {
     }
 
     private var memberIDs: [UInt64] {
-        EtcdTrialCluster.ids.prefix(cluster.membersCount).map { UInt64(truncatingIfNeeded: $0) }
+        EtcdCluster.ids.prefix(cluster.membersCount).map { UInt64(truncatingIfNeeded: $0) }
     }
     private var leaderID: UInt64 { UInt64(truncatingIfNeeded: cluster.status.raftStatus.leader?.rawValue ?? 0) }
 
@@ -114,7 +115,7 @@ extension EtcdTrial {
     /// - Parameter action: 0 lists, 1 raises and 2 disarms.
     func alarm(_ action: Int, member: UInt64 = 0, kind: Int = 1, isFull: Bool = false) throws {
         let request = WireMessage().with(1, "action", action, of: ["GET", "ACTIVATE", "DEACTIVATE"])
-            .with(2, "memberID", unsigned: member).with(3, "alarm", kind, of: EtcdTrial.alarmKinds)
+            .with(2, "memberID", unsigned: member).with(3, "alarm", kind, of: EtcdScenario.alarmKinds)
         try call(.maintenance("Alarm"), request) { exchange in
             guard action < 3, action != 1 || kind != 2 else { throw EtcdStatus(own: 12) }
             if action == 0 { try users.require(caller) } else { try users.requireRoot(caller) }
@@ -129,7 +130,7 @@ extension EtcdTrial {
                 shown = [member]
             }
             let alarms = shown.map {
-                WireMessage().with(1, "memberID", unsigned: $0).with(2, "alarm", 1, of: EtcdTrial.alarmKinds)
+                WireMessage().with(1, "memberID", unsigned: $0).with(2, "alarm", 1, of: EtcdScenario.alarmKinds)
             }
             return header().with(2, "alarms[]", alarms)
         }

@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
@@ -5,7 +6,7 @@ import ConcordState
 
 // The limits on sizes, memory and time, each from both sides.
 
-extension EtcdTrial {
+extension EtcdScenario {
     private static let largeKey: [UInt8] = [0x7A]
 
     func meetLimit() throws {
@@ -27,7 +28,9 @@ extension EtcdTrial {
     private func put(_ key: [UInt8], bytes count: Int) -> EtcdTransaction {
         EtcdTransaction(then: [.put(EtcdPut(key, value(bytes: count)))])
     }
-    private var largeRead: EtcdTransaction { EtcdTransaction(then: [.read(EtcdRead(EtcdRange(EtcdTrial.largeKey)))]) }
+    private var largeRead: EtcdTransaction {
+        EtcdTransaction(then: [.read(EtcdRead(EtcdRange(EtcdScenario.largeKey)))])
+    }
 
     /// It would take too long to show large values to watches, so they are deleted and compacted afterwards.
     private func withLargeRequests(_ body: () throws -> Void) throws {
@@ -36,7 +39,7 @@ extension EtcdTrial {
         if before != nil { try set(.etcdRequestBytesMax, 1 << 20) }
         try body()
         cluster.port.gateway.limits = OverloadLimits()
-        try run(EtcdTransaction(then: [.delete(EtcdRange(EtcdTrial.largeKey), returnsPrevious: false)]))
+        try run(EtcdTransaction(then: [.delete(EtcdRange(EtcdScenario.largeKey), returnsPrevious: false)]))
         try run(put([0x62], bytes: 1))
         try compact(Int64(model.revision))
         if let before { try set(.etcdRequestBytesMax, before) }
@@ -93,7 +96,7 @@ extension EtcdTrial {
             try run(put(key, bytes: 1))
             try run(EtcdTransaction(then: [.delete(EtcdRange(key), returnsPrevious: false)]))
         default:
-            try run(put(EtcdTrial.largeKey, bytes: 300_000))
+            try run(put(EtcdScenario.largeKey, bytes: 300_000))
             for speaksJSON in [true, false] {
                 // The member goes on once the client reads again.
                 let link = connect(speaksJSON: speaksJSON)
@@ -146,18 +149,18 @@ extension EtcdTrial {
     /// Small requests always get in.
     private func meetRequestMemory() throws {
         cluster.port.gateway.limits.requestBytesMax = 30_000
-        for _ in 0..<2 { try run(put(EtcdTrial.largeKey, bytes: 8000)) }
+        for _ in 0..<2 { try run(put(EtcdScenario.largeKey, bytes: 8000)) }
         try countingRefusal("request_bytes") {
-            let sent = request(for: put(EtcdTrial.largeKey, bytes: 31_000))
+            let sent = request(for: put(EtcdScenario.largeKey, bytes: 31_000))
             try call(sent.route, sent.message, on: drawLink(speaksJSON: false)) { _ in throw EtcdStatus.overloaded }
         }
         cluster.port.gateway.limits.requestBytesMax = 1
-        try run(put(EtcdTrial.largeKey, bytes: 3000), on: drawLink(speaksJSON: false))
+        try run(put(EtcdScenario.largeKey, bytes: 3000), on: drawLink(speaksJSON: false))
     }
 
     /// One connection gets half of the memory. An unread response lasts 60 s, or 1 s while the memory is used up.
     private func meetResponseMemory() throws {
-        try run(put(EtcdTrial.largeKey, bytes: 6000))
+        try run(put(EtcdScenario.largeKey, bytes: 6000))
         let isUsedUp = chance(50)
         let (link, sent) = (connect(speaksJSON: false), request(for: largeRead))
         link.setWindows(isOpen: false)

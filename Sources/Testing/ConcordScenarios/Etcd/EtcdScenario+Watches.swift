@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordModel
@@ -45,7 +46,7 @@ final class EtcdWatchStream {
     }
 }
 
-extension EtcdTrial {
+extension EtcdScenario {
     func useWatches() throws {
         let open = streams.watches.filter { !$0.exchange.link.speaksJSON && !$0.exchange.hasEndedInput }
         guard !open.isEmpty, chance(70) else { return try openWatches(on: nil) }
@@ -185,7 +186,7 @@ extension EtcdTrial {
     /// - Returns: what a response must be that answers no creation or cancellation.
     private func judge(_ response: WireMessage, on stream: EtcdWatchStream) throws -> WireMessage {
         let (id, revision) = (response.number(2, "watch_id"), response.revision)
-        let wrong = EtcdViolation(
+        let wrong = Violation(
             "\(stream.exchange.summary), expecting \(stream.answers.first?.message.json ?? "no answer")")
         guard revision <= model.revision, stream.fragmented ?? id == id else { throw wrong }
         let start = header(at: revision).with(2, "watch_id", id)
@@ -208,6 +209,8 @@ extension EtcdTrial {
         if let denial = denial(of: watch, on: stream), !due.isEmpty {
             stream.live[id] = nil
             stream.taken.remove(id)
+            stream.exchange.subject = watch.range.key
+            audit(stream.exchange, denial.name, isDenial: true)
             return start.with(4, "canceled", true).with(6, "cancel_reason", text: denial.goText)
         }
         let count = response.messages(11, "events").count

@@ -1,9 +1,10 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordModel
 
 // The Lock and Election services. The oldest key below a name holds, whoever has written it.
 
-extension EtcdTrial {
+extension EtcdScenario {
     /// A Lock or Campaign that has written its key.
     struct Waiter {
         let exchange: EtcdExchange

@@ -1,10 +1,11 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordModel
 import ConcordState
 
 // The Lease service.
 
-extension EtcdTrial {
+extension EtcdScenario {
     func useLeases() throws {
         switch random.below(20) {
         case ..<8: try grantLease()

@@ -1,10 +1,11 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordModel
 import ConcordState
 
 // The KV service, with the requests that etcd refuses before it looks at its keys.
 
-extension EtcdTrial {
+extension EtcdScenario {
     func useKeys() throws {
         guard chance(95) else { return try compact(chance(30) ? model.compacted : requests.someRevision()) }
         var transaction = drawTransaction()

@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordHTTP
 import ConcordHTTP2
@@ -15,7 +16,7 @@ final class EtcdExchange {
     /// Whether the audit log has a line with the call's error.
     var isAudited = false
     var stream: Int32 = 0
-    /// The messages that the trial has yet to check, in protobuf or JSON.
+    /// The messages that the scenario has yet to check, in protobuf or JSON.
     var messages: [[UInt8]] = []
     var status: EtcdStatus?
     /// The head of the gateway's response.

@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
@@ -5,18 +6,18 @@ import ConcordModel
 import ConcordReplica
 import ConcordState
 
-/// Sends all of etcd's calls to one member, and predicts every byte of their answers, the audit log and the metrics.
-///
-/// The clients of a cluster run race with each other and with faults, so they can judge only what the log explains.
-/// Here the cluster comes to rest after each step, so it is known what must have arrived, and that nothing else may.
-final class EtcdTrial {
-    private static let stepsCount = 220
+typealias EtcdCluster = ScenarioCluster<EtcdLink>
 
-    let cluster: EtcdTrialCluster
+/// Sends all of etcd's calls to one member, and predicts every byte of their answers, the audit log and the metrics.
+final class EtcdScenario: Scenario {
+    private static let stepsMax = 220
+
+    let cluster: EtcdCluster
     let budgets: EtcdBudgets
     var random: SeededRandom
     var requests: EtcdRequests
     var trace: ((String) -> Void)?
+    private(set) var stepsCount = 0
 
     var model = EtcdModel()
     var users = EtcdUsers()
@@ -61,30 +62,24 @@ final class EtcdTrial {
             budgets.streamBytes = random.draw(from: [1, 300, 1 << 20])
             budgets.pendingEvents = random.draw(from: [1, 6, 1000])
         }
-        cluster = EtcdTrialCluster(
-            membersCount: random.draw(from: [1, 3]), budgets: budgets,
-            hurryPercent: random.draw(from: [0, 0, 30, 100]), seed: random.next())
+        cluster = EtcdCluster(
+            membersCount: random.draw(from: [1, 3]), hurryPercent: random.draw(from: [0, 0, 30, 100]),
+            seed: random.next()
+        ) { [budgets] in SimulatedIngress(status: $0, environment: $1, budgets: budgets, now: $2) }
         requests = EtcdRequests(seed: random.next())
         self.budgets = budgets
         self.random = random
     }
 
-    /// - Returns: the first violation.
-    func run() -> String? {
-        var number = 0
-        do {
-            try begin()
-            while number < EtcdTrial.stepsCount {
-                number += 1
-                caller = drawCaller()
-                try step()
-                try checkStreams()
-            }
-            try end()
-            return nil
-        } catch {
-            return "etcd trial, step \(number): \((error as? EtcdViolation)?.description ?? "\(error)")"
+    func run() throws {
+        try begin()
+        while stepsCount < EtcdScenario.stepsMax {
+            stepsCount += 1
+            caller = drawCaller()
+            try step()
+            try checkStreams()
         }
+        try end()
     }
 
     private func begin() throws {
@@ -121,10 +116,6 @@ final class EtcdTrial {
 
     func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
 
-    func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
-        if !condition { throw EtcdViolation(wrong()) }
-    }
-
     func setting(_ setting: Setting) -> Int { Int(facts.settings[setting] ?? setting.defaultValue) }
 
     func set(_ setting: Setting, _ value: UInt64) throws {
@@ -148,7 +139,7 @@ final class EtcdTrial {
         let header = WireMessage().with(
             1, "cluster_id", unsigned: UInt64(truncatingIfNeeded: status.clusterNumber ?? 0)
         )
-        .with(2, "member_id", unsigned: UInt64(truncatingIfNeeded: EtcdTrialCluster.ids[0]))
+        .with(2, "member_id", unsigned: UInt64(truncatingIfNeeded: EtcdCluster.ids[0]))
         .with(3, "revision", unsigned: revision ?? model.revision)
         .with(4, "raft_term", unsigned: term ?? status.epoch.rawValue)
         return WireMessage().with(1, "header", [header])

@@ -1,5 +1,5 @@
+import ConcordSimulator
 import ConcordBytes
-import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
@@ -7,11 +7,21 @@ import ConcordReplica
 import ConcordState
 import ConcordStorage
 
-/// Production replicas with an instant network and instant disks. The first one serves etcd's clients.
+/// A client's connection to the first member.
+protocol ScenarioLink: AnyObject {
+    var channel: Channel { get }
+
+    /// Passes on what the client has written, and returns whether there was anything.
+    func transmit(to port: SimulatedIngress) -> Bool
+    /// Takes what the client reads of the channel's output.
+    func read()
+}
+
+/// Production replicas with an instant network and instant disks. The first one serves the clients.
 ///
 /// That member gets a turn only when it has input or asks for one, so a forgotten wake-up leaves a call unanswered. The
-/// replicas and the front end have separate clocks, which stand still unless the trial moves them.
-final class EtcdTrialCluster {
+/// replicas and the front end have separate clocks, which stand still unless the scenario moves them.
+final class ScenarioCluster<Link: ScenarioLink> {
     private final class Member {
         var replica: Replica
         var inputs: [ReplicaInput] = []
@@ -19,18 +29,18 @@ final class EtcdTrialCluster {
         init(_ replica: Replica) { self.replica = replica }
     }
 
-    static let tickMilliseconds: UInt64 = 200
+    static var tickMilliseconds: UInt64 { 200 }
     /// The low 64 bits have another order than the whole ids, and one of them is negative as a signed number.
-    static let ids: [UInt128] = [1 << 64 | 7, 2 << 64 | 1 << 63, 3 << 64 | 5]
+    static var ids: [UInt128] { [1 << 64 | 7, 2 << 64 | 1 << 63, 3 << 64 | 5] }
 
     let port: SimulatedIngress
-    var links: [EtcdLink] = []
+    var links: [Link] = []
     var frontEndTime: UInt64 = 1000
     private(set) var replicaTime: UInt64 = 1000
     /// While this is set, the front end's requests collect in `heldRequests`.
     var holdsRequests = false
     var heldRequests: [ReplicaRequest] = []
-    /// Replies that the trial has made up.
+    /// Replies that the scenario has made up.
     var replies: [ReplicaReply] = []
     var holdsJobs = false
     private(set) var jobsCount = 0
@@ -40,9 +50,13 @@ final class EtcdTrialCluster {
     var hasInput = false
     private var members: [Member] = []
 
-    init(membersCount: Int, budgets: EtcdBudgets, hurryPercent: UInt64, seed: UInt64) {
+    /// - Parameter hurryPercent: how often a step of the front end finds that its time is up.
+    init(
+        membersCount: Int, hurryPercent: UInt64, seed: UInt64,
+        makePort: (StatusView, Gateway.Environment, _ now: UInt64) -> SimulatedIngress
+    ) {
         let listed = (0..<membersCount).map { ListedMember(name: "m\($0)", peerAddress: "m\($0):2") }
-        let identities = zip(EtcdTrialCluster.ids, listed).map { id, own in
+        let identities = zip(Self.ids, listed).map { id, own in
             PeerIdentity(
                 id: MemberID(id), name: own.name, boot: 1, peerAddress: own.peerAddress,
                 clientURL: "http://\(own.name):1", featureLevel: ModelLimits.featureLevel, build: "simulated",
@@ -65,8 +79,7 @@ final class EtcdTrialCluster {
                 if random.chance(percent: hurryPercent) { nanoseconds += 3_000_000 }
                 return nanoseconds
             }, randomBytes: { count in (0..<count).map { _ in UInt8(random.below(256)) } })
-        port = SimulatedIngress(
-            status: members[0].replica.status, environment: environment, budgets: budgets, now: frontEndTime)
+        port = makePort(members[0].replica.status, environment, frontEndTime)
     }
 
     var membersCount: Int { members.count }
@@ -80,12 +93,12 @@ final class EtcdTrialCluster {
             let isComplete = state.members.members.allSatisfy { $0.info != nil }
             if isComplete, status.featureLevel == ModelLimits.featureLevel { return try tick() }
         }
-        throw EtcdViolation("the cluster does not form")
+        throw Violation("the cluster does not form")
     }
 
     /// Moves the replicas' clock.
     func tick() throws {
-        replicaTime += EtcdTrialCluster.tickMilliseconds
+        replicaTime += Self.tickMilliseconds
         for member in members { member.inputs.append(.pollCompleted) }
         try settle()
     }
@@ -116,7 +129,7 @@ final class EtcdTrialCluster {
             }
             guard isBusy else { return }
         }
-        throw EtcdViolation("the member asks for turns without end")
+        throw Violation("the member asks for turns without end")
     }
 
     private func turn(_ member: Member) {

@@ -1,9 +1,10 @@
+import ConcordSimulator
 import ConcordGateway
 import ConcordModel
 
 // Checks what the member tells its operator: the audit log and the metrics.
 
-extension EtcdTrial {
+extension EtcdScenario {
     struct Records {
         /// The audit lines that the member must have written since the last check.
         var lines: [String] = []

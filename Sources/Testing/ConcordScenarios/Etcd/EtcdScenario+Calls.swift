@@ -1,3 +1,4 @@
+import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
@@ -6,7 +7,7 @@ import ConcordModel
 
 // Makes a call in one of the many possible ways, and compares its answer with a prediction.
 
-extension EtcdTrial {
+extension EtcdScenario {
     /// - Parameter predict: gets the call, and the response for what nobody can foresee. It changes the model, and
     ///   returns the response or throws the status. It returns `nil` if the call stays open.
     @discardableResult func call(
@@ -131,7 +132,7 @@ extension EtcdTrial {
     {
         let speaksJSON = chance(40)
         let link = link ?? drawLink(speaksJSON: speaksJSON, mayShare: !speaksJSON || !route.isLasting)
-        trace?("etcd trial: \(caller) asks \(route.name) \(messages.map { $0.json.prefix(900) })")
+        trace?("\(caller) asks \(route.name) \(messages.map { $0.json.prefix(900) })")
         let body = encode(messages, for: link)
         let isEmpty = link.speaksJSON && body == Array("{}".utf8) && !route.hasRequestStream && chance(50)
         return start(route, body: isEmpty ? random.draw(from: [[], [0x20]]) : body, subject: subject, on: link)

@@ -1,23 +1,10 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordSimulator
 
 // The many ways to write one message, and some ways to get it wrong.
 
 extension WireMessage {
-    func with(_ number: Int, _ name: String, unsigned value: UInt64) -> WireMessage {
-        value == 0 ? self : adding(number, name, .spelled(Int64(bitPattern: value), json: "\"\(value)\""))
-    }
-
-    func with(_ number: Int, _ name: String, text: String) -> WireMessage {
-        text.isEmpty ? self : adding(number, name, .text(text))
-    }
-
-    /// Adds a member of an enumeration, which JSON spells by its name if it has one.
-    func with(_ number: Int, _ name: String, _ choice: some BinaryInteger, of names: [String]) -> WireMessage {
-        let json = names.indices.contains(Int(choice)) ? "\"\(names[Int(choice)])\"" : "\(choice)"
-        return choice == 0 && !name.hasSuffix("[]") ? self : adding(number, name, .spelled(Int64(choice), json: json))
-    }
-
     /// Returns a message with the same meaning, in other spellings and with fields that etcd does not have.
     func respelled(inJSON: Bool, _ random: inout SeededRandom) -> WireMessage {
         var copy = WireMessage()

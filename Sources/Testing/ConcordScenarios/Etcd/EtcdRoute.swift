@@ -1,3 +1,5 @@
+import ConcordSimulator
+
 /// A method of etcd's API, with its names in gRPC and in the gateway.
 struct EtcdRoute: Equatable {
     /// Empty for a page that only the gateway has.

@@ -1,0 +1,55 @@
+package import ConcordSimulator
+
+/// A seeded run of production code without races, in which every answer is predicted.
+///
+/// The clients of a cluster simulation race with each other and with faults, so they can judge only what the log
+/// explains. In a scenario everything comes to rest after each step, so it is known what must have arrived, and that
+/// nothing else may.
+protocol Scenario: AnyObject {
+    init(seed: UInt64)
+
+    /// Called with a description of each step.
+    var trace: ((String) -> Void)? { get set }
+    /// The steps that have begun.
+    var stepsCount: Int { get }
+
+    /// Throws at the first violation.
+    func run() throws
+}
+
+extension Scenario {
+    func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
+        if !condition { throw Violation(wrong()) }
+    }
+}
+
+/// Something that the product has done wrong.
+struct Violation: Error, CustomStringConvertible {
+    let description: String
+
+    init(_ description: String) { self.description = description }
+}
+
+extension SeedResult {
+    /// Runs the scenario of a seed.
+    /// - Returns: `nil` for a seed that simulates a cluster instead.
+    package static func runScenario(seed: UInt64, trace: ((String) -> Void)? = nil) -> SeedResult? {
+        guard let scenario = kind(ofSeed: seed)?.init(seed: seed) else { return nil }
+        scenario.trace = trace
+        var problems: [String] = []
+        do {
+            try scenario.run()
+        } catch {
+            problems = ["seed \(seed), step \(scenario.stepsCount): \(error)"]
+        }
+        return SeedResult(scenario: seed, stepsCount: scenario.stepsCount, problems: problems)
+    }
+
+    /// Each kind has a billion seeds.
+    private static func kind(ofSeed seed: UInt64) -> (any Scenario.Type)? {
+        switch seed / 1_000_000_000 {
+        case 5: EtcdScenario.self
+        default: nil
+        }
+    }
+}

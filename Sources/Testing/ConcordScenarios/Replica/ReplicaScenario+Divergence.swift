@@ -1,0 +1,158 @@
+import ConcordBytes
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordSimulator
+import ConcordState
+import ConcordStorage
+
+// What members do when their states differ.
+
+extension ReplicaScenario {
+    var divergenceEpisodes: [Episode] {
+        [
+            ("state reports", reportStates), ("diverged member", diverge), ("divided voters", divide),
+            ("undecided voters", leaveUndecided), ("corrupt single member", corruptSingleMember),
+        ]
+    }
+
+    private static let quickChecks = StateCheckSettings(
+        reportMilliseconds: 200, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 7, pauseMilliseconds: 300)
+
+    /// - Parameter isConsistent: whether only a comparison with other members can show the damage.
+    private func damage(_ member: ReplicaProcess, isConsistent: Bool) throws {
+        let isDamaged = member.replica.damageState { $0.damageHistory(at: 0, isConsistent: isConsistent) }
+        try require(isDamaged, "there is nothing to damage")
+        try cluster.turn(member)
+    }
+
+    private func reportStates() throws {
+        let (leader, followers) = try form { $0.stateChecks = Self.quickChecks }
+        try write(130 + Int(random.below(20)), at: leader)
+        let (start, applied) = (cluster.now, leader.status.appliedNumber)
+        try cluster.pass(650)
+        try expect(
+            times(of: "stateReport", from: leader, to: followers[0], since: start + 1), every: 200...200, atLeast: 3,
+            "reports")
+        guard case .stateReport(let report) = cluster.sent.last?.message else { throw Violation("there is no report") }
+        let remembered = stride(from: applied / 8 * 8 - 120, to: applied, by: 8)
+        try expect(report.points.map(\.index.rawValue), remembered + [applied], "the reported indices")
+        for member in cluster.members {
+            try expect(
+                "\(member.status.agreement) \(member.status.comparedNumber)", "agreed \(applied)", "the agreement")
+        }
+        // A pass takes a step for each 256 records, and a pause follows it.
+        let passes = leader.replica.soundPassesCount
+        try expect("a pass", in: 0...400) { leader.replica.soundPassesCount == passes + 1 }
+        try expect("the next pass", in: 300...328) { leader.replica.soundPassesCount == passes + 2 }
+    }
+
+    private func diverge() throws {
+        let (leader, followers) = try form { $0.stateChecks = Self.quickChecks }
+        let (member, isConsistent) = (random.draw(from: [leader, followers[0]]), random.chance(percent: 50))
+        let (holder, waiter) = (try grant(at: leader), try grant(at: leader))
+        try write(at: leader)
+        try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
+        let waits = [poll(wait: 9000), claim(waiter, wait: 9000)].map { cluster.send($0, to: member) }
+        try cluster.settle()
+        let lost = ["barrier", "positionsRequest", "keepAliveRequest", "transferRequest", "forward"]
+        var calls: [Call] = []
+        if member !== leader {
+            cluster.filter = { $0.message.kind != "positionsRequest" }
+            calls = [cluster.send(.cluster, to: member)]
+            try cluster.settle()
+            cluster.filter = { !lost.contains($0.message.kind) }
+            calls += (questions(holder) + [put()]).map { cluster.send($0, to: member) }
+        }
+        let index = member.status.appliedIndex
+        member.held = [.snapshots]
+        try damage(member, isConsistent: isConsistent)
+        try expect("the detection", in: 0...(isConsistent ? 200 : 330)) { member.status.agreement == .diverged }
+        try expectNotices([.stateDiverged(index, isConsistent ? .outvoted(at: index) : .memory)], of: member)
+        let kinds = calls.isEmpty ? [] : Array(repeating: "diverged", count: calls.count - 1) + ["outcomeUnknown"]
+        try expect((waits + calls).map(\.kind), ["diverged", "outcomeUnknown"] + kinds, "the pending requests")
+        let refused = cluster.send(read("/a", .local), to: member)
+        try expect(refused, "diverged")
+        try expect(refused.reply?.revision, .zero, "the revision of a diverged member")
+        let next = try awaitLeader(within: 0)
+        try require(next !== member, "a diverged member leads")
+        cluster.filter = { _ in true }
+        try write(at: next)
+        let start = cluster.now
+        try cluster.pass(450)
+        try expect(
+            times(of: "snapshotRequest", from: member, to: next, since: start + 1), every: 200...200, atLeast: 2,
+            "requests")
+        try expect(member.replica.gauges.unappliedEntries, 0, "the entries that wait for a diverged state")
+        member.held = []
+        try expect("the recovery", in: 0...1500) { member.status.agreement == .agreed }
+        try expect(member.status.stateHash, next.status.stateHash, "the recovered state")
+        try expectNotices([.snapshotInstalled(LogIndex(member.snapshots.last ?? 0))], of: member)
+        try expect(member.snapshots.count, 1, "its snapshots")
+        try write(at: member)
+        cluster.sent = []
+        try cluster.pass(1100)
+        try expect(times(of: "snapshotQuery", from: next, since: 0), [], "the queries after the recovery")
+    }
+
+    private func divide() throws {
+        let (leader, followers) = try form(2) { $0.stateChecks = Self.quickChecks }
+        try write(at: leader)
+        let index = leader.status.appliedIndex
+        try damage(followers[0], isConsistent: true)
+        cluster.filter = { $0.message.kind != "forward" }
+        let pending = cluster.send(put(), to: followers[0])
+        try expect("the division", in: 0...200) { cluster.members.allSatisfy { $0.status.agreement == .divided } }
+        try expect(pending.kind, "outcomeUnknown", "a pending write")
+        try cluster.pass(450)
+        for member in cluster.members {
+            try expect(cluster.send(put(), to: member), "readOnly")
+            try expect(cluster.send(read(), to: member), "answer")
+            try expectNotices([.statesDivided(index)], of: member)
+        }
+        // The same damage again undoes it.
+        try damage(followers[0], isConsistent: true)
+        try expect("the agreement", in: 0...200) { cluster.members.allSatisfy { $0.status.agreement == .agreed } }
+        for member in cluster.members { try expectNotices([.statesAgreeAgain(index)], of: member) }
+        try write(at: leader)
+    }
+
+    /// The voter that could decide is away.
+    private func leaveUndecided() throws {
+        let (leader, followers) = try form { $0.stateChecks = Self.quickChecks }
+        cluster.cutOff = [followers[1]]
+        try write(at: leader)
+        try damage(followers[0], isConsistent: true)
+        try expect("the doubt", in: 0...200) { leader.status.agreement == .undecided }
+        if random.chance(percent: 50) {
+            try expect("the end of writes", in: 1000...1000) { leader.status.agreement == .divided }
+            try expect(cluster.send(put(), to: leader), "readOnly")
+        } else {
+            // A voter that finds the fault in its own memory ends the dispute.
+            let isDamaged = followers[0].replica.damageState { $0.damageStoredNode(key("/a"), byte: 2) }
+            try require(isDamaged, "there is nothing to damage")
+            followers[0].held = [.snapshots]
+            try expect("the end of the doubt", in: 0...330) { leader.status.agreement != .undecided }
+            try write(at: leader)
+            try expectNotices([], of: leader)
+        }
+        (cluster.cutOff, followers[0].held) = ([], [])
+        try expect("the agreement", in: 0...3000) { cluster.members.allSatisfy { $0.status.agreement == .agreed } }
+        try write(at: followers[0])
+    }
+
+    private func corruptSingleMember() throws {
+        let isFoundBySnapshot = random.chance(percent: 50)
+        let (member, _) = try form(1) {
+            if isFoundBySnapshot { $0.snapshots.logBytes = 2000 } else { $0.stateChecks = Self.quickChecks }
+        }
+        try write(at: member)
+        try cluster.pass(200)
+        let waiting = cluster.send(poll(wait: 9000), to: member)
+        try damage(member, isConsistent: false)
+        if isFoundBySnapshot { try write(bytes: 2000, at: member) }
+        try expect("the halt", in: 0...(isFoundBySnapshot ? 0 : 330)) { member.halt == .corruptState }
+        try expect(waiting.kind, "diverged", "a pending request")
+        try expect(member.disk.names.filter { $0.hasPrefix("snapshot") }, [], "the snapshots of a corrupt state")
+    }
+}

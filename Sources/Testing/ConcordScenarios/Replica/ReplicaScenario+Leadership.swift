@@ -1,0 +1,155 @@
+import ConcordBytes
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordSimulator
+import ConcordState
+import ConcordStorage
+
+// Transfers of leadership on request, at a shutdown and for lack of disk space.
+
+extension ReplicaScenario {
+    var leadershipEpisodes: [Episode] {
+        [
+            ("transfer", transfer), ("failed transfer", failTransfer), ("shutdown", stepDown),
+            ("full disks", fillDisks),
+            ("hung disk", hangDisk), ("paused leader", pauseLeader),
+        ]
+    }
+
+    private func transfer() throws {
+        let (alone, _) = try form(1)
+        try expect(cluster.send(.transferLeadership(to: nil), to: alone), "noCandidate")
+        let (leader, followers) = try form()
+        let (asked, target) = (random.draw(from: cluster.members), followers[0])
+        for name in ["m9", String(repeating: "m", count: 70_000)] {
+            try expect(cluster.send(.transferLeadership(to: name), to: asked), "unknownMember")
+        }
+        try expect(cluster.send(.transferLeadership(to: leader.name), to: asked), leads(leader))
+        let calls = [.transferLeadership(to: random.draw(from: [target.name, "\(target.id)"])), put()].map {
+            cluster.send($0, to: asked)
+        }
+        try expect(calls[0], leads(target))
+        try expect(calls[1], "applied", after: 0...20)
+        for member in cluster.members { try expect(member.status.leaderClientURL, target.start.clientURL, "the URL") }
+        try isolate(leader)
+        try cluster.pass(250)
+        try expect(leader.status.leaderClientURL, nil, "the URL without a leader")
+        try expect(cluster.send(.transferLeadership(to: leader.name), to: target), "unresponsive")
+        try expect(cluster.send(.transferLeadership(to: nil), to: target), leads(followers[1]))
+    }
+
+    /// Keeps the leader's order to campaign from its target.
+    private func loseOrdersToCampaign() {
+        cluster.filter = {
+            if case .raft(let message) = $0.message, case .timeoutNow = message.body { false } else { true }
+        }
+    }
+
+    private func failTransfer() throws {
+        let (leader, followers) = try form()
+        loseOrdersToCampaign()
+        let body = ReplicaRequest.Body.transferLeadership(to: followers[0].name)
+        let calls = cluster.members.map { cluster.send(body, to: $0) }
+        let impatient = cluster.send(body, to: followers[1], timeout: 100)
+        try cluster.settle()
+        let write = cluster.send(put(), to: random.draw(from: cluster.members))
+        try expect(cluster.send(.transferLeadership(to: followers[1].name), to: leader), "busy")
+        try expect(impatient, "outcomeUnknown", after: 100...150)
+        for call in calls { try expect(call, "abandoned", after: 250...250) }
+        try expect(write, "applied", after: 250...250)
+        try expectNotices(
+            [.transferAbandoned(AbandonedTransfer(target: followers[0].id, reason: .timeIsOver))], of: leader)
+        try require(leader.replica.isLeader, "the leader has resigned")
+    }
+
+    private func stepDown() throws {
+        let (leader, followers) = try form()
+        followers[0].inputs.append(.stepDown)
+        try cluster.settle()
+        try require(leader.replica.isLeader, "a follower's shutdown has moved the leader")
+        leader.inputs.append(.stepDown)
+        let next = try awaitLeader(within: 0)
+        try require(next !== leader, "the leader has stayed")
+        loseOrdersToCampaign()
+        next.inputs.append(.stepDown)
+        try expect("the resignation", in: 250...250) { !next.replica.isLeader }
+        let last = try awaitLeader()
+        last.inputs.append(.resign)
+        try expect("the resignation", in: 0...0) { !last.replica.isLeader }
+        // The end of a connection starts an election without the usual wait.
+        let (lost, _) = try form()
+        cluster.cutOff = [lost]
+        for member in cluster.members where member !== lost { member.inputs.append(.peerLost(lost.id)) }
+        _ = try awaitLeader(within: 200)
+    }
+
+    private func fillDisks() throws {
+        let (first, followers) = try form()
+        let (full, free, start) = (followers[0], followers[1], cluster.now)
+        full.inputs.append(.diskSpace(isFull: true))
+        try cluster.pass(1300)
+        try expect(times(of: "diskFull", from: full, to: first, since: start), [0, 300, 600, 900, 1200], "the reports")
+        try write(at: full)
+        first.inputs.append(.diskSpace(isFull: true))
+        try expect("the transfer", in: 0...0) { free.replica.isLeader }
+        for member in cluster.members { try expect(cluster.send(put(), to: member), "noSpace") }
+        try expect(cluster.send(.write(.delete(DeleteOperation(key: key("/a"))), .none), to: full), "applied")
+        // With all disks full, leadership does not go round.
+        free.inputs.append(.diskSpace(isFull: true))
+        try cluster.pass(1100)
+        try expect(free.status.termNumber, first.status.epoch.rawValue, "the term")
+        try require(free.replica.isLeader, "a member with a full disk has taken over")
+        free.inputs.append(.diskSpace(isFull: false))
+        full.inputs.append(.diskSpace(isFull: false))
+        try cluster.settle()
+        try write(at: first)
+        // A report ends by itself if the one that revokes it is lost.
+        full.inputs.append(.diskSpace(isFull: true))
+        try cluster.settle()
+        cluster.filter = { $0.message.kind != "diskFree" }
+        full.inputs.append(.diskSpace(isFull: false))
+        try cluster.pass(999)
+        try expect(cluster.send(put(), to: free), "noSpace")
+        try cluster.pass(1)
+        try write(at: free)
+        // Each candidate gets its turn, a second apart.
+        first.inputs.append(.diskSpace(isFull: false))
+        loseOrdersToCampaign()
+        try cluster.settle()
+        free.notices = []
+        free.inputs.append(.diskSpace(isFull: true))
+        for count in 1...4 {
+            try expect("a failed transfer", in: count == 1 ? 250...250 : 950...1050) { free.notices.count == count }
+        }
+        let notices = free.notices
+        try require(notices[0] != notices[1] && notices[2] != notices[3], "the candidates do not take turns")
+    }
+
+    private func hangDisk() throws {
+        let (leader, _) = try form()
+        leader.held = [.logWrites]
+        try write(at: leader)
+        try expect("the step-down", in: 250...10_000) { !leader.replica.isLeader }
+        guard case .diskHangs = leader.notices.first else { throw Violation("the notices are \(leader.notices)") }
+        leader.held = []
+    }
+
+    /// The others have no leader while the leader is paused, so that time must not count.
+    private func pauseLeader() throws {
+        let (leader, followers) = try form()
+        cluster.paused = [leader, followers[0]]
+        cluster.cutOff = [leader]
+        try cluster.pass(3000)
+        cluster.paused = [leader]
+        let next = try awaitLeader()
+        (cluster.paused, cluster.cutOff) = ([], [])
+        try cluster.pass(100)
+        let (lease, waiter) = (try grant(at: next), try grant(at: next))
+        try expect(cluster.send(claim(lease, wait: 0), to: next), "applied")
+        let call = cluster.send(claim(waiter, wait: 1000), to: next)
+        try cluster.settle()
+        try expect(cluster.send(.transferLeadership(to: leader.name), to: next), leads(leader))
+        try expect(call, "lockTimeout", after: 1000...1050)
+    }
+}

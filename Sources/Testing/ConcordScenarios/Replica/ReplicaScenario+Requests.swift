@@ -1,0 +1,243 @@
+import ConcordBytes
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordSimulator
+import ConcordState
+import ConcordStorage
+
+// How requests time out, are sent again, are refused and are dropped.
+
+extension ReplicaScenario {
+    typealias Episode = (name: String, run: () throws -> Void)
+
+    var requestEpisodes: [Episode] {
+        [
+            ("no leader", waitWithoutLeader), ("lost request", loseRequests), ("refused write", refuseWrites),
+            ("overload", overload), ("waits", endWaits), ("positions", showPositions), ("feature level", holdLevel),
+            ("backup of the log", backUpLog),
+        ]
+    }
+
+    /// One request of each kind that changes nothing and is answered at once.
+    func questions(_ lease: LeaseID) -> [ReplicaRequest.Body] {
+        [
+            read(), poll(wait: 0), .watch([WatchRequest(subject: .node(key("/a")), after: nil, isInitial: false)]),
+            .cluster, .backup(.linearizable, minimum: .zero), .keepAlive(KeepAlive(leases: [lease], renews: true)),
+            .transferLeadership(to: "nobody"),
+        ]
+    }
+
+    private func waitWithoutLeader() throws {
+        let (leader, followers) = try form()
+        let (member, lease, timeout) = (followers[0], try grant(at: leader), 100 + random.below(1500))
+        try isolate(member)
+        try expect(cluster.send(read("/a", .local), to: member), "notFound")
+        var calls = (questions(lease) + [put()]).map { cluster.send($0, to: member, timeout: timeout) }
+        try cluster.settle()
+        let gauges = member.replica.gauges
+        try expect([gauges.writes, gauges.reads, gauges.keepAlives, gauges.peers.count], [1, 5, 1, 0], "the gauges")
+        let abandoned = calls.remove(at: Int(random.below(7)))
+        member.inputs.append(.abandon(abandoned.id))
+        // The tables are searched before the next input of another kind, or at the end of the turn.
+        if random.chance(percent: 50) { calls.append(cluster.send(read(), to: member, timeout: timeout)) }
+        try cluster.settle()
+        try expect(member.status.waitingRequests, calls.count, "the waiting requests")
+        for call in calls { try expect(call, "noLeader", after: timeout...timeout + Self.slack) }
+        try expect(abandoned.kind, "none", "the answer to a client that has left")
+    }
+
+    private func loseRequests() throws {
+        let (first, followers) = try form()
+        let (member, lease) = (followers[0], try grant(at: first))
+        var (leader, other) = (first, followers[1])
+        let cases: [(message: String, body: ReplicaRequest.Body, answer: String)] = [
+            ("forward", put("/b"), "applied"), ("barrier", read(), "notFound"),
+            ("positionsRequest", .cluster, "answer"),
+            ("keepAliveRequest", .keepAlive(KeepAlive(leases: [lease], renews: true)), "answer"),
+            ("transferRequest", .transferLeadership(to: "nobody"), "unknownMember"),
+        ]
+        for (message, body, answer) in cases {
+            let (ending, timeout) = (random.below(3), 100 + random.below(100))
+            var count = 0
+            cluster.filter = { sent in
+                if sent.message.kind == message { count += 1 }
+                return sent.message.kind != message || ending != 0 && count > 1
+            }
+            let call = cluster.send(body, to: member, timeout: ending == 0 ? timeout : 5000)
+            try cluster.pass(10)
+            switch ending {
+            case 0:
+                try expect(
+                    call, message == "forward" ? "outcomeUnknown" : "timeout", after: timeout...timeout + Self.slack)
+                cluster.filter = { _ in true }
+                try cluster.pass(1100)
+                continue
+            case 1:
+                try expect(cluster.send(.transferLeadership(to: other.name), to: leader), leads(other))
+                swap(&leader, &other)
+                try expect(call, answer, after: 10...30)
+            default: try expect(call, answer, after: (message == "barrier" ? 250 : 1000)...1000 + Self.slack)
+            }
+            try expect(count, 2, "the messages of the kind \(message)")
+        }
+        cluster.filter = { $0.message.kind != "forward" }
+        let call = cluster.send(put(), to: member)
+        try cluster.pass(10)
+        cluster.filter = { _ in true }
+        cluster.connect(member, other)
+        try cluster.pass(10)
+        cluster.connect(member, leader)
+        try expect(call, "applied", after: 20...20)
+    }
+
+    /// Answers in the leader's place.
+    private func refuseWrites() throws {
+        let (leader, followers) = try form()
+        let member = followers[0]
+        func refuse(_ refusal: @escaping (Origin) -> PeerMessage) {
+            cluster.filter = { sent in
+                guard case .forward(let command) = sent.message, let origin = command.origin else { return true }
+                member.inputs.append(.peerMessage(from: leader.id, refusal(origin)))
+                return false
+            }
+        }
+        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: false) }
+        let call = cluster.send(put(), to: member, timeout: 500)
+        try expect(call, "timeout", after: 500...550)
+        try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 140, 300, 460], "the attempts")
+        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: true) }
+        try expect(cluster.send(put(), to: member), "overloaded")
+        refuse { .forwardRefused(boot: $0.boot + 1, sequence: $0.sequence, overloaded: true) }
+        try expect(cluster.send(put(), to: member, timeout: 100), "outcomeUnknown", after: 100...150)
+        cluster.filter = { sent in
+            guard case .transferRequest(let id, _) = sent.message else { return true }
+            member.inputs.append(.peerMessage(from: leader.id, .transferResponse(id: id, .refused(.notLeader))))
+            return false
+        }
+        let transfer = cluster.send(.transferLeadership(to: nil), to: member, timeout: 100)
+        try expect(transfer, "timeout", after: 100...150)
+        try expect(
+            times(of: "transferRequest", from: member, since: transfer.sentAt), every: 20...20, atLeast: 5, "tries")
+        // A member that does not lead says so, and appends nothing.
+        var isFirst = true
+        cluster.filter = { sent in
+            guard sent.message.kind == "forward", exchange(&isFirst, with: false) else { return true }
+            followers[1].inputs.append(.peerMessage(from: member.id, sent.message))
+            return false
+        }
+        try expect(cluster.send(put(), to: member), "applied", after: 20...20)
+    }
+
+    private func overload() throws {
+        let (leader, followers) = try form()
+        let (member, lease) = (followers[0], try grant(at: leader))
+        try isolate(member)
+        var calls = [cluster.send(put(bytes: 100), to: member, timeout: 100)]
+        try cluster.settle()
+        member.replica.pendingWriteBytesMax = 2 * member.replica.gauges.writeBytes
+        calls.append(cluster.send(put(bytes: 100), to: member, timeout: 100))
+        try expect(cluster.send(put(), to: member), "overloaded")
+        member.replica.pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
+        let body = read()
+        while calls.count < 10_000 { calls.append(cluster.send(body, to: member, timeout: 100)) }
+        for body in [body, put(), .keepAlive(KeepAlive(leases: [lease], renews: false))] {
+            try expect(cluster.send(body, to: member), "overloaded")
+        }
+        calls.append(cluster.send(.keepAlive(KeepAlive(leases: [lease], renews: true)), to: member, timeout: 100))
+        for call in calls.prefix(3) + calls.suffix(2) { try expect(call, "noLeader", after: 100...150) }
+    }
+
+    private func endWaits() throws {
+        let (leader, followers) = try form()
+        let (member, wait) = (random.draw(from: followers + [leader]), 100 + random.below(500))
+        try expect(cluster.send(claim(try grant(at: leader), wait: 0), to: member), "applied")
+        let lease = try grant(at: leader)
+        try expect(cluster.send(poll(wait: wait), to: member), "notFound", after: wait...wait + Self.slack)
+        try expect(cluster.send(claim(lease, wait: wait), to: member), "lockTimeout", after: wait...wait)
+        let calls = [poll(wait: 9000), claim(lease, wait: 9000)].flatMap { [$0, $0] }.map {
+            cluster.send($0, to: member)
+        }
+        try cluster.settle()
+        member.inputs += [.abandon(calls[0].id), .abandon(calls[2].id)]
+        try cluster.pass(10)
+        try expect([member.replica.gauges.polls, member.replica.gauges.lockWaits], [1, 1], "the waits")
+        member.inputs.append(.endWaits)
+        try expect(calls[1], "notFound", after: 10...10)
+        try expect(calls[3], "outcomeUnknown", after: 10...10)
+        try expect(cluster.send(poll(wait: 9000), to: member), "notFound")
+        try expect(cluster.send(claim(lease, wait: 9000), to: member), "outcomeUnknown")
+        try expect([calls[0].kind, calls[2].kind], ["none", "none"], "the answers to clients that have left")
+    }
+
+    private func showPositions() throws {
+        let (leader, followers) = try form()
+        let count = 1 + random.below(5)
+        try write(at: leader)
+        cluster.cutOff = [followers[0]]
+        try write(Int(count), at: leader)
+        try cluster.pass(100)
+        let call = cluster.send(.cluster, to: random.draw(from: [leader, followers[1]]))
+        try expect(call, "answer")
+        guard case .cluster(let view) = call.reply?.result else { throw Violation("there is no view") }
+        try expect(view.leader, leader.id, "the leader")
+        for (shown, member) in zip(view.members.sorted { $0.name < $1.name }, cluster.members) {
+            let isBehind = member === followers[0]
+            try expect(
+                [shown.matchNumber, shown.lag, shown.silentMilliseconds],
+                [member.status.lastNumber, isBehind ? count : 0, isBehind ? 100 : 0], "the position of \(member.name)")
+            try expect(
+                [shown.peerAddress, shown.clientURL], [member.address, member.start.clientURL], "its addresses")
+        }
+        let peers = leader.replica.gauges.peers.map { "\($0.name) \($0.lag)" }.sorted()
+        try expect(peers, ["\(followers[0].name) \(count)", "\(followers[1].name) 0"], "the gauges of the peers")
+    }
+
+    private func holdLevel() throws {
+        let (leader, followers) = try form { if $0.record.name == "m1" { $0.advertisedFeatureLevel = 2 } }
+        let (old, asked) = (cluster.members[1], random.draw(from: followers + [leader]))
+        try expect(asked.status.featureLevel, 2, "the level")
+        try expect(cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: asked), "featureLevelTooLow")
+        try expect(
+            cluster.send(.keepAlive(KeepAlive(leases: [LeaseID(1)], renews: true)), to: asked), "featureLevelTooLow")
+        old.restart(now: cluster.now) { $0.advertisedFeatureLevel = $0.featureLevel }
+        cluster.connect(old)
+        _ = try grant(at: try awaitLeader())
+        try cluster.pass(100)
+        try expect(old.status.featureLevel, ModelLimits.featureLevel, "the raised level")
+        old.restart(now: cluster.now) { ($0.featureLevel, $0.advertisedFeatureLevel) = (2, 2) }
+        cluster.connect(old)
+        try expect("the halt", in: 0...2500) { old.halt == .buildTooOld(featureLevel: ModelLimits.featureLevel) }
+    }
+
+    /// The member has entries that it does not know to be committed.
+    private func backUpLog() throws {
+        let isEvicting = random.chance(percent: 50)
+        let (leader, _) = try form { $0.appliedCommandsPerTurn = 2 }
+        let (revision, count) = (leader.status.revision.rawValue, 3 + random.below(5))
+        cluster.cutOff = [leader]
+        for _ in 0..<count {
+            cluster.send(put(), to: leader, timeout: 100)
+            try cluster.settle()
+        }
+        try expect("the step-down", in: 0...500) { !leader.replica.isLeader }
+        var wait: ClosedRange<UInt64> = 750...750 + Self.slack
+        if isEvicting {
+            leader.restart(now: cluster.now) { $0.evictEntries() }
+            leader.held = [.logReads]
+            try expect(
+                cluster.send(.backup(.local, minimum: .zero), to: leader, timeout: 900), "noLeader", after: 900...950)
+            (leader.held, wait) = ([], 0...Self.slack)
+        }
+        let calls = [0, count, count + 1].map {
+            cluster.send(.backup(.local, minimum: Revision(revision + $0)), to: leader)
+        }
+        for call in calls.prefix(2) {
+            try expect(call, "answer", after: wait)
+            guard case .backup(let source) = call.reply?.result else { throw Violation("there is no backup") }
+            try expect(source.state.revision.rawValue, revision + count, "the revision of the backup")
+            try expect(source.indexNumber, leader.status.lastNumber, "its index")
+        }
+        try expect(calls[2], "noLeader", after: wait)
+    }
+}

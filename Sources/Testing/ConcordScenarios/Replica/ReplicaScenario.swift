@@ -1,0 +1,180 @@
+import ConcordBytes
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordSimulator
+import ConcordState
+import ConcordStorage
+
+/// Leads small clusters into the situations that docs/protocol.md describes, and checks what the members do and when.
+///
+/// The cluster simulation demands that a cluster stays correct and recovers. It cannot tell whether a timer, a budget or
+/// a notice is right if another mechanism makes up for it.
+final class ReplicaScenario: Scenario {
+    typealias Call = ReplicaCluster.Call
+
+    private static let episodesPerSeed = 6
+    /// Overdue requests are looked for this often.
+    static let slack: UInt64 = 50
+
+    var trace: ((String) -> Void)?
+    private(set) var stepsCount = 0
+    var random: SeededRandom
+    private let seed: UInt64
+    private(set) var cluster: ReplicaCluster
+
+    init(seed: UInt64) {
+        self.seed = seed
+        random = SeededRandom(seed: seed)
+        cluster = ReplicaCluster(count: 0, seed: 0) { _ in }
+    }
+
+    func run() throws {
+        let all =
+            requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
+            + workEpisodes
+        for offset in 0..<ReplicaScenario.episodesPerSeed {
+            let (name, episode) = all[
+                (Int(seed % 1_000_000_000) * ReplicaScenario.episodesPerSeed + offset) % all.count]
+            stepsCount += 1
+            trace?(name)
+            defer { (cluster.filter, cluster.afterTurn) = ({ _ in true }, { _, _ in }) }
+            do {
+                try episode()
+                try checkRest()
+            } catch {
+                throw Violation("\(name): \(error)")
+            }
+        }
+    }
+
+    private func checkRest() throws {
+        try cluster.settle()
+        for member in cluster.members where member.halt == nil {
+            let leftovers = member.replica.leftovers.filter { $0.size != 0 }
+            try require(leftovers.isEmpty, "\(member.name) still holds \(leftovers)")
+            try expect(member.replica.heldRequests.count, 0, "the requests that \(member.name) holds")
+            try expect(member.status.waitingRequests, 0, "the requests that \(member.name) counts")
+            try expect(member.status.stateHash, member.replica.state.stateHash, "the hash that \(member.name) shows")
+            try require(member.disk.openFiles.count { $0.hasPrefix("snapshot") } <= 1, "snapshots stay open")
+        }
+    }
+
+    // MARK: Clusters
+
+    /// Starts members that have not met.
+    func start(_ count: Int, _ configure: @escaping (inout ReplicaStart) -> Void = { _ in }) throws {
+        cluster = ReplicaCluster(count: count, seed: random.next(), configure: configure)
+        try cluster.addListed()
+    }
+
+    /// Starts a cluster, and waits until all its members serve.
+    /// - Returns: the leader and its followers.
+    func form(_ count: Int = 3, _ configure: @escaping (inout ReplicaStart) -> Void = { _ in }) throws -> (
+        ReplicaProcess, [ReplicaProcess]
+    ) {
+        try start(count, configure)
+        for member in cluster.members { cluster.connect(member) }
+        let leader = try awaitLeader()
+        for member in cluster.members {
+            try expect(cluster.send(read(), to: member), "notFound")
+            member.notices = []
+        }
+        try cluster.pass(random.below(100))
+        cluster.sent = []
+        return (leader, cluster.members.filter { $0 !== leader })
+    }
+
+    /// Returns a leader that is not cut off.
+    func awaitLeader(within milliseconds: UInt64 = 2500) throws -> ReplicaProcess {
+        var leader: ReplicaProcess?
+        _ = try cluster.pass(milliseconds) {
+            leader = cluster.members.first { member in
+                member.halt == nil && member.replica.isLeader && !cluster.cutOff.contains { $0 === member }
+            }
+            return leader != nil
+        }
+        guard let leader else { throw Violation("no leader is elected within \(milliseconds) ms") }
+        return leader
+    }
+
+    /// Cuts a member off until it has noticed.
+    func isolate(_ member: ReplicaProcess) throws {
+        cluster.cutOff.append(member)
+        try expect("the loss of the leader", in: 0...500) { member.status.raftStatus.leader == nil }
+    }
+
+    // MARK: Requests
+
+    func put(_ path: String = "/a", bytes: Int = 1, owner: NodeOwner = .unspecified) -> ReplicaRequest.Body {
+        let value = [UInt8](repeating: 0x76, count: bytes)
+        return .write(.put(PutOperation(key: key(path), value: value, createsParents: true, owner: owner)), .none)
+    }
+
+    func read(_ path: String = "/a", _ consistency: ReadConsistency = .linearizable) -> ReplicaRequest.Body {
+        .read(.node(NodeQuery(key: key(path))), consistency, minimum: .zero)
+    }
+
+    func poll(_ path: String = "/polled", wait: UInt64) -> ReplicaRequest.Body {
+        .poll(.node(NodeQuery(key: key(path))), .node(key(path)), after: nil, minimum: .zero, waitMilliseconds: wait)
+    }
+
+    func claim(_ lease: LeaseID, wait: UInt64) -> ReplicaRequest.Body {
+        .write(.lock(.acquire(LockClaimRequest(lock: key("/l"), lease: lease, waitMilliseconds: wait))), .none)
+    }
+
+    func key(_ path: String) -> Key { Key(Array(path.utf8)) }
+
+    /// Writes `count` entries.
+    func write(_ count: Int = 1, bytes: Int = 1, at member: ReplicaProcess) throws {
+        for _ in 0..<count { try expect(cluster.send(put(bytes: bytes), to: member), "applied") }
+    }
+
+    func grant(_ ttl: UInt64 = 60_000, at member: ReplicaProcess) throws -> LeaseID {
+        let call = cluster.send(.write(.lease(.grant(ttlMilliseconds: ttl)), .none), to: member)
+        try expect(call, "applied")
+        return LeaseID(call.reply?.revision.rawValue ?? 0)
+    }
+
+    func leads(_ member: ReplicaProcess) -> String { "\(member.name) at http://\(member.name):1 leads" }
+
+    // MARK: Expectations
+
+    func expect<Value: Equatable>(_ value: Value, _ expected: Value, _ what: String) throws {
+        try require(value == expected, "\(what): \(value), not \(expected)")
+    }
+
+    /// Waits for a reply, which must come at one of these times after the request.
+    func expect(_ call: Call, _ kind: String, after range: ClosedRange<UInt64> = 0...0, line: Int = #line) throws {
+        let end = call.sentAt + range.upperBound
+        _ = try cluster.pass(end - min(end, cluster.now)) { call.reply != nil }
+        try require(
+            call.kind == kind && range.contains(call.milliseconds),
+            "line \(line) gets \(call.kind) after \(call.milliseconds) ms, not \(kind) after \(range)")
+    }
+
+    /// Waits for something that must first be true at one of these times from now.
+    func expect(_ what: String, in range: ClosedRange<UInt64>, _ isTrue: () -> Bool) throws {
+        let time = try cluster.pass(range.upperBound, until: isTrue)
+        try require(time.map(range.contains) == true, "\(what) comes after \(time as Any) ms, not \(range)")
+    }
+
+    /// Checks and forgets what a member has told its operator.
+    func expectNotices(_ notices: [Notice], of member: ReplicaProcess) throws {
+        try expect(exchange(&member.notices, with: []), notices, "the notices of \(member.name)")
+    }
+
+    /// When a member has sent messages of a kind, counted from `start`.
+    func times(of kind: String, from member: ReplicaProcess, to receiver: ReplicaProcess? = nil, since start: UInt64)
+        -> [UInt64]
+    {
+        cluster.sent.filter { $0.from === member && $0.to === receiver ?? $0.to && $0.at >= start }
+            .filter { $0.message.kind == kind }.map { $0.at - start }
+    }
+
+    /// Checks that the times follow each other at one of these intervals.
+    func expect(_ times: [UInt64], every interval: ClosedRange<UInt64>, atLeast count: Int, _ what: String) throws {
+        let isSteady = zip(times, times.dropFirst()).allSatisfy { interval.contains($1 - $0) }
+        try require(isSteady && times.count >= count, "\(what) come at \(times), not every \(interval) ms")
+    }
+}

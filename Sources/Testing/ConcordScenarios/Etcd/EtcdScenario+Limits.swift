@@ -13,7 +13,8 @@ extension EtcdScenario {
         caller = .local
         try endAlarms()
         switch random.below(40) {
-        case ..<14: try meetQuota()
+        case ..<11: try meetQuota()
+        case ..<14: try exceedRate()
         case ..<18: try meetRequestSize()
         case ..<22: try sendSlowly()
         case ..<26: try fallSilent()
@@ -186,6 +187,32 @@ extension EtcdScenario {
     }
 
     // MARK: Time
+
+    /// A token may use up a second's worth of its rate at once. The next call is refused, and audited as a denial.
+    private func exceedRate() throws {
+        let valid = facts.tokens.filter { users.name(of: $0) != nil }
+        guard users.isEnabled, let token = valid.last, let name = users.name(of: token) else { return }
+        func limit(to rate: UInt64) throws {
+            try administer(.access(.updateToken(id: Array(name.utf8), TokenSettings(requestsPerSecond: rate))))
+        }
+        try closeStreams()
+        let rate = 1 + random.below(3)
+        let (route, request) = (EtcdRoute.auth("UserGet", "user/get"), WireMessage().with(1, "name", text: name))
+        let roles = try users.user(name).roles.sorted()
+        try limit(to: rate)
+        caller = token
+        for _ in 0..<2 {
+            for _ in 0..<rate {
+                try call(route, request) { _ in roles.reduce(header()) { $0.with(2, "roles[]", text: $1) } }
+            }
+            try call(route, request) { exchange in
+                audit(exchange, EtcdStatus.overloaded.name, isDenial: true)
+                throw EtcdStatus.overloaded
+            }
+            try advanceFrontEnd(by: 1000)
+        }
+        try limit(to: 0)
+    }
 
     /// A client closes its windows while others write. Then it gets all that it has missed.
     func stall() throws {

@@ -156,6 +156,11 @@ extension ZooKeeperEpisode {
         write(Write(.setData, "/a"), on: boss)
         try check()
         try show("app", on: link)
+        // This member may lag, so a refusal follows a read barrier.
+        refuse([Write(.setData, "/c")], on: link)
+        try hold(expecting: ["read"])
+        try require(link.received.isEmpty, "a write is refused before its read barrier")
+        try release()
         try withoutLogging { lackRights(on: link) }
         write(Write(.create, "/a/b"), on: link)
         refuse([Write(.delete, "/c")], on: link)

@@ -59,7 +59,7 @@ extension ZooKeeperEpisode {
         deaf.isDeaf = true
         read(.getData, "/a", watches: true, on: deaf)
         try check()
-        switch random.below(4) {
+        switch random.below(5) {
         case 0:
             ping(on: deaf)
             ping(on: link)
@@ -78,6 +78,13 @@ extension ZooKeeperEpisode {
             try require(!gateway.isWatching, "a connection that has ended keeps its watches")
             deaf.mustBeClosed = true
             return try advance(by: 100)
+        case 2:
+            gateway.limits = OverloadLimits()
+            authenticate("", scheme: "world", on: deaf, isValid: false)
+            deaf.unsent += Jute.int(8)
+            try cluster.settle()
+            try require(gateway.buffered.requests == 0, "a connection that has ended keeps its requests")
+            listen(on: deaf)
         default:
             if unread > 32 << 10 { expectDrop(of: deaf, because: Self.slowClient) }
             write(Write(.delete, "/a"), on: link)
@@ -161,14 +168,17 @@ extension ZooKeeperEpisode {
     func useManyWatches() throws {
         let (link, watcher) = (try connect(), try connect())
         let paths = (1000..<5200).map { "/\($0)" }
-        sendWatches([.data: paths, .exists: Array(paths[..<2500]), .recursive: ["/r"]], after: 0, on: watcher)
+        sendWatches([.data: paths, .recursive: ["/r"]], after: 0, on: watcher)
         for path in paths { expect(.deleted, of: path, on: watcher) }
         expect(.setWatches2, on: watcher)
-        for path in paths[..<2500] { watcher.watches[path] = [.data] }
+        try check()
+        sendWatches([.exists: paths], after: 0, on: watcher)
+        expect(.setWatches2, on: watcher)
+        for path in paths { watcher.watches[path] = [.data] }
         watcher.watches["/r"] = [.recursive]
         try checkMetrics()
         try require(watcher.largestRead <= 4000 * 37, "one turn has restored more than 4,000 watches")
-        write(stride(from: Int(random.below(50)), to: 2600, by: 50).map { Write(.create, paths[$0]) }, on: link)
+        write(stride(from: Int(random.below(50)), to: 4200, by: 80).map { Write(.create, paths[$0]) }, on: link)
         let count = watchesCount
         try check()
         try ask("wchs", expecting: "1 connections watching \(count) paths\nTotal watches:\(count)\n")

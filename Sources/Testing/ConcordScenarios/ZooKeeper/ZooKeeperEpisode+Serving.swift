@@ -84,16 +84,19 @@ extension ZooKeeperEpisode {
     }
 
     func askWords() throws {
-        let (link, waits) = (accept(), (0..<3).map { _ in 100 * Int(1 + random.below(9)) })
+        let (link, waits) = (accept(), (0..<4).map { _ in 100 * Int(1 + random.below(9)) })
         for (position, wait) in waits.enumerated() {
-            if position == 0 { greet(on: link) } else { addWatch("/\(position)", on: link) }
-            try hold(expecting: ["read"])
+            switch position {
+            case 0: greet(on: link)
+            case 3: write([Write(.create, "/1"), Write(.create, "/1/a")], on: link)
+            default: addWatch("/\(position)", on: link)
+            }
+            try hold(expecting: [position == 3 ? "write 1" : "read"])
             try advance(by: wait)
             if position == 0 { expectNewSession(on: link) }
             try release()
         }
-        write([Write(.create, "/1"), Write(.create, "/1/a")], on: link)
-        var latencies = waits + [0]
+        var latencies = waits
         let version = "3.9.0-concord-1.2-x, built on 01/01/1970 00:00 UTC"
         let mode =
             cluster.membersCount == 1 ? "standalone" : cluster.status.raftStatus.role == .leader ? "leader" : "follower"
@@ -101,16 +104,17 @@ extension ZooKeeperEpisode {
         for word in ["srvr", "stat", "mntr", "cons", "conf", "envi", "wchs", "ruok", "kill"].shuffled(using: &random) {
             try check()
             let (asking, high, average) = (accept(), waits.max() ?? 0, waits.reduce(0, +) / latencies.count)
+            let low = latencies.min() ?? 0
             let (received, sent) = (counts.packets + 1, latencies.count + counts.notifications)
             let summary =
-                "Latency min/avg/max: 0/\(average)/\(high)\nReceived: \(received)\nSent: \(sent)\nConnections: 2\n"
+                "Latency min/avg/max: \(low)/\(average)/\(high)\nReceived: \(received)\nSent: \(sent)\nConnections: 2\n"
                 + "Outstanding: 0\nZxid: 0x\(String(revision, radix: 16))\nMode: \(mode)\nNode count: 3\n"
             func clients(_ session: String) -> String {
                 " /\(link.address)[1](queued=0\(session))\n /\(asking.address)[1](queued=1)\n\n"
             }
             let monitor: [(String, Any)] = [
                 ("version", version), ("server_state", mode), ("avg_latency", average), ("max_latency", high),
-                ("min_latency", 0), ("packets_received", received), ("packets_sent", sent),
+                ("min_latency", low), ("packets_received", received), ("packets_sent", sent),
                 ("num_alive_connections", 2),
                 ("outstanding_requests", 0), ("znode_count", 3), ("watch_count", 2),
                 ("approximate_data_size", cluster.state.stateBytes), ("uptime", waits.reduce(0, +)),

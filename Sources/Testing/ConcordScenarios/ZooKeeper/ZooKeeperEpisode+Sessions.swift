@@ -72,7 +72,8 @@ extension ZooKeeperEpisode {
         let second = try resume(first)
         if chance(50) { send(.ping, on: first) }
         first.mustBeClosed = true
-        try cluster.settle()
+        try hold(expecting: [])
+        cluster.holdsRequests = false
         try advance(by: 100)
         ping(on: second)
         try check()
@@ -125,6 +126,9 @@ extension ZooKeeperEpisode {
         ping(on: other)
         try check()
         try wait(2900, pings: true, expecting: [])
+        try wait(100, expecting: ["renew 2"])
+        answerHeld(with: .failed(.timeout))
+        try hold(expecting: [])
         try wait(100, expecting: ["renew 2"])
         try release()
         try hold(expecting: [])
@@ -257,6 +261,15 @@ extension ZooKeeperEpisode {
         answerHeld(with: .answer(.access(.barrier)))
         try hold(expecting: ["session"])
         try advance(by: 1000)
+        if chance(30) {
+            // The time of a new session counts from its request.
+            expectNewSession(on: link)
+            ping(on: link)
+            try release()
+            try hold(expecting: [])
+            try advance(by: 2000)
+            return try hold(expecting: ["renew 1"])
+        }
         let failures: [(ReplicaReply.Result, String)] = [
             (.failed(.noSpace), "the disks are full"), (.failed(.timeout), Self.unknownOutcome),
             (outcome(.refused(Refusal(.limitExceeded))), "the cluster refused the session: limitExceeded"),

@@ -146,6 +146,8 @@ final class ZooKeeperEpisode {
             try require(own ?? [] == expected, "the logs have \(own ?? []) for \(link.address), not \(expected)")
         }
         try require(lines.isEmpty, "the logs name \(lines.keys.sorted())")
+        let isAllRead = !openLinks.contains { $0.isDeaf }
+        try require(!isAllRead || gateway.buffered.responses == 0, "the member counts responses that are read")
         let actual = cluster.status.revision.rawValue
         try require(actual == revision, "the member is at \(actual), not at \(revision)")
     }
@@ -157,7 +159,7 @@ final class ZooKeeperEpisode {
         let same = zip(received, expected).prefix { $0 == $1 }.count
         let shown = [received, expected].map { Array($0.dropFirst(max(same - 12, 0)).prefix(36)) }
         throw Violation(
-            "\(link.address) gets \(received.count) bytes for \(expected.count), near \(same) \(shown[0]) for \(shown[1])"
+            "\(link.address) gets \(received.count) for \(expected.count) bytes, at \(same) \(shown[0]), \(shown[1])"
         )
     }
 

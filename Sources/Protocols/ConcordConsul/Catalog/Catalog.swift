@@ -37,9 +37,9 @@ package struct Catalog {
     }
 
     func node(_ name: [UInt8]) -> CatalogNode {
-        let stored = state.consulNode(name)
-        var node = member(named: name).map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
-        if let stored { node.adopt(stored) }
+        let (stored, member) = (state.consulNode(name), member(named: name))
+        var node = member.map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
+        if let stored { node.adopt(stored, isMember: member != nil) }
         return node
     }
 

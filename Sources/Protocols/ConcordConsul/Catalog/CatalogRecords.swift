@@ -29,11 +29,11 @@ struct CatalogNode: Sendable {
     }
 
     /// Takes over what was registered about the node.
-    mutating func adopt(_ stored: ConsulNode) {
+    mutating func adopt(_ stored: ConsulNode, isMember: Bool) {
         indexes = Indexes(created: stored.created, modified: stored.modified)
         maintenance = stored.maintenance
         guard let document = stored.document.map(JSON.init(stored:)) else { return }
-        hasAgent = name != address || ProbeAllowList.addressBytes(name.text) != nil
+        hasAgent = isMember || ProbeAllowList.addressBytes(name.text) != nil
         id = document["ID"].string ?? []
         name = document["Node"].string ?? name
         address = document["Address"].string ?? address

@@ -67,6 +67,10 @@ final class ConsulCall {
         if let token = gateway.trackedToken(of: principal, on: exchange.channel),
             gateway.delay(for: token, isRenewal: route.action == .renewSession) != nil
         {
+            var entry = auditEntry(failure: nil)
+            entry.result = "overloaded"
+            entry.isDenial = true
+            gateway.audit(entry)
             throw Reply(429, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second")
         }
         if gateway.member.awaitsFirstToken, request.method != .get {

@@ -11,13 +11,14 @@ extension StateMachine {
             try checkRoom(for: node, change)
         }
         if let serviceID = registration.serviceID {
-            try register(registration, as: serviceID, isDraining: node.maintenance != nil, change)
+            try register(registration, as: serviceID, on: node, changesNode: changesNode, change)
         }
         if changesNode { store(node, changesDraining: false, change) }
     }
 
     private mutating func register(
-        _ registration: ConsulRegistration, as serviceID: [UInt8], isDraining: Bool, _ change: ChangeContext
+        _ registration: ConsulRegistration, as serviceID: [UInt8], on node: ConsulNode, changesNode: Bool,
+        _ change: ChangeContext
     ) throws(RefusalError) {
         let old = instance(with: .service(id: serviceID), on: registration.node)
         guard let key = registration.instance?.name.key ?? old?.key else { throw RefusalError(.notFound) }
@@ -42,8 +43,9 @@ extension StateMachine {
         var health = health(of: merged, replacing: kept, change)
         health.origin = old?.value.health?.origin ?? ConsulOrigin(node: registration.node, serviceID: serviceID)
         let value = InstanceValue(
-            isDraining: old?.value.isDraining ?? isDraining, document: merged.document, health: health)
+            isDraining: old?.value.isDraining ?? (node.maintenance != nil), document: merged.document, health: health)
         guard old?.key != key || old?.value != value else { return }
+        if changesNode { try checkRoom(for: node, and: Body(key: key.bytes, value: value.bytes), change) }
 
         let moved = registration.checks.compactMap { check in
             tree.services.instance(with: .check(Array(check.name.utf8)), on: registration.node).map { (check.name, $0) }
@@ -115,16 +117,21 @@ extension StateMachine {
         tree.services.instance(with: part, on: node).flatMap(instance(at:))
     }
 
-    private func checkRoom(for node: ConsulNode, _ change: ChangeContext) throws(RefusalError) {
+    /// - Parameter instance: is stored in the same revision, so the quotas must have room for both.
+    private func checkRoom(for node: ConsulNode, and instance: Body? = nil, _ change: ChangeContext)
+        throws(RefusalError)
+    {
         let key = ConsulSpace.node.stored(node.name)
         let old = tree.nodes.record(key)?.body
         let all = ConsulSubject.range(startingWith: ConsulSpace.node.stored([]))
         guard old != nil || tree.nodes.count(from: all.lower, before: all.upper) < ConsulLimits.nodesMax else {
             throw RefusalError(.limitExceeded, number: ConsulLimits.nodesMax)
         }
+        let added = [Body(key: key, value: node.value)] + (instance.map { [$0] } ?? [])
+        let replaced = added.compactMap { tree.nodes.record($0.key.bytes)?.body }
         try tree.checkCapacity(
-            nodes: old == nil ? 1 : 0, bytesAdded: key.count + node.value.count, bytesRemoved: old?.bytes.count ?? 0,
-            settings, change)
+            nodes: UInt64(added.count - replaced.count), bytesAdded: added.reduce(0) { $0 + $1.bytes.count },
+            bytesRemoved: replaced.reduce(0) { $0 + $1.bytes.count }, settings, change)
     }
 
     /// Also rewrites the node's instances. Their replies show the node, so the index of their services must move.

@@ -49,6 +49,7 @@ extension SeedResult {
     private static func kind(ofSeed seed: UInt64) -> (any Scenario.Type)? {
         switch seed / 1_000_000_000 {
         case 5: EtcdScenario.self
+        case 6: ConsulScenario.self
         case 8: ZooKeeperScenario.self
         case 10: ReplicaScenario.self
         default: nil

@@ -50,6 +50,7 @@ extension SeedResult {
         switch seed / 1_000_000_000 {
         case 5: EtcdScenario.self
         case 6: ConsulScenario.self
+        case 7: HTTPScenario.self
         case 8: ZooKeeperScenario.self
         case 10: ReplicaScenario.self
         default: nil

@@ -27,6 +27,8 @@ package struct ImmediateReply: Sendable {
     var isHead: Bool
     /// Whether the connection stays open after this response.
     package var keepAlive: Bool
+    /// Why the member itself has denied the request, for the audit log.
+    var denial: AccessDenial?
 }
 
 /// The details of a submitted request that are needed to encode its response.

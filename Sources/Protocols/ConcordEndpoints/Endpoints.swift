@@ -86,7 +86,7 @@ package struct Endpoints: Sendable {
         _ caller: Caller, _ scratch: inout [UInt8]
     ) throws(Problem) -> EndpointDecision {
         try checkCluster(request, localMember)
-        if let barrier = try admit(request, parameters, to: endpoint.right, caller, localMember) { return barrier }
+        if let decision = try admit(request, parameters, to: endpoint.right, caller, localMember) { return decision }
         guard endpoint.action.takesBody || request.body.isEmpty else {
             throw Problem(.invalidRequest, "\(endpoint.method.name) takes no body here; send none")
         }

@@ -121,7 +121,7 @@ package struct AuditResult: Sendable {
     package init(_ reply: ImmediateReply) {
         self.init()
         guard case .problem(let problem) = reply.content else { return }
-        self = AuditResult(problem)
+        self = reply.denial.map { AuditResult($0) } ?? AuditResult(problem)
         if problem.code == .overloaded { isDenial = true }
     }
 

@@ -42,7 +42,8 @@ package struct BearerReader: Sendable {
 
 extension Endpoints {
     /// Enforces the part of a route's right that the state machine does not.
-    /// - Returns: `nil` if the handler may run, or a read barrier after which the request must be decided again.
+    /// - Returns: `nil` if the handler may run. Otherwise a denial, or a read barrier after which the request must be
+    ///   decided again.
     func admit(
         _ request: HTTPRequest, _ parameters: QueryParameters, to right: RouteRight, _ caller: Caller,
         _ localMember: LocalMember
@@ -76,7 +77,11 @@ extension Endpoints {
         if !caller.isAfterBarrier, denial == nil || localMember.status.leaderText != nil {
             return barrier(before: request, parameters)
         }
-        if let denial { throw Problem(denial) }
+        if let denial {
+            var reply = ImmediateReply(Problem(denial), to: request)
+            reply.denial = denial
+            return .respond(reply)
+        }
         throw Problem(
             .unauthenticated,
             "this member needs a token, and the cluster has none yet; run 'concord token init' on a member's machine")

@@ -251,7 +251,7 @@ extension HTTPScenario {
             Request("GET /v1/kv/\(app.identity.token ?? "")?children"),
             answering: .failed(.denied(.unauthenticated)), unknown, on: app)
         for (path, right) in [("/v1/status", "cluster:read"), ("/v1/snapshot", "backups:read")] {
-            try ask(Request("GET \(path)"), .problem(403, "forbidden", right), on: app)
+            try ask(Request("GET \(path)"), .problem(403, "forbidden", right).logging("needs \(right)"), on: app)
         }
         let request = Request("GET /v1/watch?path=/a")
         try ask(request, .watching, on: watcher)

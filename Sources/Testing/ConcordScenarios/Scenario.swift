@@ -52,6 +52,7 @@ extension SeedResult {
         case 6: ConsulScenario.self
         case 7: HTTPScenario.self
         case 8: ZooKeeperScenario.self
+        case 9: StateScenario.self
         case 10: ReplicaScenario.self
         default: nil
         }

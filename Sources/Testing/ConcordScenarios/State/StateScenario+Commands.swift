@@ -162,7 +162,7 @@ extension StateScenario {
 
     // MARK: Quotas
 
-    /// An operation fits a quota that is just what it needs, and no smaller one. If it needs no more, any quota will do.
+    /// An operation fits the quota that it needs, and no smaller one. If it needs no more, any quota will do.
     private func checkQuotas(_ operation: Operation) throws {
         switch operation {
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard, .topic(.publish),
@@ -175,7 +175,9 @@ extension StateScenario {
             [state.stateBytes, state.nodesCount + (state.node(path("zookeeper-root")) == nil ? 0 : 1)]
         }
         let before = usage()
-        let (outcome, after) = aside { (apply(operation), usage()) }
+        let (outcome, after, last) = aside { (apply(operation), usage(), state.revision) }
+        // A container that goes at once hides what the write needed.
+        guard last == outcome.revision else { return }
         for (position, setting) in [Setting.stateBytesMax, .stateNodesMax].enumerated() {
             let needed = after[position] > before[position] ? after[position] : 1
             try aside {

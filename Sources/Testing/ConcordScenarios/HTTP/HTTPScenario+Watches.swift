@@ -27,8 +27,9 @@ extension HTTPScenario {
         }
         let (plain, deaf) = (try watch("scope=subtree", isHTTP10: chance(50)), try watch("scope=subtree"))
         let (bare, named) = (try watch("scope=subtree&values=false"), try connect())
-        try ask(
-            Request("POST /v1/watch", #"{"watches":[{"id":"w","path":"/","scope":"children"}]}"#), .watching, on: named)
+        let watches = Request("POST /v1/watch", #"{"watches":[{"id":"w","path":"/","scope":"children"}]}"#)
+        try ask(watches, .watching, on: named)
+        try leave(watch("scope=subtree"))
         deaf.allowance = 0
         // One job parses the request, one encodes for all watchers, and one frees its copy of the state.
         let (request, reply) = write(nodes, isImport: chance(50))
@@ -60,9 +61,8 @@ extension HTTPScenario {
         // The next revision must wait for the job.
         cluster.holdsJobs = true
         try ask(Request("DELETE /v1/kv\(parent)?recursive"), reply.logging("recursive"))
-        let root = Stored(path: parent, value: "", revision: deleted + 1)
         let again = Stored(path: nodes[1].path, value: "1", revision: deleted + 2)
-        for node in [root, again] { try ask(node.put, node.created) }
+        for node in [Stored(path: parent, value: "", revision: deleted + 1), again] { try ask(node.put, node.created) }
         cluster.holdsJobs = false
         try expectJobs(count > 2000 ? 2 : 0) { try cluster.settle() }
         for (node, link) in zip(watched, links) {

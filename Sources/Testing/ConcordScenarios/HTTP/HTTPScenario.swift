@@ -8,7 +8,7 @@ import ConcordReplica
 import ConcordSimulator
 import ConcordState
 
-/// Takes one member's HTTP port to its limits, and predicts every response, the logs, the metrics and the memory in use.
+/// Takes one member's HTTP port to its limits, and predicts every response, the logs, the metrics and the buffers.
 ///
 /// The steps come in a drawn order. Each has connections of its own, and must leave nothing behind in the member.
 final class HTTPScenario: Scenario {

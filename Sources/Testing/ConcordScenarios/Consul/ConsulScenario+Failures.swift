@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordConsul
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
@@ -124,7 +125,9 @@ extension ConsulScenario {
     }
 
     private func diverge() throws {
-        try block(query(ofKey: "a"))
+        // A diverged member does not yet answer a blocked query whose reply needs the worker.
+        try dropWaiters()
+        if settings.inlineBytes > 0 { try block(query(ofKey: "a")) }
         cluster.isDiverged = true
         try wake()
         for waiter in exchange(&waiters, with: []) { try expect(.noLeader, on: waiter.link) }

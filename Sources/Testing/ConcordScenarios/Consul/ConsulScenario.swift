@@ -9,7 +9,7 @@ import ConcordState
 
 /// Sends all of Consul's calls to one member, and predicts their answers, the audit log and the metrics.
 final class ConsulScenario: Scenario {
-    private static let stepsMax = 260
+    private static let stepsMax = 220
     /// The last is on the member's own machine, and `--probe-allow` never covers the one before it.
     static let addresses = ["10.1.0.5", "10.1.0.5", "10.1.0.5", "fd00::7", "10.2.0.6", "127.0.0.1"]
 

@@ -190,6 +190,11 @@ final class QueryHub {
             return true
         }
         guard !view.pending.isEmpty, !view.isRendering else { return false }
+        // A diverged member invalidates every view in each turn, so no reply from the worker would ever be current.
+        if gateway.member.isDiverged {
+            view.pending.removeFirst().check(state)
+            return true
+        }
         if view.answer == nil {
             guard state.size(of: view.read.subject, limit: settings.inlineBytes) <= settings.inlineBytes else {
                 renderOnWorker(view)

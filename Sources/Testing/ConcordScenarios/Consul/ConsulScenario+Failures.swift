@@ -125,9 +125,8 @@ extension ConsulScenario {
     }
 
     private func diverge() throws {
-        // A diverged member does not yet answer a blocked query whose reply needs the worker.
         try dropWaiters()
-        if settings.inlineBytes > 0 { try block(query(ofKey: "a")) }
+        try block(query(ofKey: "a"))
         cluster.isDiverged = true
         try wake()
         for waiter in exchange(&waiters, with: []) { try expect(.noLeader, on: waiter.link) }

@@ -189,5 +189,7 @@ struct TenantRequests {
 }
 
 extension SeededRandom {
-    package mutating func draw<Element>(from elements: [Element]) -> Element { elements[Int(below(UInt64(elements.count)))] }
+    package mutating func draw<Element>(from elements: [Element]) -> Element {
+        elements[Int(below(UInt64(elements.count)))]
+    }
 }

@@ -193,6 +193,7 @@ final class QueryHub {
         // A diverged member invalidates every view in each turn, so no reply from the worker would ever be current.
         if gateway.member.isDiverged {
             view.pending.removeFirst().check(state)
+            if view.pending.isEmpty { view.pending = [] }
             return true
         }
         if view.answer == nil {

@@ -39,6 +39,7 @@ final class ReplicaCluster {
     /// All messages but Raft's, including lost ones.
     var sent: [Sent] = []
     private var calls: [Call] = []
+    private var damagedKinds: Set<String> = []
     private var random: SeededRandom
     private let listed: [ListedMember]
     private let configure: (inout ReplicaStart) -> Void
@@ -139,15 +140,31 @@ final class ReplicaCluster {
         try afterTurn(member, effects)
     }
 
-    /// A message must survive its encoding, and must not be taken for complete without its end.
+    /// A message must survive its encoding, and have no other: a damaged one is refused, or is another message.
     private func record(_ one: Sent) throws {
         sent.append(one)
-        var writer = ByteWriter()
-        one.message.encode(into: &writer)
-        var (whole, part) = (ByteReader(writer.bytes), ByteReader(Array(writer.bytes.dropLast())))
-        guard (try? PeerMessage(decoding: &whole)) == one.message, (try? PeerMessage(decoding: &part)) == nil else {
+        let bytes = encoded(one.message)
+        guard decoded(bytes) == one.message, decoded(bytes.dropLast()) == nil else {
             throw Violation("the encoding changes \(one.message)")
         }
+        guard damagedKinds.insert(one.message.kind).inserted else { return }
+        for (position, bits) in bytes.indices.prefix(24).flatMap({ [($0, 1), ($0, 2), ($0, 5)] as [(Int, UInt8)] }) {
+            var damaged = bytes
+            damaged[position] ^= bits
+            guard let other = decoded(damaged), !damaged.starts(with: encoded(other)) else { continue }
+            throw Violation("\(other) has a second encoding: \(damaged)")
+        }
+    }
+
+    private func encoded(_ message: PeerMessage) -> [UInt8] {
+        var writer = ByteWriter()
+        message.encode(into: &writer)
+        return writer.bytes
+    }
+
+    private func decoded(_ bytes: [UInt8]) -> PeerMessage? {
+        var reader = ByteReader(bytes)
+        return try? PeerMessage(decoding: &reader)
     }
 }
 

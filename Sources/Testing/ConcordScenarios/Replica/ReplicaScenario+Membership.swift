@@ -35,6 +35,11 @@ extension ReplicaScenario {
             try cluster.settle()
         }
         guard let id = members[0].status.clusterID else { throw Violation("the cluster does not form") }
+        // Members of all releases must arrive at the same id.
+        var hashed = ByteWriter()
+        hashed.writeRaw("concord cluster")
+        members[0].start.record.initialConfiguration?.encode(into: &hashed)
+        try expect(id.rawValue, SipHash128.hash(hashed.bytes), "the cluster's id")
         for member in members { try expectNotices([.formed(id)], of: member) }
         try expect(waiting, "applied", after: 0...1500)
         cluster.paused = []
@@ -68,6 +73,10 @@ extension ReplicaScenario {
         let addition = MemberAddition(id: joiner.id.rawValue, name: joiner.name, peerAddress: joiner.address)
         let change = ChangeMembersOperation(add: [addition], remove: isReplacement ? [followers[0].id.rawValue] : [])
         cluster.cutOff = [joiner]
+        cluster.afterTurn = { member, _ in
+            let known = member.replica.state.members.members.count { $0.info != nil }
+            if member === leader, known < 3 { throw Violation("a change of members has dropped their addresses") }
+        }
         try expect(cluster.send(.write(.changeMembers(change), .none), to: followers[1]), "applied")
         try expect(try view(at: leader).changeWaitsFor, "\(joiner.name) to catch up", "what the change waits for")
         try require(
@@ -105,7 +114,9 @@ extension ReplicaScenario {
             }
             cluster.cutOff = []
         }
-        try expect("the halt", in: 0...(isAway ? 500 : 0)) { if case .removed = member.halt { true } else { false } }
+        try expect("the halt", in: 0...(isAway ? 500 : 0)) {
+            if case .removed = member.halt { true } else { false }
+        }
         try expect(waiting.kind, "noLeader", "a pending request")
         try require(
             cluster.members.contains { $0.targets.contains(member.address) }, "a removed member gets no answers")

@@ -15,7 +15,7 @@ extension ReplicaScenario {
         [
             ("no leader", waitWithoutLeader), ("lost request", loseRequests), ("refused write", refuseWrites),
             ("overload", overload), ("waits", endWaits), ("positions", showPositions), ("feature level", holdLevel),
-            ("backup of the log", backUpLog),
+            ("backup of the log", backUpLog), ("local read", readAfterRestart), ("forwarded writes", forwardTooMany),
         ]
     }
 
@@ -45,6 +45,33 @@ extension ReplicaScenario {
         try expect(member.status.waitingRequests, calls.count, "the waiting requests")
         for call in calls { try expect(call, "noLeader", after: timeout...timeout + Self.slack) }
         try expect(abandoned.kind, "none", "the answer to a client that has left")
+    }
+
+    /// A restarted member serves local reads by itself once one read barrier has passed.
+    private func readAfterRestart() throws {
+        let (leader, followers) = try form()
+        let member = followers[0]
+        try write(at: leader)
+        member.restart(now: cluster.now) { _ in }
+        cluster.cutOff = [member]
+        try expect(cluster.send(read("/a", .local), to: member, timeout: 100), "noLeader", after: 100...150)
+        cluster.cutOff = []
+        try expect("the catch-up", in: 0...500) { member.status.appliedIndex == leader.status.appliedIndex }
+        try expect(cluster.send(read("/a", .local), to: member), "answer")
+        cluster.cutOff = [member]
+        try expect(cluster.send(read("/a", .local), to: member), "answer")
+    }
+
+    /// A leader holds 10,000 forwarded writes for one proposal.
+    private func forwardTooMany() throws {
+        let (leader, followers) = try form()
+        cluster.filter = { sent in
+            guard sent.message.kind == "forward" else { return sent.message.kind != "refusal" }
+            leader.inputs += Array(repeating: .peerMessage(from: sent.from.id, sent.message), count: 10_000)
+            return true
+        }
+        try write(at: followers[0])
+        try expect(times(of: "refusal", from: leader, since: 0).count, 1, "the refusals")
     }
 
     private func loseRequests() throws {

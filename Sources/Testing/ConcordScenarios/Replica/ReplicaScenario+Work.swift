@@ -117,9 +117,9 @@ extension ReplicaScenario {
             ttl = 200
             try expect(cluster.send(.write(.lease(.evict(lease, ttlMilliseconds: ttl)), .none), to: member), "applied")
         }
-        // The expiry waits for two polls, so that a keep-alive in a socket counts.
+        // The expiry waits for two polls, which may come a millisecond apart, so that a keep-alive in a socket counts.
         let end = ttl + ttl * 3 / 100 + 1
-        try expect("the expiry", in: end + 1...end + 2) { leader.replica.state.leasesCount == 0 }
+        try expect("the expiry", in: end...end + 2) { leader.replica.state.leasesCount == 0 }
     }
 
     /// An entry ends leases with at most 500 changes, and a new leader takes over the deadlines in parts.
@@ -131,7 +131,7 @@ extension ReplicaScenario {
         let next = random.draw(from: [leader, followers[0]])
         try expect(cluster.send(.transferLeadership(to: next.name), to: leader), leads(next))
         let last = next.status.lastIndex
-        try expect("the expiry", in: 1032...1034) { next.replica.state.leasesCount == 0 }
+        try expect("the expiry", in: 1031...1034) { next.replica.state.leasesCount == 0 }
         var sizes: [Int] = []
         for entry in next.log where entry.index > last {
             for command in try CommandBatch.decode(entry.payload) {

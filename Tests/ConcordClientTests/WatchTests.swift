@@ -165,6 +165,24 @@ import Testing
         #expect(transport.sent[1].timeout > .seconds(30))
     }
 
+    /// Returns the pauses between the first value and the second, which follows these answers.
+    private func pauses(after answers: [ScriptedTransport.Answer]) async throws -> [Duration] {
+        let time = VirtualTime()
+        let transport = ScriptedTransport([.success(.node(value: "1"))] + answers + [.success(.node(value: "2"))])
+        for try await node in try ConcordClientTests.client(transport, time).values(of: "/a")
+        where node?.value?.string == "2" { break }
+        return time.waits
+    }
+
+    @Test func `a long poll moves to the next member at once`() async throws {
+        #expect(try await pauses(after: [.failure(.interrupted("reset")), .failure(.notSent("refused"))]) == [])
+    }
+
+    @Test func `a long poll backs off while it is answered at once without a change`() async throws {
+        let pauses = try await pauses(after: Array(repeating: .success(.node(value: "1")), count: 8))
+        #expect(pauses == [20, 40, 80, 160, 320, 640, 1000, 1000].map { .milliseconds($0) })
+    }
+
     @Test func `an invalid path or an unreachable cluster ends a sequence with an error`() async throws {
         let transport = ScriptedTransport([.failure(.notSent("refused"))])
         let client = try ConcordClientTests.client(transport)

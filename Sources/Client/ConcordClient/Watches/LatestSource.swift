@@ -26,16 +26,19 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
 
     mutating func next() async throws(ConcordError) -> Element {
         guard last != nil else { return try await first() }
+        let longest = Duration.milliseconds(ClientLimits.backoffMillisecondsMax)
+        var pause = Duration.milliseconds(ClientLimits.backoffMilliseconds)
         while true {
             let begun = executor.environment.now()
-            if let element = try await poll(), element != last {
+            guard let element = try await poll() else { continue }
+            if element != last {
                 last = element
                 return element
             }
-            // Avoid a busy loop if the member replies immediately although nothing has changed.
-            if executor.environment.now() - begun < .milliseconds(ClientLimits.backoffMillisecondsMax) {
-                await executor.environment.sleep(.milliseconds(ClientLimits.backoffMillisecondsMax))
-            }
+            // Avoid a busy loop if the member keeps replying immediately although nothing has changed.
+            guard executor.environment.now() - begun < longest else { continue }
+            await executor.environment.sleep(pause)
+            pause = min(pause * 2, longest)
         }
     }
 
@@ -96,7 +99,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             cluster = reply.cluster ?? cluster
             return missing
         }
-        if problem.error.code == .otherCluster {
+        if problem.error.code == .otherCluster, known != nil {
             known = nil
             return nil
         }

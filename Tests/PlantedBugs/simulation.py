@@ -44,6 +44,17 @@ def simulate(program, number, first, last, backtrace=False, seconds=SECONDS_FOR_
     return "died", f"{frame.group(1)} at {frame.group(2)}" if frame else f"signal {-run.returncode}", seed
 
 
+def reached(program, seed):
+    """Returns the numbers of the bugs whose code a seed runs. The seed must pass without them."""
+    run = subprocess.run(
+        [program, "--seeds", f"{seed}..{seed}", "--jobs", "1"], capture_output=True, text=True, check=False,
+        env={**os.environ, "PLANTED_BUG": "0", "PLANTED_REACH": "1"})
+    pattern = re.compile(r"(?m)^reached bug (\d+)\n")
+    if run.returncode != 0:
+        raise SystemExit(f"the original fails with seed {seed}: {pattern.sub('', run.stdout)}{run.stderr}")
+    return set(map(int, pattern.findall(run.stdout)))
+
+
 def batches(text):
     """Splits the ranges `A..B,...`, and deals the parts out in turns."""
     ranges = [range(int(first), int(last) + 1) for first, last in (part.split("..") for part in text.split(","))]

@@ -178,6 +178,17 @@ import Testing
         #expect(try await pauses(after: [.failure(.interrupted("reset")), .failure(.notSent("refused"))]) == [])
     }
 
+    @Test func `a long poll that all members refuse waits as long as they ask`() async throws {
+        let refusal = TransportReply.problem(429, "overloaded", retryable: true, retryAfter: 700)
+        #expect(try await pauses(after: Array(repeating: .success(refusal), count: 3)) == [.milliseconds(700)])
+    }
+
+    @Test func `a long poll asks another cluster afresh only once`() async throws {
+        let refusal = ScriptedTransport.Answer.success(.problem(409, "other_cluster"))
+        #expect(try await pauses(after: [refusal]) == [])
+        await #expect(throws: ConcordError.self) { try await pauses(after: [refusal, refusal]) }
+    }
+
     @Test func `a long poll backs off while it is answered at once without a change`() async throws {
         let pauses = try await pauses(after: Array(repeating: .success(.node(value: "1")), count: 8))
         #expect(pauses == [20, 40, 80, 160, 320, 640, 1000, 1000].map { .milliseconds($0) })

@@ -104,7 +104,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             return nil
         }
         guard problem.mayBeRetried else { throw problem.error }
-        try await executor.pause(&pace)
+        try await executor.pause(&pace, atLeast: problem.retryAfter)
         return nil
     }
 }
@@ -117,9 +117,9 @@ extension RequestExecutor {
     }
 
     /// Moves on to the next member, backing off once all members have been tried.
-    func pause(_ pace: inout RetryPace) async throws(ConcordError) {
+    func pause(_ pace: inout RetryPace, atLeast: Duration = .zero) async throws(ConcordError) {
         let pause = pace.pause(ring, environment)
-        if pause > .zero { await environment.sleep(pause) }
+        if pause > .zero { await environment.sleep(max(pause, atLeast)) }
         if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
     }
 }

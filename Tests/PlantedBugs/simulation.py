@@ -44,11 +44,13 @@ def simulate(program, number, first, last, backtrace=False, seconds=SECONDS_FOR_
     return "died", f"{frame.group(1)} at {frame.group(2)}" if frame else f"signal {-run.returncode}", seed
 
 
-def reached(program, seed):
-    """Returns the numbers of the bugs whose code a seed runs. The seed must pass without them."""
+def reached(program, seed, seconds):
+    """Returns the numbers of the bugs whose code a seed runs. The seed must pass without them, and in time."""
     run = subprocess.run(
         [program, "--seeds", f"{seed}..{seed}", "--jobs", "1"], capture_output=True, text=True, check=False,
-        env={**os.environ, "PLANTED_BUG": "0", "PLANTED_REACH": "1"})
+        env={**os.environ, "PLANTED_BUG": "0", "PLANTED_REACH": "1"}, preexec_fn=lambda: confine(seconds))
+    if run.returncode == -signal.SIGXCPU:
+        raise SystemExit(f"the original needs more than {seconds} s for seed {seed}; allow more seconds")
     pattern = re.compile(r"(?m)^reached bug (\d+)\n")
     if run.returncode != 0:
         raise SystemExit(f"the original fails with seed {seed}: {pattern.sub('', run.stdout)}{run.stderr}")

@@ -70,7 +70,7 @@ extension ConsulFrontEnd: HTTPService {
 }
 
 extension ConsulFrontEnd: FrontEnd {
-    package var isIdle: Bool { callsCount == 0 && jobs.isIdle }
+    package var isIdle: Bool { callsCount == 0 && jobs.isIdle && nextDeadline == .max }
     package var isBusy: Bool { false }
     package var isWatching: Bool { queries.blockedCount > 0 }
 

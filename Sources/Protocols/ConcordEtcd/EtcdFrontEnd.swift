@@ -51,7 +51,7 @@ package final class EtcdFrontEnd: FrontEnd {
 
     package var isWatching: Bool { watches.count > 0 }
     package var isBusy: Bool { connectionsCount > 0 }
-    package var isIdle: Bool { connectionsCount == 0 && ledger.callsCount == 0 }
+    package var isIdle: Bool { connectionsCount == 0 && ledger.callsCount == 0 && nextDeadline == .max }
 
     package var nextDeadline: UInt64 {
         if !runnable.isEmpty || watches.hasWork || reads.canStart || passwords.canStart || !renewals.isEmpty {

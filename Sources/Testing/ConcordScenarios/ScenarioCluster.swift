@@ -127,6 +127,10 @@ final class ScenarioCluster<Link: ScenarioLink> {
                 turn(member)
                 isBusy = true
             }
+            // An idle front end does no work, so its deadline would come again and again.
+            if let idle = port.frontEnds.first(where: { $0.isIdle && $0.nextDeadline != .max }) {
+                throw Violation("\(type(of: idle)) is idle, but asks for a turn")
+            }
             guard isBusy else { return }
         }
         throw Violation("the member asks for turns without end")

@@ -53,7 +53,8 @@ def run(*words: object, code: int = 0) -> str:
     """Returns the standard output, or the standard error of an expected failure."""
     result = subprocess.run([str(word) for word in words], env=ENVIRONMENT, stdin=subprocess.DEVNULL,
                             capture_output=True, text=True, check=False)
-    check(result.returncode == code, f"{words} exited with {result.returncode}: {result.stderr}")
+    said = result.stderr or result.stdout[-2000:]
+    check(result.returncode == code, f"{words} exited with {result.returncode}: {said}")
     return result.stderr if code else result.stdout
 
 

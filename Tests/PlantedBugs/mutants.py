@@ -97,7 +97,9 @@ def local_lines(codes, number):
 def initializes(code, earlier):
     """Whether the statement assigns a local that was declared without a value. The compiler insists on it."""
     assigned = re.match(r"(\w+) = ", code)
-    return assigned and any(re.fullmatch(rf"\s*(?:let|var) {assigned[1]}: [^=]*[^?=\s]\s*", line) for line in earlier)
+    # Only an optional variable starts as nil.
+    declared = assigned and rf"\s*(?:let {assigned[1]}: [^=]*|var {assigned[1]}: [^=]*[^?=\s]\s*)"
+    return declared and any(re.fullmatch(declared, line) for line in earlier)
 
 
 def places(file):

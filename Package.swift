@@ -156,7 +156,12 @@ let package = Package(
         module("ConcordGateway", ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
-        module("ConcordDNS", ["ConcordAPI", "ConcordBytes"]),
+        module(
+            "ConcordDNS",
+            [
+                "ConcordConsul", "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState",
+                "ConcordModel", "ConcordBytes",
+            ]),
         module(
             "ConcordZooKeeper",
             [
@@ -242,7 +247,7 @@ let package = Package(
                 "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState",
                 "ConcordRaft",
                 "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
-                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper",
+                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordDNS",
             ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),

@@ -1,9 +1,7 @@
 import ConcordDNS
-import ConcordDrivers
 import ConcordEndpoints
 import ConcordModel
 import ConcordReplica
-import ConcordServer
 import Testing
 
 @Suite struct DNSTests {
@@ -145,11 +143,11 @@ import Testing
         }
         _ = lookups.add(query, from: 0)
         #expect(lookups.takeReads(now: 0) { $0 }.map(\.name) == [web])
-        let refused = (1...ServerLimits.dnsQueriesMax).compactMap { lookups.add(query, from: $0)?.code }
-        #expect(finish(.success(service), count: ServerLimits.dnsInstancesPerMillisecond) == ["NOERROR 2 0 0"])
+        let refused = (1...DNSLimits.waitingQueriesMax).compactMap { lookups.add(query, from: $0)?.code }
+        #expect(finish(.success(service), count: DNSLimits.instancesPerMillisecond) == ["NOERROR 2 0 0"])
         let (early, second) = (lookups.takeReads(now: 0) { $0 }, lookups.takeReads(now: 1) { $0 })
         #expect(refused == [.serverFailure] && early.isEmpty && second.count == 1)
-        let failures = Array(repeating: "SERVFAIL 0 0 0", count: ServerLimits.dnsQueriesMax - 1)
+        let failures = Array(repeating: "SERVFAIL 0 0 0", count: DNSLimits.waitingQueriesMax - 1)
         #expect(finish(.failure(.serverFailure)) == failures)
         _ = lookups.add(query, from: 0)
         _ = lookups.takeReads(now: 1) { _ in Array("Web".utf8) }

@@ -11,6 +11,7 @@ LIST = ".mutants.json"
 MODULES = [
     "Core/ConcordState", "Core/ConcordReplica", "Protocols/ConcordGateway", "Protocols/ConcordHTTP",
     "Protocols/ConcordEndpoints", "Protocols/ConcordZooKeeper", "Protocols/ConcordEtcd", "Protocols/ConcordConsul",
+    "Protocols/ConcordDNS",
 ]
 # Only clients run this code.
 LEFT_OUT = {"HTTPResponseParser.swift"}

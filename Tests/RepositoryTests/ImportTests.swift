@@ -18,7 +18,10 @@ import Testing
         "ConcordHTTP": ["ConcordBytes"],
         "ConcordHTTP2": ["CConcordHTTP2", "ConcordBytes"],
         "ConcordProbe": ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"],
-        "ConcordDNS": ["ConcordAPI", "ConcordBytes"],
+        "ConcordDNS": [
+            "ConcordConsul", "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState",
+            "ConcordModel", "ConcordBytes",
+        ],
         "ConcordZooKeeper": [
             "ConcordRaft",
             "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes",
@@ -72,7 +75,7 @@ import Testing
         "ConcordScenarios": [
             "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
             "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
-            "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper",
+            "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordDNS",
         ],
         // The model and the checker must not share code, and therefore bugs, with the system they check. The model takes
         // only its random numbers from there.

@@ -14,4 +14,12 @@ package enum DNSLimits {
     package static let labelBytesMax = 63
     /// The length of the domain, which leaves space for the labels of a service and of an address.
     package static let domainBytesMax = 128
+    /// The queries that may wait for a read. Further ones get SERVFAIL.
+    package static let waitingQueriesMax = 512
+    /// The timeout of a read. It outlasts an election, and leaves a resolver time to try another member.
+    package static let readMilliseconds: UInt64 = 1000
+    /// Paces the reads of a large service, so that a stream of queries for it cannot occupy the event loop.
+    package static let instancesPerMillisecond = 40
+    /// How long a connection may go without a complete query.
+    package static let idleMilliseconds: UInt64 = 10_000
 }

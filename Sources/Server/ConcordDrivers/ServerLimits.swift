@@ -54,16 +54,9 @@ package enum ServerLimits {
     /// How long the input of a closed connection is still read, so that the client gets its last response.
     static let lingerMilliseconds: UInt64 = 1000
 
-    /// The DNS queries that may wait for a read. Further ones get SERVFAIL.
-    package static let dnsQueriesMax = 512
-    /// The DNS connections over TCP, and how long each may go without a complete query.
+    /// The DNS connections over TCP.
     package static let dnsConnectionsMax = 128
-    package static let dnsIdleMilliseconds: UInt64 = 10_000
     package static let dnsDatagramsPerTurn = 128
-    /// The timeout of a DNS read. It outlasts an election, and leaves a resolver time to try another member.
-    package static let dnsReadMilliseconds: UInt64 = 1000
-    /// Paces the reads of a large service, so that a stream of queries for it cannot occupy the event loop.
-    package static let dnsInstancesPerMillisecond = 40
     /// The number of uncommitted entries whose commit latency is being measured.
     package static let timedCommitsMax = 256
     /// How many changes of checks are logged in a second. An outage can change thousands, which are then only counted.

@@ -93,7 +93,7 @@ final class Ingress {
 
     private func addDNS(_ configuration: ServerConfiguration, beside other: Listener, log: Logger) throws(StartFailure)
     {
-        let dns = DNSFrontEnd(zone: Ingress.zone(of: configuration), gateway)
+        let dns = DNSFrontEnd<DatagramSocket.ReturnPath>(zone: Ingress.zone(of: configuration), gateway)
         frontEnds.append(dns)
         guard let address = configuration.dns?.0 else { return }
         let (opened, text) = try listen(address, flag: "--dns-listen", beside: other)

@@ -54,6 +54,7 @@ extension SeedResult {
         case 8: ZooKeeperScenario.self
         case 9: StateScenario.self
         case 10: ReplicaScenario.self
+        case 11: DNSScenario.self
         default: nil
         }
     }

@@ -56,7 +56,7 @@ package final class SimulatedIngress {
         while queues.takeDirty() ?? queues.takeRunnable() != nil {}
     }
 
-    private func add(_ frontEnd: any FrontEnd) {
+    package func add(_ frontEnd: any FrontEnd) {
         frontEnds.append(frontEnd)
         gateway.add(frontEnd)
     }
@@ -83,8 +83,11 @@ package final class SimulatedIngress {
     }
 
     package func connect(toZooKeeper: Bool, from origin: Channel.Origin) -> Channel {
+        connect(to: (toZooKeeper ? zooKeeper : nil) ?? http, from: origin)
+    }
+
+    package func connect(to frontEnd: any FrontEnd, from origin: Channel.Origin) -> Channel {
         channelsCount += 1
-        let frontEnd: any FrontEnd = (toZooKeeper ? zooKeeper : nil) ?? http
         channels.append(gateway.open(frontEnd, key: channelsCount, from: origin, queues: queues))
         return channels[channels.count - 1]
     }

@@ -1,6 +1,3 @@
-package import ConcordDNS
-internal import ConcordDrivers
-
 /// The DNS queries that wait for a service's instances.
 ///
 /// Each service has at most one read in flight. Queries that arrive meanwhile share the next one, so every answer is as
@@ -29,7 +26,7 @@ package struct DNSLookups<Client> {
         switch zone.decide(query) {
         case .respond(let response): return response
         case .lookUp(let service):
-            guard count < ServerLimits.dnsQueriesMax else { return DNSResponse(.serverFailure, to: query) }
+            guard count < DNSLimits.waitingQueriesMax else { return DNSResponse(.serverFailure, to: query) }
             count += 1
             lookups[service, default: Lookup()].next.append((query, client))
             return nil
@@ -63,7 +60,7 @@ package struct DNSLookups<Client> {
         // The name was chosen before the member had caught up, so the list may be that of the wrong service.
         if case .success = result, name != lookup.name { result = .failure(.serverFailure) }
         lookups[label] = Lookup(
-            next: lookup.next, notBefore: now + UInt64(instancesCount / ServerLimits.dnsInstancesPerMillisecond))
+            next: lookup.next, notBefore: now + UInt64(instancesCount / DNSLimits.instancesPerMillisecond))
         answerable += lookup.reading.map { ($0, result) }
     }
 

@@ -1,19 +1,16 @@
-internal import ConcordConsul
-internal import ConcordBytes
-internal import ConcordDNS
-internal import ConcordDrivers
-internal import ConcordEndpoints
-internal import ConcordGateway
-internal import ConcordLinux
-internal import ConcordModel
-internal import ConcordReplica
-internal import ConcordState
+import ConcordBytes
+import ConcordConsul
+import ConcordEndpoints
+package import ConcordGateway
+import ConcordModel
+package import ConcordReplica
+package import ConcordState
 
 /// Answers DNS queries from datagrams and from channels. The queries of a channel are answered one at a time
 /// (RFC 7766), so it buffers at most one response.
-final class DNSFrontEnd: FrontEnd {
+package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     private enum Client {
-        case datagram(DatagramSocket.ReturnPath)
+        case datagram(ReturnPath)
         case stream(Channel)
     }
 
@@ -25,31 +22,33 @@ final class DNSFrontEnd: FrontEnd {
     private var replies: [(label: [UInt8], result: ReplicaReply.Result)] = []
     /// When each channel was opened or last completed a query. Partial queries do not keep it open.
     private var lastActive = SlotTable<UInt64>()
-    private var datagrams: [(message: [UInt8], path: DatagramSocket.ReturnPath)] = []
+    private var datagrams: [(message: [UInt8], path: ReturnPath)] = []
     private var responses: [DNSCode: UInt64] = [:]
 
-    init(zone: DNSZone?, _ gateway: Gateway) {
+    package init(zone: DNSZone?, _ gateway: Gateway) {
         self.gateway = gateway
         lookups = zone.map(DNSLookups.init)
     }
 
-    var nextDeadline: UInt64 { lookups?.nextDeadline ?? .max }
-    var isBusy: Bool { false }
-    var isWatching: Bool { false }
+    package var nextDeadline: UInt64 { lookups?.nextDeadline ?? .max }
+    package var isBusy: Bool { false }
+    package var isWatching: Bool { false }
 
     // MARK: Queries
 
-    func receive(_ message: [UInt8], along path: DatagramSocket.ReturnPath) {
+    package func receive(_ message: [UInt8], along path: ReturnPath) {
         if let query = DNSQuery(message, isStream: false) { take(query, from: .datagram(path)) }
     }
 
-    func open(_ channel: Channel) { lastActive.insert(gateway.now, at: channel.slot) }
-    func close(_ channel: Channel) { lastActive.remove(at: channel.slot) }
-    func stop(_ phase: StopPhase) {}
+    package func open(_ channel: Channel) { lastActive.insert(gateway.now, at: channel.slot) }
+    package func close(_ channel: Channel) { lastActive.remove(at: channel.slot) }
+    package func stop(_ phase: StopPhase) {}
 
-    func deadline(of channel: Channel) -> UInt64 { (lastActive[channel.slot] ?? 0) + ServerLimits.dnsIdleMilliseconds }
+    package func deadline(of channel: Channel) -> UInt64 {
+        (lastActive[channel.slot] ?? 0) + DNSLimits.idleMilliseconds
+    }
 
-    func wake(_ channel: Channel) -> Bool {
+    package func wake(_ channel: Channel) -> Bool {
         guard !channel.isOccupied, channel.output.isEmpty else { return false }
         let length = channel.input.count >= 2 ? Int(channel.input[0]) << 8 | Int(channel.input[1]) : 0
         guard channel.input.count >= 2 + length, length <= DNSLimits.queryBytesMax else {
@@ -67,7 +66,7 @@ final class DNSFrontEnd: FrontEnd {
         return false
     }
 
-    func didSend(on channel: Channel) {
+    package func didSend(on channel: Channel) {
         let isFree = !channel.isOccupied && channel.output.isEmpty
         let hasQuery =
             channel.input.count >= 2 && channel.input.count - 2 >= Int(channel.input[0]) << 8 | Int(channel.input[1])
@@ -84,28 +83,28 @@ final class DNSFrontEnd: FrontEnd {
 
     /// The reads carry no credentials, so they have the rights of the port's anonymous caller. They need no admission, because
     /// there is at most one for each service, and few queries may wait.
-    func prepare(_ state: StateMachine) {
+    package func prepare(_ state: StateMachine) {
         for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
             let query: Query =
                 ConsulName(label: label) == nil ? .coordination(.instances(service: name)) : .access(.barrier)
             let ticket = gateway.submit(
                 .read(query, .linearizable, minimum: .zero),
                 as: gateway.caller(onPort: "dns"),
-                timeoutMilliseconds: ServerLimits.dnsReadMilliseconds, cost: nil, for: self)
+                timeoutMilliseconds: DNSLimits.readMilliseconds, cost: nil, for: self)
             labels.insert(label, at: ticket.slot)
         }
     }
 
-    func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
+    package func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
         if let label = labels.remove(at: ticket.slot) { replies.append((label, reply.result)) }
     }
 
-    func refuse(_ ticket: Ticket) {
+    package func refuse(_ ticket: Ticket) {
         if let label = labels.remove(at: ticket.slot) { replies.append((label, .failed(.overloaded))) }
     }
 
     /// Sends the responses that are ready, for at most one step's time budget.
-    func advance(_ state: StateMachine) {
+    package func advance(_ state: StateMachine) {
         guard lookups != nil else { return }
         for (label, result) in replies { finishRead(of: label, result, state) }
         replies = []
@@ -174,12 +173,12 @@ final class DNSFrontEnd: FrontEnd {
         }
     }
 
-    func takeDatagrams() -> [(message: [UInt8], path: DatagramSocket.ReturnPath)] {
+    package func takeDatagrams() -> [(message: [UInt8], path: ReturnPath)] {
         defer { datagrams = [] }
         return datagrams
     }
 
-    func writeMetrics(to page: inout MetricsText) {
+    package func writeMetrics(to page: inout MetricsText) {
         page.begin(.counter, "concord_dns_queries_total", "DNS responses by code.")
         for code in DNSCode.allCases { page.sample(responses[code] ?? 0, [("code", code.name)]) }
     }

@@ -1,13 +1,17 @@
+internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordLinux
 
 /// The UDP socket of the DNS responder.
 final class DNSDatagramPort: Port {
     private let socket: DatagramSocket
-    private let frontEnd: DNSFrontEnd
+    private let frontEnd: DNSFrontEnd<DatagramSocket.ReturnPath>
 
     /// - Parameter listener: the TCP socket, whose port number this one shares.
-    init(_ frontEnd: DNSFrontEnd, beside listener: Listener, at address: ServerConfiguration.Address, kind: Token.Kind)
+    init(
+        _ frontEnd: DNSFrontEnd<DatagramSocket.ReturnPath>, beside listener: Listener,
+        at address: ServerConfiguration.Address, kind: Token.Kind
+    )
         throws(StartFailure)
     {
         self.frontEnd = frontEnd

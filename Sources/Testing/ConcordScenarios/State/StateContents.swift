@@ -27,6 +27,12 @@ struct StateContents {
     /// The number of record counts at the end of the globals.
     var countsCount: Int { globals["version"] >= 3 ? 10 : 6 }
 
+    var image: [[UInt8]] { records.map(\.bytes) }
+
+    func image(replacing record: Record, with bytes: [UInt8]) -> [[UInt8]] {
+        records.map { $0 === record ? bytes : $0.bytes }
+    }
+
     func bytes(_ kinds: Kind...) -> Int {
         kinds.reduce(0) { sum, kind in self[kind].reduce(sum) { $0 + $1.countedBytes } }
     }

@@ -15,9 +15,7 @@ extension StateScenario {
             // Commands that are not judged fill the state quickly.
             for _ in 0..<60 { _ = applyEntry(drawCommand(), to: &state, clock: state.clock + random.below(300)) }
             if round == 2, chance(50) { try restoreAsNewCluster() }
-            _ = takeNotices()
-            pasts.append(try audit())
-            twin = try load(pasts[pasts.count - 1].records.map(\.bytes)).get()
+            try beginJudging()
             for _ in 0..<16 { try judge(drawCommand()) }
             try checkReads()
             try checkRetryQuotas()
@@ -34,7 +32,15 @@ extension StateScenario {
         return state.apply(command)
     }
 
-    private func judge(_ command: Command) throws {
+    /// Takes the present state as the one that the next judged command starts from.
+    func beginJudging() throws {
+        _ = takeNotices()
+        _ = state.takeChangedHiddenLeases()
+        pasts.append(try audit())
+        twin = try load(pasts[pasts.count - 1].image).get()
+    }
+
+    func judge(_ command: Command) throws {
         begin("\(command)")
         let (original, before) = (state, pasts[pasts.count - 1])
         let clock = state.clock + random.below(600)
@@ -57,6 +63,10 @@ extension StateScenario {
             try checkEviction(from: before, to: after, mark: original.historyMark)
         }
         try checkNotices(from: before, to: after, of: isIgnored ? nil : command.operation)
+        let hidden = [original, state].map {
+            Set($0.leaseTTLs(from: LeaseID(0), limit: .max).map(\.lease).filter(\.isHidden))
+        }
+        try expect(Set(state.takeChangedHiddenLeases()), hidden[0].symmetricDifference(hidden[1]), "the hidden leases")
 
         var pending = PendingLeaseChanges()
         _ = pending.add(command.operation, pendingOn: original)
@@ -163,7 +173,7 @@ extension StateScenario {
     // MARK: Quotas
 
     /// An operation fits the quota that it needs, and no smaller one. If it needs no more, any quota will do.
-    private func checkQuotas(_ operation: Operation) throws {
+    func checkQuotas(_ operation: Operation) throws {
         switch operation {
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard, .topic(.publish),
             .topic(.retain), .service(.register), .service(.registerWithHealth), .zooKeeper(.importNodes),

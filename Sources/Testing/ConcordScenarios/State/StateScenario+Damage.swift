@@ -16,6 +16,8 @@ extension StateScenario {
         }
     }
 
+    func reloaded() throws -> StateMachine { try load(try contents().image).get() }
+
     /// Whether an image would load if it had the right hash.
     private func isConsistent(_ pieces: [[UInt8]]) -> Bool {
         switch load(pieces) {
@@ -27,11 +29,11 @@ extension StateScenario {
     func checkForgeries() throws {
         begin("damaged images")
         let all = pasts[pasts.count - 1]
-        let image = all.records.map(\.bytes)
+        let image = all.image
         for (kind, field, isValid, forge) in forgeries(all) where chance(50) {
             let fitting = all[kind].filter { $0.has(field) && forge($0) != nil }
             guard !fitting.isEmpty, case let record = draw(fitting), let number = forge(record) else { continue }
-            let forged = all.records.map { $0 === record ? record.bytes(with: field, number) : $0.bytes }
+            let forged = all.image(replacing: record, with: record.bytes(with: field, number))
             try expect(isConsistent(forged), isValid, "whether a \(kind) may have \(number) as its \(field)")
         }
         for kind in StateContents.Kind.allCases.dropFirst() where !all[kind].isEmpty && chance(50) {
@@ -58,6 +60,65 @@ extension StateScenario {
         guard case .failure(.newerFeatureLevel(level)) = load(image, featureLevelMax: level - 1) else {
             throw Violation("an image of a newer feature level was not refused as such")
         }
+    }
+
+    func checkForgedGlobals() throws {
+        let all = try contents()
+        for count in [1 << 28, 1 << 28 + 1] as [Int64] {
+            var reader = StateImageReader()
+            let isRead = (try? reader.read(globals(all, counting: .event, by: count))) != nil
+            try expect(isRead, count == 1 << 28, "whether an image may declare \(count) events")
+        }
+        state.configure([member(1), member(1)])
+        try require(!isConsistent(try contents().image), "an image may have a member twice")
+
+        // The settings follow 53 bytes of fixed fields. Any of them would need a feature level, too.
+        state = StateMachine()
+        let first = try contents().globals
+        for level in [0, 1] as [UInt64] {
+            let forged = first.bytes(with: "level", level)[..<53] + [0, 0, 0, 0] + (first.text("rest") ?? [])
+            try expect(isConsistent([Array(forged)]), level == 1, "whether an image may have level \(level)")
+        }
+        try must(.raiseFeatureLevel(3))
+        try checkReplay(of: transaction([put("/a")]))
+        try require(isConsistent(try contents().image), "the first level with transactions cannot keep their results")
+    }
+
+    /// The history is empty, so that no event gives a forged node away.
+    func checkForgedNodes() throws {
+        func contents(after operations: Operation...) throws -> StateContents {
+            try aside {
+                for operation in operations { try must(operation) }
+                try set(.historyRevisionsMax, 0)
+                return try self.contents()
+            }
+        }
+        let lease = try grant()
+        let (ephemeral, family) = (try contents(after: put("/a", 0, .lease(lease))), try contents(after: put("/a/b")))
+        let adopted = family.image(replacing: family[.node][0], with: ephemeral[.node][0].bytes)
+        try require(!isConsistent(adopted), "an image may have a child of an ephemeral node")
+        let hidden = try contents(after: putUncounted("a"))
+        let root = hidden.image(replacing: hidden[.node][0], with: hidden[.node][0].bytes(with: "key", 0))
+        try require(!isConsistent(root), "an image may have a second root")
+    }
+
+    /// No command leaves a member without an outcome, but an image may.
+    func checkForgedOrigins() throws {
+        for member in [1, 2] as [UInt128] {
+            apply(put("/a"), origin: Origin(member: member, boot: 1, sequence: 1, done: 0))
+        }
+        let all = try contents()
+        var forged = all.image(replacing: all[.origin][0], with: all[.origin][0].bytes(with: "open", 0))
+        forged.removeAll { $0 == all[.outcome][0].bytes }
+        forged[0] = globals(all, counting: .outcome, by: -1)
+        guard case .failure(.otherHash(let hash)) = load(forged) else { throw Violation("an idle member is refused") }
+        var writer = ByteWriter()
+        writer.write(hash)
+        forged[0].replaceSubrange(37..<53, with: writer.bytes)
+        state = try load(forged).get()
+        try require(aside { state.damageFirstOutcome() }, "the outcome of the second member is not found")
+        let outcome = apply(put("/a"), origin: Origin(member: 1, boot: 1, sequence: 2, done: 1))
+        try require(refusal(outcome) == nil && !outcome.replayed, "\(outcome) for an idle member")
     }
 
     private func globals(_ all: StateContents, counting kind: StateContents.Kind, by step: Int64) -> [UInt8] {
@@ -174,6 +235,17 @@ extension StateScenario {
                 try expect(state.recomputedHash() == twin.stateHash, damage == 3, "the hash with damage \(damage)")
             }
         }
+    }
+
+    /// A pass counts each page of stored digests as work, and covers the last node from before its start.
+    func checkScrubOfNewNodes() throws {
+        for number in 100..<400 { try must(put("/\(number)", 1)) }
+        var pass = StateScrub(state)
+        let calls = try scrub(records: 1).calls
+        try require(calls >= pass.recordsCount * 65 / 64, "\(calls) calls for \(pass.recordsCount) records")
+        try must(put("/0"))
+        try require(state.damageStoredNode(path("/399"), byte: 4), "a node cannot be damaged")
+        try expect(pass.advance(in: state, records: .max, bytes: .max), false, "whether a damaged state is intact")
     }
 
     private func scrub(records: Int = .max, bytes: Int = .max, between: (Int) -> Void = { _ in }) throws

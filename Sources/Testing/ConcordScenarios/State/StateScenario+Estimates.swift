@@ -43,6 +43,8 @@ extension StateScenario {
         }
         var pending = PendingLeaseChanges()
         try expect(pending.add(transaction([increment("/p"), increment("/p")]), pendingOn: state), 2, "the targets")
+        for operation in [deleteTree("/d/0"), deleteTree("/t")] { _ = pending.add(operation, pendingOn: state) }
+        try expect(leases.filter { pending.mayChange($0, in: state) }, [], "the leases of two deletions")
         try checkQueries(prepared)
     }
 
@@ -59,8 +61,7 @@ extension StateScenario {
         // Small events come first, so that evictions are counted finely.
         for _ in 0..<300 { try must(put("/p", 1)) }
         let (holder, waiter, other) = (try grant(), try grant(), try grant())
-        try must(.zooKeeper(.openSession(ttlMilliseconds: 5000, passwordDigest: filler(32))))
-        let session = SessionAttachment(session: LeaseID(state.revision.rawValue), number: 1)
+        let session = try openSession()
         try must(.consul(createConsulSession(5000)))
         let consul = ConsulSessionID(lease: LeaseID(state.revision.rawValue), secret: 5)
         var operations: [Operation] = [
@@ -76,7 +77,7 @@ extension StateScenario {
                 .consul(.transaction([ConsulStep(.set, bytes("k\(name)"))])),
             ]
         }
-        operations += (0..<owned).map { put("/e/\($0)", 500, .lease(holder)) }
+        operations += [put("/e/-")] + (0..<owned).map { put("/e/\($0)", 500, .lease(holder)) }
         for name in 0..<3 {
             operations += [
                 put("/d/\(name)/a", 0, lifetime(.ttl, 1)), put("/d/\(name)/b"), .consul(registerWithConsul("\(name)")),
@@ -144,6 +145,7 @@ extension StateScenario {
             (etcd(.read(EtcdRead(range))), (count + 3) / 4, []), (.etcd(.importing(imported)), 3, []),
             (etcd(.read(past)), 1 + Int(state.retainedEventsCount - 1) / 10, []),
             (.etcd(.transaction(EtcdTransaction(if: [comparison]))), (count + 1) / 2, []),
+            (.etcd(.transaction(EtcdTransaction(if: [comparison, comparison]))), (count + 1) / 2 * 2, []),
             (.etcd(.revoke(id: 7)), 2, [prepared.etcd]), (step(.set, "x"), 0, []),
             (step(.lock, "x"), 1, [consul.lease]),
             (step(.deleteTree, "k"), 0, []), (step(.deleteTree, "h"), 1, [consul.lease]),
@@ -242,5 +244,53 @@ extension StateScenario {
             }
         }
         try expect(state.estimatedWork(ofWrites: 3, bytes: 9, limit: 3), 3, "the quick estimate without evictions")
+    }
+
+    /// A scan that stops early is neither estimated to fit nor answered with a part of its count.
+    func checkEstimatedScans() throws {
+        for number in 1000..<1600 { try must(etcd(.put(EtcdPut(bytes("k\(number)"), [])))) }
+        var read = EtcdRead(EtcdRange(prefix: bytes("k")))
+        read.isCountOnly = true
+        let single = EtcdComparison(EtcdRange(bytes("k")), .version, .equal)
+        let comparisons = Command(operation: .etcd(.transaction(EtcdTransaction(if: [single, single]))))
+        try expect(state.estimatedWork(of: [comparisons], limit: 1), 2, "the estimate of two comparisons")
+        for limit in 0...150 {
+            let estimate = state.estimatedWork(of: [Command(operation: etcd(.read(read)))], limit: limit)
+            try expect(estimate > limit, limit < 150, "whether 600 keys are estimated above \(limit)")
+            var steps = limit
+            let answer = state.answer(EtcdTransaction(then: [.read(read)]), stepsLeft: &steps)
+            let count = EtcdResponse.read(revision: state.etcdRevision, [], count: 600, hasMore: false)
+            try expect(
+                answer, limit < 75 ? nil : .success(.transaction(succeeded: true, [count])), "a count in \(limit)")
+        }
+    }
+
+    /// What a command evicts depends on the sizes of the records that it replaces.
+    func checkEstimatedSizes() throws {
+        for _ in 0..<100 { try must(put("/p")) }
+        let historyBytes = try contents().bytes(.event)
+        for (setting, value) in [(Setting.historyBytesMax, historyBytes), (.historyRevisionsMax, 100)] {
+            try aside {
+                // With the largest node, these writes add the bytes of four empty events, or two revisions.
+                try set(setting, value)
+                let limit = setting == .historyBytesMax ? 6 : 4
+                let quick = [limit - 1, limit].map { state.estimatedWork(ofWrites: 2, bytes: 316, limit: $0) }
+                try expect(quick, [nil, 2], "the quick estimates at \(setting)")
+            }
+        }
+        let write = etcd(.put(EtcdPut(bytes("k"), [])))
+        for operation in [etcd(.put(EtcdPut(bytes("k"), filler(5000)))), importing("k", 5000)] {
+            try aside {
+                try must(operation)
+                try set(.historyBytesMax, historyBytes)
+                let estimates = [state, try reloaded()].map {
+                    $0.estimatedWork(of: [Command(operation: write)], limit: 20)
+                }
+                try require(estimates.allSatisfy { $0 > 20 }, "the evictions for a large replaced value are missed")
+            }
+        }
+        for size in [30, 1, 1, 1, 1] { try must(.topic(.publish(path("/q"), filler(size)))) }
+        let retain = Command(operation: .topic(.retain(path("/q"), RetentionPolicy(bytes: 2))))
+        try expect(state.estimatedWork(of: [retain], limit: 5000), 4, "the estimate for three evicted messages")
     }
 }

@@ -81,6 +81,18 @@ extension StateScenario {
         try require(limited >= min(count, limit) && limited < limit + 64, "a count to \(limit) stopped at \(limited)")
     }
 
+    /// Removals keep the leaves a quarter full. A count with a limit of 1 ends with its leaf, and so shows its size.
+    func checkLeaves() throws {
+        var (index, left) = (OrderedIndex<Entry>(), Array(0..<250))
+        for number in left { index.append(Entry(keyBytes: Entry.key(number))) }
+        while left.count > 40 { index.remove(Entry.key(left.remove(at: below(left.count)))) }
+        while let first = left.first {
+            let size = Int(index.count(from: Entry.key(first), before: [255], limit: 1))
+            try require(size >= min(16, left.count), "a leaf has only \(size) keys")
+            left.removeFirst(size)
+        }
+    }
+
     func checkPages() throws {
         var (queue, array, witness) = (PagedQueue<Entry>(), PagedArray<Entry>(), Witness())
         // The table above the pages is full after 16,384 slots.

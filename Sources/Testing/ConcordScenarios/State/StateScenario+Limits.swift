@@ -7,6 +7,7 @@ extension StateScenario {
         let (lease, size) = (try grant(), 2 + below(9))
         let name = "/" + String(repeating: "k", count: size - 1)
         for operation in [put("/t/a"), put("/t/b"), put("/n", size)] { try must(operation) }
+        let imported = ["/x", "/y"].map { ImportedNode(key: path($0), value: nil) }
         let cases: [(Setting, Int, [Operation])] = [
             (
                 .valueBytesMax, size,
@@ -21,6 +22,7 @@ extension StateScenario {
             (.keyBytesMax, 7, [sequential("/t")]), (.keyLevelsMax, 3, [put("/a/b/c"), put("///"), sequential("/a/b")]),
             (.nodesChangedMax, 3, [put("/a/b/c"), sequential("/a/b"), deleteTree("/t")]),
             (.nodesChangedMax, 3, [transaction([put("/a/b"), put("/c")])]),
+            (.nodesChangedMax, 2, [.zooKeeper(.importNodes(imported, overwrites: false))]),
         ]
         for (setting, needed, operations) in cases {
             let code: RefusalCode = setting == .valueBytesMax || setting == .keyBytesMax ? .tooLarge : .limitExceeded
@@ -79,6 +81,12 @@ extension StateScenario {
                 let outcome = apply(operation, origin: Origin(member: 1, boot: 1, sequence: sequence, done: 0))
                 try require((refusal(outcome) == nil) == (sequence <= 1 << 17), "\(outcome) for write \(sequence)")
             }
+        case 21: try checkTransactionWork()
+        case 22: try checkEtcdBudgets()
+        case 23: try checkEtcdLeaseLimit()
+        case 24: try checkEstimatedScans()
+        case 25: try checkEstimatedSizes()
+        case 26: try checkScrubOfNewNodes()
         default: break
         }
     }
@@ -136,8 +144,15 @@ extension StateScenario {
     }
 
     private func checkOwnedLimit() throws {
-        let lease = try grant()
+        let session = try openSession()
+        let lease = session.session
         try fill(10_000) { put("/\($0)", 0, .lease(lease)) }
+        let failures = [true, false].map { isEphemeral in
+            aside {
+                failure(of: .create(ZNodeCreation(key: path("/z"), value: nil, isEphemeral: isEphemeral)), in: session)
+            }
+        }
+        try expect(failures, [.quotaExceeded, nil], "the creations in a full session")
         try refuses(acquire("/l", lease), .limitExceeded, 10_000)
         try expect(state.leaseView(lease, withOwned: true)?.nodes.count, 1000, "the nodes shown of a lease")
         try must(.lease(.revoke(lease)))
@@ -220,6 +235,7 @@ extension StateScenario {
         try must(changeMembers(add: Array(3...64)))
         try refuses(changeMembers(remove: [1]), .memberChangeUnderWay, 1)
         try must(.cancelMemberChange)
+        try expect(state.members.change, nil, "a cancelled change without learners")
         state.configure((1...65_535).map { member($0) })
         state.configure([member(1)])
         try refuses(changeMembers(add: [2 + below(65_534)]), .memberKnown)

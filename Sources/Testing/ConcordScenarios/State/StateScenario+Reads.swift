@@ -93,7 +93,14 @@ extension StateScenario {
         try expect([state, twin].map { $0.hasChanged(subject, since: since) }, [hasChanged, hasChanged], about)
         try expect(state.eventsCount(after: since), isRetained ? later.count : nil, "the events of \(about)")
         try expect(state.subjectsChanged(since: since)?.contains(subject), isRetained ? !own.isEmpty : nil, about)
-        guard isRetained, since <= state.revision else { return }
+        guard since <= state.revision else { return }
+        let areKnown = [
+            state.consulChanges(after: since, skipped: 0, limit: 1) != nil,
+            state.changedInstances(after: since, limit: 1) != nil, state.znodeChanges(after: since, limit: .max) != nil,
+        ]
+        try require(
+            areKnown.allSatisfy { $0 == isRetained }, "whether the changes since \(since) are known: \(areKnown)")
+        guard isRetained else { return }
         try expect(twin.events(of: [subject], after: since, through: state.revision)[subject] ?? [], own, about)
 
         // A page holds whole revisions, and at least one.

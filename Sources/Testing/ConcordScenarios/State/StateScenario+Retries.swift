@@ -8,6 +8,13 @@ extension StateScenario {
         .client(ClientRequestID(client: UInt128(client), sequence: sequence, done: done))
     }
 
+    /// Applies an operation, whose immediate retry must be told the same.
+    func checkReplay(of operation: Operation) throws {
+        var first = apply(operation, retry: .key([1]))
+        first.replayed = true
+        try expect(apply(operation, retry: .key([1])), first, "the retry of \(operation)")
+    }
+
     /// A new record fits just when the recounted ones leave room for it.
     func checkRetryQuotas() throws {
         let all = pasts[pasts.count - 1]
@@ -84,7 +91,9 @@ extension StateScenario {
             let isRight = outcome.revision == first ?? before.next && outcome.replayed == (first != nil)
             let kept = state.storedOutcome(Command(operation: increment("/n"), origin: origin))
             try require(isRight && kept?.revision == outcome.revision, "\(outcome) for \(origin)")
+            try require(kept?.replayed == false, "the stored outcome of \(origin) counts as a client's retry")
         }
+        try require(aside { state.damageFirstOutcome() }, "emptied blocks precede the first outcome")
         try set(.historyRevisionsMax, 0)
         let revisions = stored.sorted { $0.sequence < $1.sequence }.map(\.revision.rawValue)
         try expect(try audit()[.outcome].map { $0["revision"] }, revisions, "the stored outcomes")

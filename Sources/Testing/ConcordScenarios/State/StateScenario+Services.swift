@@ -2,7 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordState
 
-// Rules that depend on long times or on rare combinations.
+// Rules of services that depend on long times or on rare combinations.
 extension StateScenario {
     /// An instance becomes unreachable, outlasts its grace, fails and is removed.
     func checkServices() throws {
@@ -27,6 +27,7 @@ extension StateScenario {
                     subjects.map { state.hasChanged($0, since: since) } + [state.subjectsChanged(since: since) == nil]
                 try expect(found, [isWoken, isWoken, false, false, isWoken], "the watchers of a change of panic")
             }
+            try require(try reloaded().hasChanged(subjects[1], since: before), "a change of panic was forgotten")
         }
         let end = start + 3_600_000
         try require(try !changes(.endGrace, at: end - 1) && state.servicesInPanicCount == 1, "a grace ends early")
@@ -56,31 +57,37 @@ extension StateScenario {
         try expect(found.map(\.kind), Array(kinds.prefix(limit)), "the changes of a service")
     }
 
-    /// Only a caller who may write all that a lease owns may revoke it.
-    func checkRightsOnLease() throws {
-        try must(.consul(createConsulSession(5000)))
-        let session = ConsulSessionID(lease: LeaseID(state.revision.rawValue), secret: 5)
-        let (node, lock) = (draw(StateScenario.paths), draw(StateScenario.paths))
-        try must(.consul(.transaction([ConsulStep(.lock, bytes("key"), session: session)])))
-        try must(put(node, 0, .lease(session.lease)))
-        try must(acquire(lock, session.lease))
-        try must(.access(.initialize(id: bytes("first"), digest: filler(32), .closed)))
-        try must(.access(.setRole(AccessRole(name: [1], rights: []))))
-        try must(.access(.createToken(id: [2], .digest(filler(32)), TokenSettings(roles: [[1]]))))
-        for _ in 0..<12 {
-            let rights = (0..<8).map { _ in
-                Right(draw([.kv, .locks]), draw(Right.Level.allCases), path(draw(StateScenario.paths + ["/"])))
-            }
-            let prefix = draw(["k", "key", "key", "keys"])
-            let others = [Right(.leases, .write), Right(.consul, .write, path(prefix))]
-            try must(.access(.setRole(AccessRole(name: [1], rights: rights + others))))
-            let isAllowed = [(Right.Scope.kv, node), (.locks, lock)].allSatisfy { scope, name in
-                rights.contains { $0.scope == scope && $0.level != .read && (name + "/").hasPrefix($0.prefix ?? "") }
-            }
-            let caller = Principal(token: [2], digest: filler(32))
-            let denial = state.denial(of: .lease(.revoke(session.lease)), tokens: [], to: caller, clock: 0)
-            let expected = isAllowed && prefix != "keys" ? nil : AccessDenial.forbidden(Right(.leases, .admin))
-            try expect(denial, expected, "revoking \(node) and \(lock) with \(rights)")
+    /// A grace lasts for as long as some check is unreachable, whatever else happens to the instance.
+    func checkGrace() throws {
+        let (name, node, start) = (instance("web"), bytes("n"), 1 + random.below(1000))
+        var registration = ConsulRegistration(node: node)
+        registration.serviceID = name.id
+        registration.instance = ConsulRegistration.Instance(name, document: [])
+        registration.checks = ["p", "q"].map { healthCheck($0, isProbed: true) }
+        try must(.consul(.register(registration)))
+        let definedAt = state.revision
+        func report(_ status: CheckStatus) -> Operation {
+            .service(.changeHealth([HealthChange(name, .status(check: "p", definedAt: definedAt, status, reason: ""))]))
         }
+        setClock(start)
+        try must(report(.unreachable))
+        setClock(start + 1)
+        registration.instance?.document = filler(1)
+        let cases: [(Operation, UInt64?)] = [
+            (.consul(.register(registration)), start), (.consul(.deregister(node: node, .check(bytes("q")))), start),
+            (.consul(.deregister(node: node, .check(bytes("p")))), nil), (report(.passing), nil),
+        ]
+        for (operation, since) in cases {
+            try aside {
+                try must(operation)
+                try expect(state.health(of: name).map(\.unreachableSince), .some(since), "the grace after \(operation)")
+            }
+        }
+
+        // An image may hold any node below the services' prefix.
+        let value = state.node(name.key)?.value ?? []
+        try must(putUncounted("services/web/", value))
+        try must(putUncounted("services/web/2", value.prefix(1) + [4] + value.dropFirst(2)))
+        try expect(state.consulInstances(of: nil).count, 1, "the instances among malformed nodes")
     }
 }

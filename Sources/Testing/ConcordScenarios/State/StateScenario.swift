@@ -31,11 +31,29 @@ final class StateScenario: Scenario {
     func run() throws {
         try step("small limits", checkSettings)
         try step("services", checkServices)
+        try step("grace", checkGrace)
+        try step("access rules", checkAccessRules)
+        try step("etcd's users", checkEtcdUsers)
+        try step("rights on parents", checkRightsOnParents)
         try step("rights on a lease", checkRightsOnLease)
+        try step("a listing of deleted nodes", checkListingOfDeleted)
+        try step("uncounted nodes", checkUncountedNodes)
+        try step("containers", checkContainers)
+        try step("numbers", checkNumbers)
+        try step("the ends of the history", checkEndsOfHistory)
+        try step("locks", checkLocks)
+        try step("topics", checkTopics)
+        try step("etcd's rules", checkEtcdRules)
+        try step("Consul's rules", checkConsulRules)
+        try step("ZooKeeper's rules", checkZooKeeperRules)
+        try step("forged globals", checkForgedGlobals)
+        try step("forged nodes", checkForgedNodes)
+        try step("forged origins", checkForgedOrigins)
         try step("expiry of retries", checkRetryExpiry)
         try step("origins", checkOrigins)
         try step("estimated evictions", checkEstimatedEvictions)
         try step("pages", checkPages)
+        try step("leaves", checkLeaves)
         try step("index") { try checkIndex(keysCount: seed % 4 == 1 ? 4000 + below(6000) : 100 + below(400)) }
         if seed % 4 == 2 { try step("estimates", checkEstimates) }
         try step("a large limit", checkLargeLimit)
@@ -46,6 +64,7 @@ final class StateScenario: Scenario {
     private func step(_ name: String, _ body: () throws -> Void) throws {
         begin(name)
         state = StateMachine()
+        pasts = []
         try must(.raiseFeatureLevel(4))
         try body()
     }
@@ -73,14 +92,16 @@ final class StateScenario: Scenario {
         return results[0].number
     }
 
+    @discardableResult
     func refuses(
         _ operation: Operation, retry: IdempotencyToken = .none, _ code: RefusalCode, _ number: UInt64? = nil,
         _ setting: Setting? = nil
-    ) throws {
-        let found = refusal(apply(operation, retry: retry))
-        try require(
-            found?.code == code && found?.number == number && found?.setting == setting,
-            "\(found as Any) instead of \(code), \(number as Any) and \(setting as Any) for \(operation)")
+    ) throws -> Refusal {
+        let outcome = apply(operation, retry: retry)
+        guard let found = refusal(outcome), found.code == code, found.number == number, found.setting == setting else {
+            throw Violation("\(outcome) instead of \(code), \(number as Any) and \(setting as Any) for \(operation)")
+        }
+        return found
     }
 
     func refusal(_ outcome: Outcome) -> Refusal? {
@@ -122,6 +143,11 @@ final class StateScenario: Scenario {
     /// Returns a put that creates missing parents.
     func put(_ key: String, _ valueCount: Int = 0, _ owner: NodeOwner = .unspecified) -> Operation {
         .put(PutOperation(key: path(key), value: filler(valueCount), createsParents: true, owner: owner))
+    }
+
+    /// Returns a put that needs no parent, and that no parent counts.
+    func putUncounted(_ key: String, _ value: [UInt8] = []) -> Operation {
+        .put(PutOperation(key: path(key), value: value, needsParent: false))
     }
 
     func deleteTree(_ key: String, batch: UInt32 = 0) -> Operation {

@@ -279,9 +279,10 @@ extension StateScenario {
             }
         }
         let write = etcd(.put(EtcdPut(bytes("k"), [])))
-        for operation in [etcd(.put(EtcdPut(bytes("k"), filler(5000)))), importing("k", 5000)] {
+        let large = etcd(.put(EtcdPut(bytes("k"), filler(5000))))
+        for operations in [[large], [write, large], [importing("k", 5000)]] {
             try aside {
-                try must(operation)
+                for operation in operations { try must(operation) }
                 try set(.historyBytesMax, historyBytes)
                 let estimates = [state, try reloaded()].map {
                     $0.estimatedWork(of: [Command(operation: write)], limit: 20)

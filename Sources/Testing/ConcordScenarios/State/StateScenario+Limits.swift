@@ -87,6 +87,7 @@ extension StateScenario {
         case 24: try checkEstimatedScans()
         case 25: try checkEstimatedSizes()
         case 26: try checkScrubOfNewNodes()
+        case 27...29: try checkLeaves()
         default: break
         }
     }

@@ -10,9 +10,10 @@ extension StateScenario {
 
     /// Applies an operation, whose immediate retry must be told the same.
     func checkReplay(of operation: Operation) throws {
-        var first = apply(operation, retry: .key([1]))
+        let retry = IdempotencyToken.key(bytes("\(state.revision.rawValue)"))
+        var first = apply(operation, retry: retry)
         first.replayed = true
-        try expect(apply(operation, retry: .key([1])), first, "the retry of \(operation)")
+        try expect(apply(operation, retry: retry), first, "the retry of \(operation)")
     }
 
     /// A new record fits just when the recounted ones leave room for it.

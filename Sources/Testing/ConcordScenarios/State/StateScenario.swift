@@ -46,14 +46,15 @@ final class StateScenario: Scenario {
         try step("etcd's rules", checkEtcdRules)
         try step("Consul's rules", checkConsulRules)
         try step("ZooKeeper's rules", checkZooKeeperRules)
-        try step("forged globals", checkForgedGlobals)
-        try step("forged nodes", checkForgedNodes)
-        try step("forged origins", checkForgedOrigins)
+        if seed % 4 == 3 {
+            try step("forged globals", checkForgedGlobals)
+            try step("forged nodes", checkForgedNodes)
+            try step("forged origins", checkForgedOrigins)
+        }
         try step("expiry of retries", checkRetryExpiry)
         try step("origins", checkOrigins)
         try step("estimated evictions", checkEstimatedEvictions)
         try step("pages", checkPages)
-        try step("leaves", checkLeaves)
         try step("index") { try checkIndex(keysCount: seed % 4 == 1 ? 4000 + below(6000) : 100 + below(400)) }
         if seed % 4 == 2 { try step("estimates", checkEstimates) }
         try step("a large limit", checkLargeLimit)

@@ -12,6 +12,8 @@ final class EtcdExchange {
     var subject: [UInt8] = []
     var requiresLeader = false
     var keepsAlive = true
+    /// Whether the request came by HTTP/1.0, where only the end of the connection ends a stream.
+    var isOld = false
     var hasEndedInput = false
     /// Whether the audit log has a line with the call's error.
     var isAudited = false

@@ -15,7 +15,9 @@ final class EtcdLink: ScenarioLink {
     /// Whether the client sends nothing, not even the answer to a ping.
     var isMute = false
     private(set) var pingsCount = 0
-    private(set) var isGoingAway = false
+    private(set) var goAwaysCount = 0
+    /// Runs before each turn of the member, and after the last.
+    var betweenTurns: (() -> Void)?
     private let session: HTTP2Session?
     private var exchanges: [Int32: EtcdExchange] = [:]
     private var parser = HTTPResponseParser()
@@ -83,6 +85,7 @@ final class EtcdLink: ScenarioLink {
 
     /// - Returns: whether the member has got anything.
     func transmit(to port: SimulatedIngress) -> Bool {
+        betweenTurns?()
         guard !unsent.isEmpty, !isMute, channel.wantsInput else { return false }
         port.receive(exchange(&unsent, with: []), on: channel)
         return true
@@ -98,7 +101,7 @@ final class EtcdLink: ScenarioLink {
             let (kind, stream) = (Frame(rawValue: input[3]), Int32(input.number(at: 5..<9)))
             let frame = input.take(end)
             if kind == .ping { pingsCount += 1 }
-            if kind == .goAway { isGoingAway = true }
+            if kind == .goAway { goAwaysCount += 1 }
             if kind == .data { exchanges[stream]?.take(data: frame[9...]) }
             if kind == .headers || kind == .reset || kind == .ping || kind == .settings && frame[4] == 0 {
                 session.receive(frame)

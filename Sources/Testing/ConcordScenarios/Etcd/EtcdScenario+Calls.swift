@@ -46,6 +46,9 @@ extension EtcdScenario {
         try require(
             exchange.messages.isEmpty && exchange.status == nil && exchange.flaw == nil,
             "\(exchange.summary), but must wait \(exchange.flaw ?? "")")
+        try require(
+            exchange.head == nil || exchange.link.channel.resetsIfCutShort == exchange.isOld,
+            "\(exchange.summary), and a connection must be reset exactly if a part could pass for the whole")
     }
 
     func expectEnd(_ status: EtcdStatus, of exchange: EtcdExchange) throws {
@@ -84,7 +87,7 @@ extension EtcdScenario {
 
     func disconnect(_ link: EtcdLink, isAbrupt: Bool) throws {
         if isAbrupt {
-            cluster.port.gateway.close(link.channel)
+            gateway.close(link.channel)
         } else {
             link.channel.hasInputEnded = true
             cluster.port.receive([], on: link.channel)
@@ -170,9 +173,9 @@ extension EtcdScenario {
         let hasAlias = ["LeaseRevoke", "LeaseTimeToLive", "LeaseLeases"].contains(route.name)
         let path = (chance(80) ? "/v3/" : "/v3beta/") + (hasAlias && chance(50) ? "kv/" : "") + route.path
         exchange.keepsAlive = sharedLinks[true] === link || chance(60)
-        let isOld = !exchange.keepsAlive && chance(50)
-        if !exchange.keepsAlive, !isOld { metadata.append(("connection", "close")) }
-        let head = ["POST \(path) HTTP/1.\(isOld ? 0 : 1)"] + metadata.map { "\($0): \($1)" }
+        exchange.isOld = !exchange.keepsAlive && chance(50)
+        if !exchange.keepsAlive, !exchange.isOld { metadata.append(("connection", "close")) }
+        let head = ["POST \(path) HTTP/1.\(exchange.isOld ? 0 : 1)"] + metadata.map { "\($0): \($1)" }
         link.request(exchange, head: head, body: body)
         return exchange
     }

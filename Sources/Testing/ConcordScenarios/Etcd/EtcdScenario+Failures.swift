@@ -124,8 +124,8 @@ extension EtcdScenario {
         try dropWaiters()
         try openWatches(on: nil)
         cluster.isCutOff = true
-        for _ in 0..<30 where cluster.port.gateway.member.hasLeader { try cluster.tick() }
-        try require(!cluster.port.gateway.member.hasLeader, "a member that is cut off keeps its leader")
+        for _ in 0..<30 where gateway.member.hasLeader { try cluster.tick() }
+        try require(!gateway.member.hasLeader, "a member that is cut off keeps its leader")
         try checkHealth(isServing: false)
         try showStatus()
         try openWatches(on: nil)
@@ -170,16 +170,16 @@ extension EtcdScenario {
         let put = request(for: EtcdTransaction(then: [.put(EtcdPut([0x61], []))]))
         let pending = try hold(put.route, put.message, subject: put.subject)
         for exchange in records.open { exchange.keepsAlive = false }
-        cluster.port.gateway.stop(.draining)
+        gateway.stop(.draining)
         cluster.hasInput = true
         try cluster.settle()
         for link in cluster.links where !link.speaksJSON {
-            try require(link.isGoingAway, "a connection gets no GOAWAY")
+            try require(link.goAwaysCount == 1, "a connection gets \(link.goAwaysCount) GOAWAY frames")
         }
         try expectStreamsEnd(EtcdStatus(14, etcd: "server stopped")) { $0.route.isLasting }
         try expectSilence(of: pending)
         cluster.heldRequests = []
-        cluster.port.gateway.stop(.ended)
+        gateway.stop(.ended)
         cluster.hasInput = true
         try cluster.settle()
         audit(pending, "unknown")

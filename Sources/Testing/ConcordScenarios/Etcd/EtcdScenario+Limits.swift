@@ -39,7 +39,7 @@ extension EtcdScenario {
         let before = facts.settings[.etcdRequestBytesMax]
         if before != nil { try set(.etcdRequestBytesMax, 1 << 20) }
         try body()
-        cluster.port.gateway.limits = OverloadLimits()
+        gateway.limits = OverloadLimits()
         try run(EtcdTransaction(then: [.delete(EtcdRange(EtcdScenario.largeKey), returnsPrevious: false)]))
         try run(put([0x62], bytes: 1))
         try compact(Int64(model.revision))
@@ -113,9 +113,9 @@ extension EtcdScenario {
         }
     }
 
-    private func listen(on link: EtcdLink) throws {
+    func listen(on link: EtcdLink) throws {
         link.isDeaf = false
-        cluster.port.gateway.markDirty(link.channel)
+        gateway.markDirty(link.channel)
         cluster.hasInput = true
         try cluster.settle()
     }
@@ -149,13 +149,13 @@ extension EtcdScenario {
 
     /// Small requests always get in.
     private func meetRequestMemory() throws {
-        cluster.port.gateway.limits.requestBytesMax = 30_000
+        gateway.limits.requestBytesMax = 30_000
         for _ in 0..<2 { try run(put(EtcdScenario.largeKey, bytes: 8000)) }
         try countingRefusal("request_bytes") {
             let sent = request(for: put(EtcdScenario.largeKey, bytes: 31_000))
             try call(sent.route, sent.message, on: drawLink(speaksJSON: false)) { _ in throw EtcdStatus.overloaded }
         }
-        cluster.port.gateway.limits.requestBytesMax = 1
+        gateway.limits.requestBytesMax = 1
         try run(put(EtcdScenario.largeKey, bytes: 3000), on: drawLink(speaksJSON: false))
     }
 
@@ -167,7 +167,7 @@ extension EtcdScenario {
         link.setWindows(isOpen: false)
         let unread = start(sent.route, [sent.message], on: link)
         try cluster.settle()
-        cluster.port.gateway.limits.responseBytesMax = isUsedUp ? 5000 : 10_000
+        gateway.limits.responseBytesMax = isUsedUp ? 5000 : 10_000
         try countingRefusal("response_bytes") {
             let refused = start(sent.route, [sent.message], on: isUsedUp ? nil : link)
             try cluster.settle()

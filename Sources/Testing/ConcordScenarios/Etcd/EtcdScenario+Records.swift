@@ -38,14 +38,14 @@ extension EtcdScenario {
     func audit(
         _ exchange: EtcdExchange, _ result: String, isDenial: Bool = false, revision: UInt64 = 0, details: [String] = []
     ) {
-        guard cluster.port.gateway.isAuditing else { return }
+        guard gateway.isAuditing else { return }
         let path = String(decoding: exchange.subject.prefix(256), as: UTF8.self)
         records.lines.append("etcd \(exchange.route.name) \(path) \(result) \(isDenial) \(revision) \(details)")
     }
 
     func checkAudit() throws {
         var lines: [String] = []
-        for notice in cluster.port.gateway.notices {
+        for notice in gateway.notices {
             switch notice {
             case .audit(let entry):
                 let revision = entry.revision.map { max($0.rawValue, 1) } ?? 0
@@ -57,7 +57,7 @@ extension EtcdScenario {
             }
         }
         try require(lines.sorted() == records.lines.sorted(), "the logs have \(lines), not \(records.lines)")
-        cluster.port.gateway.notices = []
+        gateway.notices = []
         records.lines = []
     }
 
@@ -111,9 +111,9 @@ extension EtcdScenario {
     /// Checks that the body makes the member count one refusal.
     func countingRefusal(_ reason: String, _ body: () throws -> Void) throws {
         let name = "concord_overload_refusals_total{reason=\"\(reason)\"}"
-        let before = samples(cluster.port.gateway.metrics.write)[name] ?? 0
+        let before = samples(gateway.metrics.write)[name] ?? 0
         try body()
-        try require(samples(cluster.port.gateway.metrics.write)[name] == before + 1, "\(name) has not grown by one")
+        try require(samples(gateway.metrics.write)[name] == before + 1, "\(name) has not grown by one")
     }
 
     /// Once all clients have left, the member holds nothing for them.
@@ -122,7 +122,6 @@ extension EtcdScenario {
         for link in cluster.links { try disconnect(link, isAbrupt: chance(50)) }
         try checkMetrics()
         try checkAudit()
-        let gateway = cluster.port.gateway
         try require(
             gateway.buffered.requests == 0 && gateway.buffered.responses == 0 && !gateway.isBusy && !gateway.isWatching
                 && records.frontEnd?.isIdle != false && records.frontEnd?.nextDeadline ?? .max == .max,

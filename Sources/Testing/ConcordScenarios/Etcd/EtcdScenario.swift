@@ -13,7 +13,9 @@ final class EtcdScenario: Scenario {
     private static let stepsMax = 220
 
     let cluster: EtcdCluster
+    let clock = WorkClock()
     let budgets: EtcdBudgets
+    private let seed: UInt64
     var random: SeededRandom
     var requests: EtcdRequests
     var trace: ((String) -> Void)?
@@ -53,7 +55,7 @@ final class EtcdScenario: Scenario {
         var observers: [Observer] = []
     }
 
-    init(seed: UInt64) {
+    convenience init(seed: UInt64) {
         var (random, budgets) = (SeededRandom(seed: seed ^ 0x4554_5249_414C), EtcdBudgets())
         if random.chance(percent: 50) {
             budgets.inlineSteps = random.draw(from: [0, 10, budgets.inlineSteps])
@@ -62,16 +64,27 @@ final class EtcdScenario: Scenario {
             budgets.streamBytes = random.draw(from: [1, 300, 1 << 20])
             budgets.pendingEvents = random.draw(from: [1, 6, 1000])
         }
-        cluster = EtcdCluster(
-            membersCount: random.draw(from: [1, 3]), hurryPercent: random.draw(from: [0, 0, 30, 100]),
-            seed: random.next()
-        ) { [budgets] in SimulatedIngress(status: $0, environment: $1, budgets: budgets, now: $2) }
+        let membersCount = random.draw(from: [1, 3])
+        let hurryPercent: UInt64 = random.draw(from: [0, 0, 30, 100])
+        self.init(seed: seed, random, budgets, membersCount: membersCount, hurryPercent: hurryPercent)
+    }
+
+    init(seed: UInt64, _ random: SeededRandom, _ budgets: EtcdBudgets, membersCount: Int, hurryPercent: UInt64) {
+        var random = random
+        cluster = EtcdCluster(membersCount: membersCount, hurryPercent: hurryPercent, seed: random.next()) {
+            [clock] status, hurried, now in
+            var environment = hurried
+            environment.nanoseconds = { hurried.nanoseconds() + clock.look() }
+            return SimulatedIngress(status: status, environment: environment, budgets: budgets, now: now)
+        }
         requests = EtcdRequests(seed: random.next())
+        self.seed = seed
         self.budgets = budgets
         self.random = random
     }
 
     func run() throws {
+        try runEpisode(seed: seed)
         try begin()
         while stepsCount < EtcdScenario.stepsMax {
             stepsCount += 1
@@ -84,7 +97,7 @@ final class EtcdScenario: Scenario {
 
     private func begin() throws {
         try cluster.form()
-        cluster.port.gateway.isAuditing = chance(85)
+        gateway.isAuditing = chance(85)
         model.advance(to: cluster.state.etcdRevision)
         if chance(60) { try set(.etcdRequestBytesMax, 1024) }
         if chance(40) { try set(.etcdStepsMax, random.draw(from: [3, 5, 6])) }
@@ -114,6 +127,8 @@ final class EtcdScenario: Scenario {
 
     // MARK: Helpers of the steps
 
+    var gateway: Gateway { cluster.port.gateway }
+
     func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
 
     func setting(_ setting: Setting) -> Int { Int(facts.settings[setting] ?? setting.defaultValue) }
@@ -135,7 +150,7 @@ final class EtcdScenario: Scenario {
 
     /// The beginning of a response.
     func header(at revision: UInt64? = nil, term: UInt64? = nil) -> WireMessage {
-        let status = cluster.port.gateway.member.status
+        let status = gateway.member.status
         let header = WireMessage().with(
             1, "cluster_id", unsigned: UInt64(truncatingIfNeeded: status.clusterNumber ?? 0)
         )
@@ -151,7 +166,7 @@ final class EtcdScenario: Scenario {
         try checkObservers()
         for stream in streams.watches { try check(stream) }
         try checkAudit()
-        let revision = cluster.port.gateway.member.status.revision.rawValue
+        let revision = gateway.member.status.revision.rawValue
         try require(max(revision, 1) == model.revision, "the member is at \(revision), not at \(model.revision)")
     }
 

@@ -28,6 +28,9 @@ extension ZooKeeperEpisode {
         for link in links.prefix(2) { ping(on: link) }
         counts.refusals["queue"] = lag == 500 ? 4 : 3
         try advance(by: lag)
+        // One connection is no queue, however often it is woken.
+        for _ in 0..<2 { cluster.port.receive([], on: links[0].channel) }
+        try advance(by: 500)
     }
 
     /// While memory is short, a connection may have 4 KiB of requests waiting, each with 256 bytes besides its packet.
@@ -84,6 +87,12 @@ extension ZooKeeperEpisode {
             deaf.unsent += Jute.int(8)
             try cluster.settle()
             try require(gateway.buffered.requests == 0, "a connection that has ended keeps its requests")
+            disconnect(link)
+            deaf.mustBeClosed = false
+            let asking = accept()
+            let ended = " /\(deaf.address)[1](queued=0,sid=0x\(String(deaf.session.id, radix: 16)),to=30000)\n"
+            try ask("cons", on: asking, expecting: ended + " /\(asking.address)[1](queued=1)\n\n")
+            deaf.mustBeClosed = true
             listen(on: deaf)
         default:
             if unread > 32 << 10 { expectDrop(of: deaf, because: Self.slowClient) }
@@ -93,7 +102,7 @@ extension ZooKeeperEpisode {
         if !deaf.mustBeClosed { listen(on: deaf) }
     }
 
-    private func listen(on link: Link) {
+    func listen(on link: Link) {
         link.isDeaf = false
         gateway.markDirty(link.channel)
         cluster.hasInput = true
@@ -104,11 +113,14 @@ extension ZooKeeperEpisode {
     /// A command takes 1,000 steps, 8 changes of an ACL or 1 MiB, and a connection's output takes 1 MiB.
     func shareCommands() throws {
         let link = try connect()
-        write(Write(.create, "/a"), on: link)
+        write([Write(.create, "/a"), Write(.create, "/b")], on: link)
         let (look, large) = (Write(.check, "/a"), Write(.setData, "/a", Jute.repeated([1], 300_000)))
+        // A step counts 32 bytes besides its path and value.
+        let half = Write(.setData, "/b", Jute.repeated([1], (512 << 10) - 34))
         let cases = [
             ([Array(repeating: look, count: 998), [look, look], [look]], 2),
             (Array(repeating: [Write(.setACL, "/a")], count: 9), 8), (Array(repeating: [large], count: 4), 3),
+            ([[half], [half], [look]], 2),
         ]
         for (requests, count) in cases {
             try release()
@@ -133,7 +145,7 @@ extension ZooKeeperEpisode {
         try check()
         cluster.holdsJobs = true
         leaver.watches = [:]
-        write((1000..<5000).map { Write(.create, "/a/\($0)") }, on: link)
+        write((1000..<5000).map { Write(.create, "/a/\($0)", mode: 1) }, on: link)
         try cluster.settle()
         ping(on: watcher)
         try cluster.settle()
@@ -141,6 +153,7 @@ extension ZooKeeperEpisode {
         disconnect(leaver)
         try cluster.settle()
         try release()
+        try spreadCostlyReads(on: link)
         cluster.holdsJobs = true
         read(.getChildren2, "/a", watches: true, on: watcher)
         try cluster.settle()
@@ -154,14 +167,37 @@ extension ZooKeeperEpisode {
         let (asked, listing) = (
             Jute.join(Jute.header(8), Jute.text("/a"), [0]), Jute.header(8) + answer(.getChildren, "/a")
         )
-        send(.multiRead, Jute.repeated(asked, 51) + Jute.endOfMulti, on: link)
-        expect(.multiRead, .ok, Jute.join(Jute.repeated(listing, 50), Jute.multiError(-1), Jute.endOfMulti), on: link)
+        let deaf = try connect()
+        deaf.isDeaf = true
+        send(.multiRead, Jute.repeated(asked, 51) + Jute.endOfMulti, on: deaf)
+        expect(.multiRead, .ok, Jute.join(Jute.repeated(listing, 50), Jute.multiError(-1), Jute.endOfMulti), on: deaf)
+        // The last reply follows one that exceeds the output buffer.
+        closeSession(on: deaf)
+        try cluster.settle()
+        listen(on: deaf)
+        try endDuringListing(writer: link)
         gateway.isAuditing = true
         write(Write(.setACL, "/a", acl: [(2, "world", "anyone")]), on: link)
         read(.getChildren, "/a", watches: true, on: link, .noAuth)
         send(.multiRead, asked + Jute.endOfMulti, on: link)
         audit("getChildren", "/a", "noAuth", on: link)
         expect(.multiRead, .ok, Jute.multiError(-102) + Jute.endOfMulti, on: link)
+    }
+
+    /// A connection that the member ends gets the notifications that have waited for a reply.
+    private func endDuringListing(writer: Link) throws {
+        let link = try connect()
+        addWatch("/a", on: link)
+        try check()
+        cluster.holdsJobs = true
+        send(.getChildren, Jute.text("/a") + [0], on: link)
+        try cluster.settle()
+        write(Write(.setData, "/a"), on: writer)
+        try cluster.settle()
+        link.unsent += Jute.text("short")
+        expectDrop(of: link, because: "a packet is too short")
+        try check()
+        try release()
     }
 
     /// Watches are set again, and removed, over several turns.
@@ -204,7 +240,13 @@ extension ZooKeeperEpisode {
 
     /// A connection has 1,000 requests waiting, and a turn reads and answers 2,000.
     func floodWithRequests() throws {
-        let link = try connect()
+        let (writer, link) = (try connect(), try connect())
+        // Each operation of a multi counts like a request.
+        write(Array(repeating: Write(.check, "/"), count: 2000), on: writer)
+        for _ in 0..<1200 { ping(on: link) }
+        try hold(expecting: ["write 1"])
+        try require(link.largestRead <= 1000 * 20, "a large multi has not used up its step of the turn")
+        try release()
         send(.sync, Jute.text("/"), on: link)
         for _ in 0..<5999 { send(.ping, on: link) }
         try hold(expecting: ["read"])
@@ -217,12 +259,18 @@ extension ZooKeeperEpisode {
 
     /// A multi has at most 65,536 operations, and 6 MiB once its ACLs are expanded.
     func sendLargeMulti() throws {
-        let link = try connect()
+        let (link, other) = (try connect(), try connect())
         let look = Jute.header(13) + Write(.check, "/").bytes
         for count in [65_536, 65_537] { send(.multi, Jute.repeated(look, count) + Jute.endOfMulti, on: link) }
         expect(.multi, .ok, Jute.repeated(Jute.header(13), 65_536) + Jute.endOfMulti, on: link)
         expect(.multi, .badArguments, on: link)
         for number in 0..<4 { authenticate(String(repeating: "u", count: 980) + ":\(number)", on: link) }
+        try check()
+        // A multi that is too large leaves the bytes for admission to others.
+        gateway.limits.admittedRequestsMax = 2000
+        gateway.limits.admittedBytesMax = 1 << 20
         write(Array(repeating: Write(.create, "/a", acl: [(31, "auth", "")]), count: 1600), on: link, .badArguments)
+        write(Write(.check, "/"), on: other)
+        try hold(expecting: ["write 1", "write 1"])
     }
 }

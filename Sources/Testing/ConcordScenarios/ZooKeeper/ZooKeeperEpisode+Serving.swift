@@ -80,6 +80,13 @@ extension ZooKeeperEpisode {
         link.mustBeClosed = true
         counts.packets += 1
         count(.other, .ok)
+        if word == "mntr", gateway.member.isLeader {
+            // The leader asks for the members once, however often the connection is woken.
+            try hold(expecting: ["read"])
+            cluster.port.receive([], on: link.channel)
+            try hold(expecting: ["read"])
+            try release()
+        }
         try check()
     }
 
@@ -153,8 +160,13 @@ extension ZooKeeperEpisode {
         try advance(by: 100)
         send([Write(.create, "/a")], on: link)
         try hold(expecting: ["write 1"])
+        // A shutdown cuts short the pause after a refusal.
+        try advance(by: 50)
+        answerHeld(with: .failed(.overloaded))
+        audit("create", "/a", "refused", on: link)
+        try hold(expecting: [])
         gateway.stop(.closing)
-        try advance(by: 100)
+        try advance(by: 50)
         idle.mustBeClosed = true
         try check()
         if chance(50) {

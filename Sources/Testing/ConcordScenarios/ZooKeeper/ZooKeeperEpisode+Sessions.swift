@@ -87,13 +87,18 @@ extension ZooKeeperEpisode {
             try administer(.lease(.evict(LeaseID(UInt64(third.session.id)))))
             send(.ping, on: third)
         } else {
-            send(.closeSession, on: third)
-            revision += 1
-            audit("closeSession", "", "ok", at: revision, on: third)
-            expect(.closeSession, on: third)
+            closeSession(on: third)
         }
         third.mustBeClosed = true
         try withoutLogging { try failToResume(third) }
+    }
+
+    func closeSession(on link: Link) {
+        send(.closeSession, on: link)
+        revision += 1
+        audit("closeSession", "", "ok", at: revision, on: link)
+        expect(.closeSession, on: link)
+        link.mustBeClosed = true
     }
 
     func resume(_ old: Link, on accepted: Link? = nil) throws -> Link {
@@ -114,7 +119,7 @@ extension ZooKeeperEpisode {
 
     /// A session of 30 s is renewed every 3 s while its client is heard, and a renewal covers replies for 10 s.
     func renewSession() throws {
-        let (link, other, _) = (try connect(), try connect(), try connect())
+        let (link, other, _, leaver) = (try connect(), try connect(), try connect(), try connect())
         let renewed = answer(.renewed(ttlMilliseconds: 30_000, changeRevision: .zero), to: link)
         func wait(_ milliseconds: Int, pings: Bool = false, expecting held: [String]) throws {
             try advance(by: milliseconds)
@@ -122,6 +127,13 @@ extension ZooKeeperEpisode {
             try hold(expecting: held)
             try check()
         }
+        // A session that has been closed gets no last renewal.
+        send(.closeSession, on: leaver)
+        try hold(expecting: ["session"])
+        answerHeld(with: outcome(.applied([OperationResult(status: .leaseEnded, key: .root, node: nil)])))
+        audit("closeSession", "", "ok", at: revision, on: leaver)
+        expect(.closeSession, on: leaver)
+        leaver.mustBeClosed = true
         try hold(expecting: [])
         ping(on: other)
         try check()

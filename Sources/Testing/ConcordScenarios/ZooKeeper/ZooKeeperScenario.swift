@@ -8,9 +8,13 @@ final class ZooKeeperScenario: Scenario {
 
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
+    private let seed: UInt64
     private var random: SeededRandom
 
-    init(seed: UInt64) { random = SeededRandom(seed: seed ^ 0x5A4F_4F4B) }
+    init(seed: UInt64) {
+        self.seed = seed
+        random = SeededRandom(seed: seed ^ 0x5A4F_4F4B)
+    }
 
     func run() throws {
         typealias Episode = ZooKeeperEpisode
@@ -19,13 +23,13 @@ final class ZooKeeperScenario: Scenario {
             Episode.logIn, Episode.logIn, Episode.readJAASFiles, Episode.useToken, Episode.exceedRate,
             Episode.greetBadly, Episode.resumeSession, Episode.renewSession, Episode.letExpire, Episode.failWrite,
             Episode.failConnect, Episode.overtakeWrite, Episode.waitForAdmission, Episode.meetRequestMemory,
-            Episode.meetResponseMemory, Episode.stopServing,
+            Episode.meetResponseMemory, Episode.stopServing, Episode.abandonWatches,
         ]
         let heavy: [Play] = [
             Episode.shareCommands, Episode.useManyChildren, Episode.useManyWatches, Episode.notifyManyWatchers,
-            Episode.floodWithRequests, Episode.sendLargeMulti,
+            Episode.floodWithRequests, Episode.sendLargeMulti, Episode.changeInBursts,
         ]
-        for (position, play) in (light + [random.draw(from: heavy)]).enumerated() {
+        for (position, play) in (light + [heavy[Int(seed % UInt64(heavy.count))]]).enumerated() {
             stepsCount += 1
             trace?("step \(stepsCount)")
             let episode = try Episode(seed: random.next(), isHeavy: position == light.count, trace: trace)

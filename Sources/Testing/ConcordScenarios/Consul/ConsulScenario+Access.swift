@@ -84,6 +84,16 @@ extension ConsulScenario {
         try administer(.access(.createToken(id: Array((caller.id ?? "").utf8), proof, settings)))
     }
 
+    /// A caller without rights gives the worker nothing to do, and does not learn whether a node exists.
+    func refuseEarly() throws {
+        guard access.isEnabled else { return }
+        try change("b", bytes: 900)
+        caller = .idle
+        try countingJobs(0) { try read(query(ofKey: "b")) }
+        try call(Request("PUT catalog/register", body: #"{"Node":"new","SkipNodeUpdate":true}"#), 403, "denied")
+        caller = .admin
+    }
+
     /// A token uses up its rate, which leaves it its renewals, and is revoked while its query is blocked.
     func useTemporaryToken() throws {
         guard access.isEnabled else { return }

@@ -180,13 +180,13 @@ extension ConsulScenario {
                 + "\(revision.map { "\($0)" } ?? "-") \(details.joined(separator: "; "))")
     }
 
-    func count(_ status: Int, for request: Request, isTimed: Bool) {
+    func count(_ status: Int, for request: Request, isTimed: Bool, times: Int = 1) {
         let route = ConsulScenario.routes[request.method]?.first {
             $0.hasSuffix("/") ? request.path.hasPrefix($0) : request.path == $0
         }
         let labels = route.map { [request.method, $0 + ($0.hasSuffix("/") ? "{name}" : "")] } ?? ["other", "other"]
-        records.counts[labels + [String(status)], default: 0] += 1
-        if isTimed { records.timedCount += 1 }
+        records.counts[labels + [String(status)], default: 0] += times
+        if isTimed { records.timedCount += times }
     }
 
     func checkMetrics() throws {

@@ -88,9 +88,15 @@ extension ConsulScenario {
         try checkMetrics()
         try checkImage()
         try meetLargeLimit()
+        if chance(30) { try refuseEarly() }
+        if chance(30) { try endWaitsTogether() }
+        if chance(50) { try moveMember() }
+        if fillsCache || settings.scanStride < 10 && chance(20) { try scanBursts() }
+        if fillsCache { try fillCache() }
         if chance(40) { try loseHistory() }
         try change("a")
         switch random.below(4) {
+        case _ where fillsCache: try diverge()
         case 0 where cluster.membersCount > 1, 1 where cluster.membersCount > 1: try loseLeader()
         case 0: try diverge()
         default: try stop()
@@ -126,9 +132,16 @@ extension ConsulScenario {
 
     private func diverge() throws {
         try dropWaiters()
+        try change("b", bytes: 900)
         try block(query(ofKey: "a"))
+        // A reply that the worker has begun is not sent either.
+        cluster.holdsJobs = true
+        let held = try (0..<(settings.inlineBytes < 1000 ? 2 : 0)).map { _ in try hold(query(ofKey: "b").request) }
         cluster.isDiverged = true
         try wake()
+        cluster.holdsJobs = false
+        try cluster.settle()
+        for link in held { try expect(.noLeader, on: link) }
         for waiter in exchange(&waiters, with: []) { try expect(.noLeader, on: waiter.link) }
         for line in ["GET kv/a", "GET kv/a?stale", "GET status/peers"] { try call(Request(line)) { _ in .noLeader } }
     }

@@ -71,8 +71,8 @@ extension ConsulScenario {
     /// Gives a key a new version whose value has a multiple of three bytes.
     func change(_ key: String, bytes count: Int = 3) throws {
         caller = .admin
-        let value = Value(
-            bytes: Array(repeating: 0x61, count: count), base64: String(repeating: "YWFh", count: count / 3))
+        let base64 = String(repeating: "YWFh", count: count / 3) + ["", "YQ==", "YWE="][count % 3]
+        let value = Value(bytes: Array(repeating: 0x61, count: count), base64: base64)
         try write(Step(verb: "set", key: key, value: value, flags: model.index))
     }
 

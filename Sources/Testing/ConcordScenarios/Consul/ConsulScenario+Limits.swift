@@ -110,7 +110,13 @@ extension ConsulScenario {
         // A body of more than 32 KiB is parsed on the worker.
         for excess in 0...1 {
             let body = "{}" + String(repeating: " ", count: (32 << 10) - 2 + excess)
-            try countingJobs(excess) { try call(Request("PUT agent/check/register", body: body), 400, "Missing") }
+            try countingJobs(excess) {
+                let link = try send(Request("PUT agent/check/register", body: body), settles: false)
+                _ = link.transmit(to: cluster.port)
+                try require(excess == 0 || gateway.nextDeadline == 0, "the member sleeps on a job that could start")
+                try wake()
+                try expect(Answer(400, phrase: "Missing"), on: link)
+            }
         }
     }
 
@@ -178,18 +184,25 @@ extension ConsulScenario {
 
     /// While a client leaves the memory for responses full, only small reads are served. After a second it is dropped.
     private func meetResponseMemory() throws {
-        try change("a")
-        try change("b", bytes: 6000)
+        try change("a", bytes: 4096)
+        try change("b", bytes: 4097)
         try dropWaiters()
-        let deaf = try send(query(ofKey: "b").request, settles: false)
+        let (deaf, large) = (try send(query(ofKey: "b").request, settles: false), query(ofKey: "b", isRaw: true))
         deaf.isDeaf = true
         try cluster.settle()
         count(200, for: deaf.request, isTimed: true)
         gateway.limits.responseBytesMax = 5000
-        try countingRefusal("response_bytes") { try call(query(ofKey: "b").request) { _ in .overloaded } }
-        try read(query(ofKey: "a"))
+        try countingRefusal("response_bytes") { try call(large.request) { _ in .overloaded } }
+        try read(query(ofKey: "a", isRaw: true))
+        // A client that stays below the limit is dropped once it would keep another out.
+        if chance(50) { gateway.limits.responseBytesMax = 8000 }
         try advance(by: 1050)
-        try read(query(ofKey: "b"))
+        clock.stride = 0
+        let first = try send(large.request, settles: false)
+        try read(large)
+        try expect(answer(large, for: caller), on: first)
+        clock.stride = nil
+        for key in ["a", "b"] { try change(key) }
         try require(deaf.channel.stage == .closed, "a client that does not read keeps its connection")
         try disconnect(deaf)
         gateway.limits = OverloadLimits()

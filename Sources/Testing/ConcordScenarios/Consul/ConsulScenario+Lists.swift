@@ -1,8 +1,11 @@
 import ConcordBytes
 import ConcordConsul
+import ConcordGateway
+import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordSimulator
+import ConcordState
 
 // The reads under /v1/catalog, /v1/health, /v1/agent and /v1/status, and their filters.
 
@@ -270,6 +273,18 @@ extension ConsulScenario {
         try call(Request(line)) { _ in
             try authorize(caller, ["*"])
             return answer
+        }
+    }
+
+    /// A member's node keeps its name at another address, which only the leader can record.
+    func moveMember() throws {
+        guard gateway.member.isLeader, let member = cluster.state.members.members.last, var info = member.info
+        else { return }
+        for host in ["10.3.0.1", member.name] {
+            info.boot += 1
+            info.peerAddress = host + ":2"
+            try administer(.memberInfo(MemberInfoOperation(member: member.id, info: info)))
+            try call(Request("GET catalog/service/consul"), 200, #""Node":"\#(member.name)","Address":"\#(host)""#)
         }
     }
 

@@ -90,6 +90,19 @@ extension ConsulScenario {
         }
     }
 
+    /// Waits that have run out end together, 20 ms after the first began. One of less than 16 ms is not extended.
+    func endWaitsTogether() throws {
+        try dropWaiters()
+        try advance(by: 400_000)
+        for _ in 0..<2 {
+            // The member learns the time only in a turn.
+            try wake()
+            try block(query(ofKey: "a"), wait: ("10ms", 10))
+            try advance(by: 10)
+        }
+        try require(waiters.isEmpty, "a wait outlasts the sweep at its end")
+    }
+
     func dropWaiters() throws {
         for waiter in exchange(&waiters, with: []) { try disconnect(waiter.link) }
     }
@@ -117,6 +130,7 @@ extension ConsulScenario {
                 try transact([Step(verb: "delete", key: "z"), Step(verb: "get", key: "b")])
             }
         }
+        guard chance(60) else { return try shareJob(for: query) }
         // The key changes while the worker has the old state, which will do only for the read that came before.
         cluster.holdsJobs = true
         var blocking = query.request
@@ -124,7 +138,7 @@ extension ConsulScenario {
         let (old, early, waiting) = (
             answer(query, for: caller), try send(query.request, settles: false), try send(blocking)
         )
-        try change("b", bytes: 900)
+        for _ in 0..<draw(1, 6) { try change("b", bytes: 900) }
         let (late, leaving) = (try send(query.request), try send(query.request))
         try disconnect(leaving)
         for link in [early, waiting, late] { try expectSilence(on: link) }
@@ -132,6 +146,23 @@ extension ConsulScenario {
         try cluster.settle()
         try expect(early.body == old.body ? old : answer(query, for: caller), on: early)
         for link in [waiting, late] { try expect(answer(query, for: caller), on: link) }
+    }
+
+    /// One job serves an equal read that comes while it runs, and its own read even if the key changes.
+    private func shareJob(for query: Query) throws {
+        let old = answer(query, for: caller)
+        cluster.holdsJobs = true
+        var links = [try send(query.request)]
+        if chance(50) {
+            links.append(try send(query.request))
+        } else {
+            try change("b")
+            try read(self.query(ofKey: "y"))
+        }
+        cluster.holdsJobs = false
+        try countingJobs(1) { try cluster.settle() }
+        for link in links { try expect(old, on: link) }
+        try read(query)
     }
 
     func countingJobs(_ count: Int, _ body: () throws -> Void) throws {

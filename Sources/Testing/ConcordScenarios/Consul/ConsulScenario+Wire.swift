@@ -159,6 +159,8 @@ extension ConsulScenario {
         var hasBlocked = false
         /// Whether the client leaves its socket unread.
         var isDeaf = false
+        /// The rounds of the cluster in which the client has waited for a response.
+        var roundsCount = 0
         private var parser = HTTPResponseParser()
         private var input = ByteQueue()
         private var unsent: [UInt8] = []
@@ -180,10 +182,12 @@ extension ConsulScenario {
             response = nil
             isBusy = true
             hasBlocked = false
+            roundsCount = 0
             unsent = request.bytes
         }
 
         func transmit(to port: SimulatedIngress) -> Bool {
+            if response == nil { roundsCount += 1 }
             guard !unsent.isEmpty, channel.wantsInput else { return false }
             port.receive(exchange(&unsent, with: []), on: channel)
             return true

@@ -16,6 +16,9 @@ final class ConsulScenario: Scenario {
     let cluster: ScenarioCluster<Link>
     let settings: ConsulSettings
     let isHurried: Bool
+    /// One seed in 30 fills the cache of replies, and ends with a diverged member.
+    let fillsCache: Bool
+    let clock = Clock()
     var random: SeededRandom
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
@@ -29,6 +32,19 @@ final class ConsulScenario: Scenario {
     /// Who makes the next call, and from where.
     var caller = Caller.admin
     var address = ConsulScenario.addresses[0]
+
+    /// The front end's fine clock.
+    final class Clock {
+        /// What each look at the clock costs; `nil` leaves that to the cluster.
+        var stride: UInt64?
+        private var (now, drawn): (UInt64, UInt64) = (0, 0)
+
+        func read(drawing next: UInt64) -> UInt64 {
+            now += stride ?? next - drawn
+            drawn = next
+            return now
+        }
+    }
 
     /// What the cluster holds.
     struct Model {
@@ -60,14 +76,19 @@ final class ConsulScenario: Scenario {
         settings.sessionMillisecondsMin = random.draw(from: [1000, 1000, 10_000])
         settings.inlineBytes = random.draw(from: [0, 600, 600, settings.inlineBytes])
         settings.scanStride = random.draw(from: [1, 2, 5, settings.scanStride])
+        fillsCache = seed % 30 == 0
+        if fillsCache { (settings.inlineBytes, settings.scanStride) = (600, 5) }
         if random.chance(percent: 85) {
             settings.probeAllowList = (try? ProbeAllowList(parsing: "10.1.0.0/16,fd00::/64")) ?? .none
         }
         let hurryPercent: UInt64 = random.draw(from: [0, 0, 0, 30, 100])
         cluster = ScenarioCluster(
             membersCount: random.draw(from: [1, 3]), hurryPercent: hurryPercent, seed: random.next()
-        ) { [settings] in
-            SimulatedIngress(status: $0, environment: $1, budgets: EtcdBudgets(), consul: settings, now: $2)
+        ) { [settings, clock] status, seeded, now in
+            var environment = seeded
+            environment.nanoseconds = { clock.read(drawing: seeded.nanoseconds()) }
+            return SimulatedIngress(
+                status: status, environment: environment, budgets: EtcdBudgets(), consul: settings, now: now)
         }
         isHurried = hurryPercent > 0
         self.settings = settings

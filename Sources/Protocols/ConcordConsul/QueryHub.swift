@@ -230,6 +230,7 @@ final class QueryHub {
             guard view.version != started.version else { return keep(answer, in: view) }
             view.outdated += view.pending.prefix(started.callsCount).map { ($0, answer) }
             view.pending.removeFirst(started.callsCount)
+            if view.pending.isEmpty { view.pending = [] }
         }
     }
 

@@ -88,6 +88,7 @@ extension ConsulScenario {
         try checkMetrics()
         try checkImage()
         try meetLargeLimit()
+        if settings.inlineBytes < 1000 { try outdateJob() }
         if chance(30) { try refuseEarly() }
         if chance(30) { try endWaitsTogether() }
         if chance(50) { try moveMember() }
@@ -110,6 +111,23 @@ extension ConsulScenario {
             gateway.buffered.requests == 0 && gateway.buffered.responses == 0 && !gateway.isBusy
                 && cluster.port.frontEnds.allSatisfy { $0.isIdle && $0.nextDeadline == .max },
             "the member is not idle without clients, and holds \(gateway.buffered)")
+    }
+
+    /// The member is idle after a read whose key changed while the worker rendered its reply.
+    private func outdateJob() throws {
+        try change("b", bytes: 900)
+        try wake()
+        try require(cluster.port.frontEnds.allSatisfy(\.isIdle), "the member is not idle without calls")
+        let old = answer(query(ofKey: "b"), for: caller)
+        cluster.holdsJobs = true
+        let link = try hold(query(ofKey: "b").request)
+        try change("b")
+        try read(query(ofKey: "y"))
+        cluster.holdsJobs = false
+        try cluster.settle()
+        try expect(old, on: link)
+        try wake()
+        try require(cluster.port.frontEnds.allSatisfy(\.isIdle), "the member keeps a call that it has answered")
     }
 
     /// After 3 s without a leader, reads fail unless they are stale.

@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
@@ -39,8 +40,7 @@ extension HTTPScenario {
         for reply in [Reply.alive, waited < 500 ? .version : .refused("queue"), .version] {
             try expect(reply, on: shared())
         }
-        try answer(admitted[0], .failed(.timeout))
-        try expect(.timedOut.madeUp, on: links[0])
+        try expire(admitted[0], on: links[0])
         let next = try takeHeld("the oldest queued request")
         guard case .write(.put(let put), _, _) = next.body, requests[capacity + 1].path == "/v1/kv" + put.key.text,
             next.timeoutMilliseconds == timeout - waited, gateway.admittedCount == capacity
@@ -55,8 +55,7 @@ extension HTTPScenario {
         // The queue is scanned every 50 ms, but no overdue request is admitted in between.
         if waited < patience { try expect(refusal, on: links[capacity + 2]) }
         for (held, link) in zip([next] + admitted.dropFirst(), [links[capacity + 1]] + links.dropFirst()) {
-            try answer(held, .failed(.timeout))
-            try expect(.timedOut.madeUp, on: link)
+            try expire(held, on: link)
         }
         if waited == patience { try expect(refusal, on: links[capacity + 2]) }
         cluster.isDiverged = false
@@ -152,10 +151,23 @@ extension HTTPScenario {
             }
             reads.append(read)
         }
-        cluster.heldRequests = barriers + reads
-        cluster.holdsRequests = false
-        try cluster.settle()
+        try release(barriers + reads)
         for link in links { try expect(node.found, on: link) }
+    }
+
+    /// A read waits for its own barrier only. After a stall, it reaches the replica with the shortest timeout.
+    func confirmBarriers() throws {
+        let (node, links) = (try store(10), [try connect(), try connect()])
+        let barriers = try links.map { try hold(node.get, on: $0) }
+        try release([barriers[0]])
+        try expect(node.found, on: links[0])
+        try expectSilence(on: links[1])
+        cluster.holdsRequests = true
+        try pass(pick(4999, 5000, 9000))
+        let late = try takeHeld("a read after a stall")
+        try require(late.timeoutMilliseconds == 1, "after a stall, a read becomes \(late)")
+        try release([barriers[1], late])
+        try expect(node.found, on: links[1])
     }
 
     func limitWaits() throws {
@@ -251,8 +263,14 @@ extension HTTPScenario {
             Request("GET /v1/kv/\(app.identity.token ?? "")?children"),
             answering: .failed(.denied(.unauthenticated)), unknown, on: app)
         for (path, right) in [("/v1/status", "cluster:read"), ("/v1/snapshot", "backups:read")] {
-            try ask(Request("GET \(path)"), .problem(403, "forbidden", right).logging("needs \(right)"), on: app)
+            // The member catches up before it refuses, and the caller holds no place for a backup meanwhile.
+            let held = try hold(Request("GET \(path)"), on: app)
+            guard case .read(.access(.barrier), _, _) = held.body else { throw Violation("\(path) becomes \(held)") }
+            try release([held])
+            try expect(.problem(403, "forbidden", right).logging("needs \(right)"), on: app)
         }
+        let principal = TokenText.principal(of: Array((app.identity.token ?? "").utf8)[...])
+        try withStub { try reportOutage($0, to: principal) }
         let request = Request("GET /v1/watch?path=/a")
         try ask(request, .watching, on: watcher)
         try limitRate(of: app)

@@ -86,7 +86,7 @@ extension HTTPScenario {
         try ask(hostless, .invalid("Host is missing").closing.unrouted)
     }
 
-    private func instance(_ id: String, _ document: String, isDraining: Bool = false) -> ServiceInstanceView {
+    func instance(_ id: String, _ document: String, isDraining: Bool = false) -> ServiceInstanceView {
         ServiceInstanceView(
             id: Array(id.utf8), document: Array(document.utf8), isDraining: isDraining, lease: nil,
             revision: Revision(3))
@@ -101,6 +101,7 @@ extension HTTPScenario {
             ("s", instance("drains", #"{"address":"a","port":2}"#, isDraining: true)),
             ("s", instance("portless", #"{"address":"a","port":0}"#)),
             ("s", instance("cut", pick(#"{"address":"a","port":2"#, #"{"address":"a","port"#, #"{"port":2}"#))),
+            ("s", instance("nested", #"{"address":"a","metadata":{"b":"c","port":2,"d"#)),
             (name, instance("3", #"{"address":"b","port":3,"weight":1}"#)),
         ]
         let entries = instances.map { RegisteredInstance(service: Array($0.utf8), instance: $1) }

@@ -27,8 +27,7 @@ extension HTTPScenario {
             // A request in flight has its own timeout.
             let held = try hold(Request("GET /v1/cluster"), on: link)
             try pass(100_000)
-            try answer(held, .failed(.timeout))
-            try expect(.timedOut.madeUp, on: link)
+            try expire(held, on: link)
         }
         let request = Request("\(pick("HEAD", "HEAD", "PUT")) /v1/kv/a", filler(40_000))
         var left: UInt64 = 60_000
@@ -78,6 +77,11 @@ extension HTTPScenario {
         try require(left == (count - 32) * link.size(of: .live), "\(left) bytes of \(count) requests are left")
         try cluster.settle()
         for _ in 0..<count { try expect(.alive, on: link) }
+        // A response does not wait for the request behind it.
+        cluster.holdsRequests = true
+        try send(.live, Request("GET /v1/leases"), on: link)
+        try expect(.alive, on: link)
+        try leave(link, abandoning: takeHeld("a pipelined request"))
     }
 
     func leaveEarly() throws {
@@ -87,8 +91,7 @@ extension HTTPScenario {
             // A client that only stops sending still gets its response.
             link.channel.hasInputEnded = true
             try read(link)
-            try answer(held, .failed(.timeout))
-            try expect(.timedOut.madeUp, on: link)
+            try expire(held, on: link)
         } else {
             try leave(link, abandoning: held)
             audit(request, on: link, "unknown")
@@ -96,8 +99,7 @@ extension HTTPScenario {
             let next = try connect()
             let successor = try hold(request, on: next)
             try answer(held, .failed(.readOnly))
-            try answer(successor, .failed(.timeout))
-            try expect(.timedOut.madeUp, on: next)
+            try expire(successor, on: next)
         }
         let watcher = try watch("path=/a")
         watcher.channel.hasInputEnded = true
@@ -168,8 +170,7 @@ extension HTTPScenario {
         gateway.stop(.closing)
         try cluster.settle()
         try require(idle.channel.stage == .closed && gateway.isBusy, "the member closes the wrong connections")
-        try answer(held, .failed(.timeout))
-        try expect(.timedOut.madeUp, on: answered)
+        try expire(held, on: answered)
         try resume(unfinished, for: .max)
         try expect(.alive, on: unfinished)
         gateway.stop(.ended)

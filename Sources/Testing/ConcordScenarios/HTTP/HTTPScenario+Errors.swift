@@ -25,6 +25,8 @@ extension HTTPScenario {
         .problem(409, "conflict", phrase, path: path)
     }
 
+    private func invalid(_ phrase: String) -> Reply { .problem(400, "invalid_request", phrase, path: "/a") }
+
     private func limit(_ phrase: String, _ path: String? = nil) -> Reply {
         .problem(429, "limit_exceeded", phrase, path: path)
     }
@@ -79,6 +81,9 @@ extension HTTPScenario {
             (add, Refusal(.conflict, number: 1), conflict("never reuse a seq", "/a")),
             (create, Refusal(.conflict), conflict("already taken", "/a")),
             (put, Refusal(.superseded), unknown("answer is lost", isRetryable: false, path: "/a")),
+            (Self.claim, Refusal(.superseded), unknown("answer is lost", isRetryable: true, path: "/a")),
+            (put, Refusal(.invalidRequest, setting: .leaseTTLMillisecondsMin), invalid("refused, not clamped")),
+            (put, Refusal(.invalidRequest, setting: .keyLevelsMax), invalid("path_levels_max must be from")),
             (put, Refusal(.featureLevelTooLow, number: 3), early),
             (put, Refusal(.otherTerm), .problem(500, "internal", "earlier leadership", path: "/a")),
             (change, Refusal(.memberChangeUnderWay, number: 2), conflict("under way (number 2)")),
@@ -122,6 +127,22 @@ extension HTTPScenario {
         try sample(nodes, .failed(.outcomeUnknown), lost.logging("overwrite /a"))
     }
 
+    /// A retried write whose nodes have been compacted says that their values are omitted.
+    func replayCompacted() throws {
+        func replay(_ verdict: Outcome.Verdict) -> ReplicaReply.Result {
+            .outcome(Outcome(revision: Revision(70), verdict: verdict, valuesOmitted: true))
+        }
+        for (status, location) in [(OperationResult.Status.created, "/v1/kv/a"), (.replaced, nil)] {
+            let result = OperationResult(status: status, key: Key(text: "/a"), node: nil)
+            let reply = Reply.json(#"{"path":"/a","revision":70,"values_omitted":true}"#, location == nil ? 200 : 201)
+            try ask(Self.put, answering: replay(.applied([result])), reply.setting(\.headers["Location"], location))
+        }
+        try ask(
+            Request("POST /v1/txn", #"{"then":[{"op":"get","path":"/a"}]}"#),
+            answering: replay(.refused(Refusal(.alreadyExists, key: Key(text: "/a")))),
+            .problem(412, "already_exists", "exists", path: "/a", with: ["values_omitted": true.json]))
+    }
+
     // MARK: Limits of parameters, headers and documents
 
     /// Requires that the valid spellings of a request reach the replica, and that the others get `refusal`.
@@ -148,6 +169,13 @@ extension HTTPScenario {
         try probe("GET /v1/kv/a?revision=", greatest.0, greatest.1, "below 2^53")
         try probe("GET /v1/kv/a?history&next=", greatest.0 + ["1"], greatest.1 + ["0"], "not a cursor")
         try probe("DELETE /v1/kv/a?recursive&batch=", ["1", "10000", "true"], ["0", "10001"], "1 to 10000")
+        let (flag, batch) = pick(("batch", 10_000 as UInt32), ("batch=false", 0))
+        let held = try hold(Request("DELETE /v1/kv/a?recursive&\(flag)"), on: shared())
+        guard case .write(.delete(let deletion), _, _) = held.body, deletion.batch == batch else {
+            throw Violation("\(flag) becomes \(held)")
+        }
+        try answer(held, .failed(.timeout))
+        try expect(.timedOut.madeUp.logging("recursive"), on: shared())
         try probe("POST /v1/leases/0000000000000001/evict?ttl=", ["1ms", "24h"], ["0ms", "86400001ms"], "1ms to 24h")
         try probe("DELETE /v1/leases/000000000000000", ["1"], ["0", "11"], "16 hexadecimal digits")
         for start in ["GET /v1/watch?from=", "GET /v1/kv/a?revision=", "GET /v1/topics/a?from="] {
@@ -174,6 +202,9 @@ extension HTTPScenario {
         try probe("If-Match: ", [tags(64)], [tags(65)], .invalid("more than 64"))
         try probe("If-Match: ", ["\"!\",\t\"1\""], ["\"a b\"", "\"1\" \"2\"", ",", "\"1"], .invalid("quotation marks"))
         try probe("If-Match: ", ["W/\"5\", \"6\""], ["W/\"5\""], .problem(412, "revision_mismatch", "If-Match: \"5\""))
+        try self.probe([filler(1019)], [filler(1020)], .invalid("at most 1024 bytes")) {
+            Request("POST /v1/leases", #"{"ttl":"10s"}"#).with("Concord-Process: host=" + $0)
+        }
         try probe("Content-Range: ", [], ["bytes 0-0/2"], .invalid("cannot be partial"))
         let compressed = Reply.problem(415, "invalid_request", "not decoded").with("Accept-Encoding", "identity")
         try probe("Content-Encoding: ", ["Identity,\tidentity"], ["gzip", "identity, br"], compressed)
@@ -188,7 +219,8 @@ extension HTTPScenario {
             if chance(30) { try probe(line, body, list(count, item), list(count + 1, item), "\(count) ") }
         }
         let (lock, instance, token) = ("POST /v1/locks/a", "PUT /v1/services/s/i", "PUT /v1/auth/tokens/t")
-        try probe("PATCH /v1/kv/a", #"{"increment":-$}"#, greatest.0, greatest.1, "2^53")
+        try probe("PATCH /v1/kv/a", #"{"increment":-$}"#, greatest.0, greatest.1 + ["9007199254740992.0"], "2^53")
+        try probe(token, "{$}", [], ["", #""roles":[]"#], "1 to 16 roles")
         try probe(lock, #"{"lease":"0000000000000001","wait":"$"}"#, ["1h"], ["3600001ms"], "at most 1h")
         try probe(instance, #"{"lease":"none","address":"a","port":$}"#, ["1", "65535"], ["0"], "port from 1")
         try probe(token, #"{"roles":["r"],"requests_per_second":$}"#, ["10000000"], ["10000001"], "at most 10000000")

@@ -48,8 +48,7 @@ extension HTTPScenario {
         }
         try require(watcher.channel.stage == .closed, "a watcher may exceed the budget for requests")
         try require(gateway.buffered.requests == link.size(of: request), "discarded requests still count")
-        try answer(held, .failed(.timeout))
-        try expect(.timedOut.madeUp.closing, on: link)
+        try expire(held, on: link, closes: true)
     }
 
     /// A transaction or an import of more than 256 KiB is parsed beside the event loop.
@@ -87,6 +86,14 @@ extension HTTPScenario {
 
     // MARK: Responses
 
+    /// Returns a connection whose client has asked for a node, and reads nothing.
+    private func leaveUnread(_ node: Stored) throws -> Link {
+        let link = try connect(isDeaf: true)
+        try send(node.get, on: link)
+        record(node.found, on: link)
+        return link
+    }
+
     /// A response of more than 512 KiB is encoded beside the event loop, and counts as 1 MiB meanwhile.
     func readLargeValue() throws {
         let (node, link) = (try store(pick(512 << 10 - 6, 512 << 10 - 5, 1 << 20)), try connect())
@@ -114,6 +121,11 @@ extension HTTPScenario {
         try expectJobs(count == 3 ? 1 : 0) {
             try ask(Request("GET /v1/kv?children&values"), answering: .answer(.page(page)), .json(list, tag: "\"c3\""))
         }
+        // The reads of a transaction count too.
+        let large = try store(512 << 10)
+        let transaction = Request("POST /v1/txn", #"{"then":[{"op":"get","path":"\#(large.path)"}]}"#)
+        let reply = Reply(body: .containing(#""children_count":0}}]}"#), headers: Reply.alive.headers)
+        try expectJobs(1) { try ask(transaction, reply) }
     }
 
     /// Output is copied as fast as the client reads it, and the next request waits until less than 1 MiB is left.
@@ -188,18 +200,42 @@ extension HTTPScenario {
         records.counters["concord_slow_readers_dropped_total", default: 0] += 2
     }
 
+    /// Slow readers make way before a read is refused, also if the budget has run out in the same turn.
+    func dropBeforeRefusing() throws {
+        let node = try store(20_000)
+        let (slow, links) = (try leaveUnread(node), [try connect(), try connect()])
+        try pass(1000)
+        let held = try links.map { try hold(node.localGet, on: $0) }
+        gateway.limits.responseBytesMax = slow.channel.unsentBytes + 100
+        cluster.replies = held.map { reply(to: $0, .answer(.node(node.node))) }
+        try cluster.settle()
+        for link in links { try expect(node.found.madeUp, on: link) }
+        records.counters["concord_slow_readers_dropped_total", default: 0] += 1
+    }
+
+    /// Returns the nodes whose responses have 1 MiB and so many bytes more.
+    private func nodes(fillingOutputWith excesses: Int...) throws -> [Stored] {
+        let (link, sample) = (try connect(), Stored(path: "/a", value: filler(1_000_000), revision: 3))
+        try answer(hold(sample.localGet, on: link), .answer(.node(sample.node)))
+        record(sample.found, on: link)
+        let valueBytes = 1_000_000 + 1 << 20 - link.input.count
+        link.input = ByteQueue()
+        return excesses.map { Stored(path: "/a", value: filler(valueBytes + $0), revision: 3) }
+    }
+
     /// A read of more than 1 MiB is also refused if the budget has run out while it was encoded.
     func refuseEncodedRead() throws {
-        let (unread, deaf, link) = (try store(20_000), try connect(isDeaf: true), try connect())
-        let large = Stored(path: "/a", value: filler(pick(600_000, 1 << 20)), revision: 3)
-        try send(unread.get, on: deaf)
-        record(unread.found, on: deaf)
-        cluster.holdsJobs = true
-        try answer(hold(large.localGet, on: link), .answer(.node(large.node)))
-        gateway.limits.responseBytesMax = deaf.channel.unsentBytes - 1
-        cluster.holdsJobs = false
-        try cluster.settle()
-        try expect(large.value.utf8.count < 1 << 20 ? large.found.madeUp : .refused("response_bytes"), on: link)
+        let (deaf, link) = (try leaveUnread(store(20_000)), try connect())
+        let nodes = try nodes(fillingOutputWith: 0, 1)
+        for (large, lack, isRefused) in [(nodes[0], 1, false), (nodes[1], 0, false), (nodes[1], 1, true)] {
+            gateway.limits = OverloadLimits()
+            cluster.holdsJobs = true
+            try answer(hold(large.localGet, on: link), .answer(.node(large.node)))
+            gateway.limits.responseBytesMax = deaf.channel.unsentBytes - lack
+            cluster.holdsJobs = false
+            try cluster.settle()
+            try expect(isRefused ? .refused("response_bytes") : large.found.madeUp, on: link)
+        }
     }
 
     // MARK: Backups

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
+import ConcordReplica
 
 // Watches with large revisions, slow readers and a short history (docs/guarantees.md, "Watches").
 extension HTTPScenario {
@@ -8,6 +9,20 @@ extension HTTPScenario {
         let link = try connect()
         try ask(Request("GET /v1/watch?\(query)", isHTTP10: isHTTP10), .watching, on: link)
         return link
+    }
+
+    /// A watch counts from its first turn. If it ends before its listing, the worker frees its copy of the state.
+    func startWatches() throws {
+        let (link, deaf) = (try connect(), try connect(isDeaf: true))
+        let held = try hold(Request("GET /v1/watch?path=/a"), on: link)
+        gateway.deliver(reply(to: held, .watch([WatchStart(revision: Revision(revision))])))
+        try require(gateway.isWatching, "the replica would not track the changes for a new watch")
+        try cluster.settle()
+        try expect(.watching.madeUp, on: link)
+        gateway.limits.responseBytesMax = 1
+        try send(Request("GET /v1/watch?path=/a&initial"), on: deaf)
+        record(.watching, on: deaf)
+        try expectJobs(1) { try leave(deaf) }
     }
 
     /// A line has 1 MiB of events, each of which counts 200 bytes besides its path and value.
@@ -113,7 +128,8 @@ extension HTTPScenario {
     func fallBehindHistory() throws {
         try set("history_revisions_max", 0)
         let (deaf, prompt) = (try watch("scope=subtree"), try watch("scope=subtree&values=false"))
-        let others = pick(0, 0, 256 << 20)
+        let (others, path) = (pick(0, 0, 256 << 20), freshPath())
+        let idle = try watch("path=\(path)")
         captureBudget?.usedBytes += others
         deaf.allowance = 0
         let nodes = try [300_000, 1000, 1, 1, 1].map { try store($0) }
@@ -125,6 +141,11 @@ extension HTTPScenario {
         let end = #"{"type":"end","reason":"compacted","revision":\#(nodes[sent.count - 1].revision)}"#
         try expectLines(sent.map { $0.line() } + [end], on: deaf, isEnded: true)
         try expectLines(nodes.map { $0.line(withValue: false) }, on: prompt)
+        // A watcher whose subject has not changed needs no history.
+        let node = Stored(path: path, value: "1", revision: revision + 1)
+        try leave(prompt)
+        try ask(node.put, node.created)
+        try expectLines([node.line()], on: idle)
         try set("history_revisions_max", 10_000_000)
     }
 
@@ -142,12 +163,19 @@ extension HTTPScenario {
             _ = try store(1)
             try pass(hasEvent ? 99 : interval - 1)
             try expectLines([], on: link)
+            // Only a barrier can confirm that the watcher has missed nothing.
+            cluster.holdsRequests = true
             try pass(1)
+            try expectLines([], on: link)
+            try release([])
             try expectLines([#"{"type":"progress","revision":\#(revision)}"#], on: link)
         }
         try ask(.live, .alive)
+        link.allowance = 0
         cluster.isDiverged = true
         try turn()
+        try require(!gateway.isBusy, "a shutdown would wait for a watch that has ended")
+        try read(link)
         try expectLines([#"{"type":"end","reason":"diverged","revision":\#(revision)}"#], on: link, isEnded: true)
         try ask(Request("GET /readyz"), .problem(503, "recovering", "state differs"))
         cluster.isDiverged = false

@@ -55,13 +55,20 @@ final class HTTPScenario: Scenario {
             adaptAdmission, lagBehindInput, delayBarrier, limitWaits, logSlowRequests, reportProgress, failRequests,
             refuseWrites, refuseSteps, checkParameters, checkHeaders, checkDocuments,
             suggestNames, changeMembers, moveLeadership, showHealth, serveConsole, exportServices, limitResponseBytes,
-            writeAsClient,
+            writeAsClient, parseMalformed, readVariants, followCursors, tagServices, replayCompacted,
+            confirmBarriers, startWatches, dropBeforeRefusing,
         ]
+        let stubbed: [(Stub) throws -> Void] = [
+            skipIdleFrontEnds, closeChannels, retryBarriers, lendChannel,
+            shareEvents, shareMessages, encodeStates, { try self.reportOutage($0) },
+        ]
+        let onStubs = stubbed.map { body in { try self.withStub(body) } }
         let costly = [
             readLargeValue, readLargeList, readSlowly, parseOnWorker, refuseEncodedRead, freeBuffers,
             download, splitRevision, deleteManyNodes, streamSlowly, fallBehindHistory, useTokens, useTokens,
         ]
-        for step in (cheap.filter { _ in chance(70) } + costly.filter { _ in chance(30) }).shuffled(using: &random) {
+        let steps = cheap.filter { _ in chance(70) } + (costly + onStubs).filter { _ in chance(30) }
+        for step in steps.shuffled(using: &random) {
             stepsCount += 1
             try pass(random.below(200_000_000_000))
             try step()
@@ -78,7 +85,10 @@ final class HTTPScenario: Scenario {
             try expectSilence(on: link)
             gateway.close(link.channel)
         }
-        cluster.links = []
+        let areFreed = exchange(&cluster.links, with: []).map { link in
+            { [weak channel = link.channel] in channel == nil }
+        }
+        sharedLink = nil
         cluster.holdsRequests = false
         cluster.port.enforcesDeadlines = false
         gateway.limits = OverloadLimits()
@@ -89,6 +99,8 @@ final class HTTPScenario: Scenario {
         ]
         try require(counts.allSatisfy { $0 == 0 }, "without clients, the member still counts \(counts)")
         try require(!gateway.isBusy && !gateway.isWatching && !gateway.isShedding, "the member is not at rest")
+        try require(areFreed.allSatisfy { $0() }, "the member keeps a closed connection")
+        try require(cluster.port.frontEnds.allSatisfy(\.isIdle), "without clients, a front end is not idle")
         try require(cluster.port.nextDeadline == .max, "without clients, the member still asks for a turn")
         try checkNotices()
     }
@@ -205,12 +217,29 @@ final class HTTPScenario: Scenario {
         return cluster.heldRequests.removeFirst()
     }
 
-    func answer(_ request: ReplicaRequest, _ result: ReplicaReply.Result, withholdsGrant: Bool = false) throws {
-        var reply = ReplicaReply(
+    /// Lets held requests, and all later ones, reach the replica.
+    func release(_ requests: [ReplicaRequest]) throws {
+        cluster.heldRequests += requests
+        cluster.holdsRequests = false
+        try cluster.settle()
+    }
+
+    func reply(to request: ReplicaRequest, _ result: ReplicaReply.Result) -> ReplicaReply {
+        ReplicaReply(
             id: request.id, result: result, revision: Revision(Self.madeUp.revision), epoch: Epoch(Self.madeUp.epoch))
+    }
+
+    func answer(_ request: ReplicaRequest, _ result: ReplicaReply.Result, withholdsGrant: Bool = false) throws {
+        var reply = reply(to: request, result)
         reply.withholdsGrant = withholdsGrant
         cluster.replies.append(reply)
         try cluster.settle()
+    }
+
+    /// Lets a held request time out, which its client must learn.
+    func expire(_ request: ReplicaRequest, on link: Link, closes: Bool = false) throws {
+        try answer(request, .failed(.timeout))
+        try expect(.timedOut.madeUp.setting(\.closes, closes), on: link)
     }
 
     /// - Returns: what the replica would have got.

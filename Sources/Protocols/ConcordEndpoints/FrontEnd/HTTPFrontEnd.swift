@@ -199,10 +199,8 @@ package final class HTTPFrontEnd: FrontEnd {
         while case .open = channel.stage, !connection.hasRequestInFlight {
             if channel.isFull { return connection.isBackpressured = true }
             if answered == ConnectionLimits.requestsPerTurn { return gateway.markRunnable(channel) }
-            if gateway.member.status.valueBytesMax > 1 << 20 {
-                connection.parser.limits.bodyBytesMax =
-                    Int(gateway.member.status.valueBytesMax) + HTTPLimits.bodyOverheadBytes
-            }
+            connection.parser.limits.bodyBytesMax = max(
+                Int(gateway.member.status.valueBytesMax) + HTTPLimits.bodyOverheadBytes, HTTPLimits.bodyBytesDefault)
             switch connection.parser.parse(&channel.input) {
             case .needMore: return connection.updatePhase(now: gateway.now)
             case .sendContinue: channel.output.write { $0.writeContinueResponse() }

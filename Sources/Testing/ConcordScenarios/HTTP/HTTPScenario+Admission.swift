@@ -1,6 +1,8 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordEndpoints
 import ConcordGateway
+import ConcordHTTP
 import ConcordModel
 import ConcordReplica
 import ConcordSimulator
@@ -269,14 +271,33 @@ extension HTTPScenario {
             try release([held])
             try expect(.problem(403, "forbidden", right).logging("needs \(right)"), on: app)
         }
-        let principal = TokenText.principal(of: Array((app.identity.token ?? "").utf8)[...])
-        try withStub { try reportOutage($0, to: principal) }
+        try checkWithoutLeader(app.identity)
         let request = Request("GET /v1/watch?path=/a")
         try ask(request, .watching, on: watcher)
         try limitRate(of: app)
         try ask(Request("DELETE /v1/auth/tokens/app"), changed("app"))
         try expectLines([#"{"type":"end","reason":"forbidden","revision":\#(revision)}"#], on: watcher, isEnded: true)
         audit(request, on: watcher, "unauthenticated", isDenial: true)
+    }
+
+    /// A restarted member without a leader refuses at once, unless its log may reveal a token that wants a backup.
+    private func checkWithoutLeader(_ known: Identity) throws {
+        let principals = [known, holder(of: "b")].map { TokenText.principal(of: Array(($0.token ?? "").utf8)[...]) }
+        try withStub { try reportOutage($0, to: principals[0]) }
+        let replica = restartedReplica()
+        var member = LocalMember(status: replica.status, readiness: .notReady("no leader is known"))
+        member.access = replica.accessGate
+        let backup = "/v1/snapshot?consistency=local"
+        let cases = [(backup, principals[1], true), (backup, .anonymous, false), ("/v1/status", principals[1], false)]
+        for (target, principal, isExpected) in cases {
+            var parser = HTTPRequestParser()
+            guard case .request(let request) = parse("GET \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n", with: &parser)
+            else { throw Violation("\(target) is not parsed") }
+            let decision = Endpoints(settings: .simulated).decide(
+                request, localMember: member, caller: Caller(principal))
+            let isSubmitted = if case .submit = decision { true } else { false }
+            try require(isSubmitted == isExpected, "without a leader, \(target) gets \(decision)")
+        }
     }
 
     /// A token may spend a second's worth of requests at once. Its renewals have a budget of at least 100 a second.

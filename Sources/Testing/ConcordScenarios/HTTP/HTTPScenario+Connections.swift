@@ -1,4 +1,6 @@
 import ConcordBytes
+import ConcordConsul
+import ConcordEtcd
 import ConcordGateway
 import ConcordHTTP
 import ConcordModel
@@ -65,6 +67,13 @@ extension HTTPScenario {
         cluster.port.enforcesDeadlines = true
         try pass(5000)
         try expect(.refused(limit).closing.unrouted, on: link)
+        // Another API words the refusals of its own port.
+        let port = SimulatedIngress(
+            status: cluster.status, environment: gateway.environment, budgets: EtcdBudgets(), consul: ConsulSettings(),
+            now: 0)
+        let channel = port.connect(toZooKeeper: false, from: Channel.Origin(address: nil, excess: reason))
+        port.receive(Array(link.head(of: Request("GET /v1/kv/a")).utf8), on: channel)
+        try require(channel.output.storage.starts(with: "HTTP/1.1 429 ".utf8), "Consul's port does not refuse")
     }
 
     /// One turn answers at most 32 requests of a connection.
@@ -125,6 +134,9 @@ extension HTTPScenario {
             try ask(Request(line, filler(valueBytes + 1)), .problem(413, "too_large", "at most 4194304 bytes"))
         }
         try set("value_bytes_max", 1 << 20)
+        // A connection that has seen a higher limit follows the setting back down.
+        try send(Request("PUT /v1/kv/a").with("Content-Length: \(1 << 20 + 64 << 10 + 1)"), on: shared())
+        try expect(.problem(413, "too_large", "send less").closing.unrouted, on: cluster.links[0])
     }
 
     /// With more than 512 connections, each gives up a large buffer as soon as it is empty.

@@ -45,6 +45,20 @@ extension HTTPScenario {
         }
     }
 
+    /// Bursts with pauses between them are no standing queue, and reuse the slots of their tickets.
+    func queueBursts(_ stub: Stub) throws {
+        stub.gateway.limits.admittedRequestsMax = 1
+        for _ in 0..<2 {
+            stub.beginTurn(after: 500)
+            let tickets = [stub.submit(), stub.submit()]
+            try require(tickets.allSatisfy { $0.slot < 2 }, "two tickets have the slots \(tickets.map(\.slot))")
+            stub.gateway.abandon(tickets[0])
+            stub.gateway.serveQueue()
+            try require(!stub.gateway.isShedding && stub.gateway.queuedCount == 0, "a burst counts as overload")
+            stub.gateway.abandon(tickets[1])
+        }
+    }
+
     /// A failed barrier is requested again. A call waits for 7 s, or for 1 s if it can go on without one.
     func retryBarriers(_ stub: Stub) throws {
         let (gateway, queue, start, state) = (stub.gateway, BarrierQueue(stub.gateway), stub.gateway.now, cluster.state)
@@ -63,6 +77,18 @@ extension HTTPScenario {
         try require(
             servedAt == [start + 1000] && stub.timeOuts == [start + 7000] && queue.nextDeadline == .max,
             "calls from \(start) go on at \(servedAt), and time out at \(stub.timeOuts)")
+    }
+
+    /// The worker gets one job of a queue at a time.
+    func queueJobs(_ stub: Stub) throws {
+        let queue = JobQueue(stub.gateway)
+        var results: [Int] = []
+        for number in 0..<2 { queue.append(while: { true }, { _ in { number } }, then: { results.append($0) }) }
+        let counts = (0..<3).map { _ in
+            queue.serve(cluster.state)
+            return stub.runJobs()
+        }
+        try require(counts == [1, 1, 0] && results == [0, 1], "a queue starts \(counts) jobs")
     }
 
     /// A channel changes hands with nothing of the previous front end on it.

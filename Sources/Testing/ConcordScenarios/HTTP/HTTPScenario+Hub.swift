@@ -3,7 +3,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordReplica
 
-// The watch hub turn by turn: what it encodes, for whom, and what it keeps.
+// The watch hub turn by turn: what it encodes, for whom, in which order, and what it keeps.
 extension HTTPScenario {
     @discardableResult private func begin(
         _ encoder: StubEncoder, after revision: UInt64, offset: UInt64? = nil, as principal: Principal = .local,
@@ -67,6 +67,20 @@ extension HTTPScenario {
         }
         stub.hub.endAll(.stopping)
         try serve(stub, encoding: [], ["stopping \(published)"])
+    }
+
+    /// Watches are served in the order of their start, and a turn ends once it has taken more than 2 ms.
+    func serveInTurns(_ stub: Stub) throws {
+        let nodes = (0..<8).map { _ in Stored(path: freshPath(), value: "1", revision: revision + 1) }
+        for path in nodes.map(\.path) {
+            let encoder = StubEncoder(name: path, subject: .node(Key(text: path)), journal: stub.journal)
+            begin(encoder, after: revision, on: stub)
+        }
+        try serve(stub, encoding: [])
+        let (request, reply) = write(nodes, isImport: false)
+        try note(on: stub) { try ask(request, reply) }
+        stub.journal.didEncode = { [stopwatch] in stopwatch.nanoseconds += 1_000_000 }
+        for range in [0..<3, 3..<6, 6..<8] { try serve(stub, encoding: nodes[range].map(\.path)) }
     }
 
     /// One job encodes states at a time, and stops after 32 MiB. A change during a job is not lost.

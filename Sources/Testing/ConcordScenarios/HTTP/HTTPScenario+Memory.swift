@@ -238,6 +238,23 @@ extension HTTPScenario {
         }
     }
 
+    /// A full output delays neither the freeing of a discarded request, nor the end of a half-closed connection.
+    func fillOutput() throws {
+        let nodes = try nodes(fillingOutputWith: 0, -1)
+        let links = try nodes.map { _ in try connect(isDeaf: true) }
+        for (node, link) in zip(nodes, links) { try answer(hold(node.localGet, on: link), .answer(.node(node.node))) }
+        links[0].channel.hasInputEnded = true
+        cluster.port.receive([], on: links[0].channel)
+        try read(links[0])
+        try expect(nodes[0].found.madeUp, on: links[0])
+        // The interim response fills the other output.
+        gateway.limits.requestBytesMax = 1000
+        let request = Request("PUT /v1/kv/a").with("Content-Length: 1").with("Expect: 100-continue")
+        try send(links[1].padded(request, to: 5000), on: links[1])
+        try require(links[1].channel.stage == .closing && gateway.buffered.requests == 0, "a discarded head counts")
+        record(nodes[1].found, on: links[1])
+    }
+
     // MARK: Backups
 
     private var backup: Reply {

@@ -12,6 +12,7 @@ extension HTTPScenario {
     final class Journal: @unchecked Sendable {
         /// The watches whose events, messages or state were encoded.
         var names: [String] = []
+        var didEncode = {}
     }
 
     /// Encodes each event as its revision, and in a part of its own.
@@ -45,6 +46,7 @@ extension HTTPScenario {
 
         private func note<Output>(_ output: Output) -> Output {
             journal.names.append(name)
+            journal.didEncode()
             return output
         }
     }

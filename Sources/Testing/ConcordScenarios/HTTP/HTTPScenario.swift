@@ -59,13 +59,14 @@ final class HTTPScenario: Scenario {
             confirmBarriers, startWatches, dropBeforeRefusing,
         ]
         let stubbed: [(Stub) throws -> Void] = [
-            skipIdleFrontEnds, closeChannels, retryBarriers, lendChannel,
-            shareEvents, shareMessages, encodeStates, { try self.reportOutage($0) },
+            skipIdleFrontEnds, closeChannels, queueBursts, retryBarriers, queueJobs, lendChannel,
+            shareEvents, shareMessages, serveInTurns, encodeStates, { try self.reportOutage($0) },
         ]
         let onStubs = stubbed.map { body in { try self.withStub(body) } }
         let costly = [
             readLargeValue, readLargeList, readSlowly, parseOnWorker, refuseEncodedRead, freeBuffers,
             download, splitRevision, deleteManyNodes, streamSlowly, fallBehindHistory, useTokens, useTokens,
+            fillOutput,
         ]
         let steps = cheap.filter { _ in chance(70) } + (costly + onStubs).filter { _ in chance(30) }
         for step in steps.shuffled(using: &random) {

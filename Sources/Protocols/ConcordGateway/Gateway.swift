@@ -45,7 +45,7 @@ package final class Gateway {
     private var rates = TokenRates()
     private var frontEnds: [any FrontEnd] = []
     /// Whether every front end `isIdle`, so that a turn need not call them.
-    private(set) var areFrontEndsIdle = false
+    package private(set) var areFrontEndsIdle = false
     private var nextScan: UInt64 = 0
     var nextSlowReaderScan: UInt64 = 0
 

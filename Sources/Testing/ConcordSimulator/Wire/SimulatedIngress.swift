@@ -113,7 +113,7 @@ package final class SimulatedIngress {
             if channel.stage == .closing { gateway.markDirty(channel) } else { gateway.close(channel) }
         }
         gateway.serveQueue()
-        gateway.prepare(state)
+        if !gateway.areFrontEndsIdle { gateway.prepare(state) }
         defer { gateway.requests = [] }
         return gateway.requests
     }
@@ -128,7 +128,7 @@ package final class SimulatedIngress {
 
     /// - Parameter send: takes what a client reads of a channel's output.
     package func endTurn(_ state: StateMachine, send: (Channel) -> Void) {
-        gateway.advance(state)
+        if !gateway.areFrontEndsIdle { gateway.advance(state) }
         while let channel = queues.takeDirty() {
             guard channel.stage != .closed else { continue }
             var wasTaken: Bool

@@ -78,11 +78,20 @@ final class ReplicaCluster {
 
     /// Sends a request, which the member takes in its next turn.
     @discardableResult
-    func send(_ body: ReplicaRequest.Body, to member: ReplicaProcess, timeout: UInt64 = 5000) -> Call {
+    func send(
+        _ body: ReplicaRequest.Body, to member: ReplicaProcess, timeout: UInt64 = 5000,
+        as caller: Principal = .anonymous
+    ) -> Call {
         let call = Call(id: RequestID(UInt64(calls.count + 1)), sentAt: now)
         calls.append(call)
-        member.inputs.append(.request(ReplicaRequest(id: call.id, timeoutMilliseconds: timeout, body: body)))
+        member.inputs.append(
+            .request(ReplicaRequest(id: call.id, timeoutMilliseconds: timeout, body: body, principal: caller)))
         return call
+    }
+
+    /// Loses all messages of these kinds from now on, and no others.
+    func lose(_ kinds: String..., to receiver: ReplicaProcess? = nil) {
+        filter = { $0.to !== receiver ?? $0.to || !kinds.contains($0.message.kind) }
     }
 
     // MARK: Time
@@ -99,6 +108,9 @@ final class ReplicaCluster {
             now = running.reduce(end) { min($0, $1.deadline) }
         }
     }
+
+    /// Lets time pass in which no member runs.
+    func stall(_ milliseconds: UInt64) { now += milliseconds }
 
     private var running: [ReplicaProcess] {
         members.filter { member in member.halt == nil && !paused.contains { $0 === member } }
@@ -147,7 +159,7 @@ final class ReplicaCluster {
         guard decoded(bytes) == one.message, decoded(bytes.dropLast()) == nil else {
             throw Violation("the encoding changes \(one.message)")
         }
-        guard damagedKinds.insert(one.message.kind).inserted else { return }
+        guard bytes.count < 1000, damagedKinds.insert(one.message.kind).inserted else { return }
         for (position, bits) in bytes.indices.prefix(24).flatMap({ [($0, 1), ($0, 2), ($0, 5)] as [(Int, UInt8)] }) {
             var damaged = bytes
             damaged[position] ^= bits
@@ -177,6 +189,7 @@ extension ReplicaCluster.Call {
             if case .refused(let refusal) = outcome.verdict { "\(refusal.code)" } else { "applied" }
         case .failed(.noLeader(ReplicaLimits.noLeaderRetryMilliseconds)): "noLeader"
         case .failed(.transferRefused(let refusal)): "\(refusal)"
+        case .failed(.denied(let denial)): denial == .unauthenticated ? "unauthenticated" : "forbidden"
         case .failed(let failure): "\(failure)"
         case .answer(.notFound): "notFound"
         case .answer, .cluster, .backup, .watch, .leases: "answer"
@@ -189,7 +202,13 @@ extension PeerMessage {
     /// The name of the message's case. A follower's request for a read barrier is a `barrier`.
     var kind: String {
         switch self {
-        case .raft(let message): if case .barrierRequest = message.body { "barrier" } else { "raft" }
+        case .raft(let message):
+            switch message.body {
+            case .barrierRequest: "barrier"
+            case .append: "append"
+            case .timeoutNow: "timeoutNow"
+            default: "raft"
+            }
         case .forward: "forward"
         case .keepAliveRequest: "keepAliveRequest"
         case .positionsRequest: "positionsRequest"

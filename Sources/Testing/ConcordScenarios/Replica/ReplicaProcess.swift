@@ -25,10 +25,11 @@ final class ReplicaProcess {
     var probes: [(id: ProbeID, probe: Probe, at: UInt64)] = []
     var jobs: [ReplicaJob] = []
     var snapshotJobs: [SnapshotJob] = []
+    var changes: [ChangedSubjects] = []
     private(set) var log: [Entry] = []
     private(set) var released = LogIndex.zero
     private(set) var status: StatusView
-    private var gate = AccessGate()
+    private(set) var gate = AccessGate()
     private var effects = ReplicaEffects()
     private var worker: SnapshotWorker<SimulatedDisk>
     private var writes: [LogWrite] = []
@@ -69,10 +70,21 @@ final class ReplicaProcess {
         deadline = now
     }
 
+    /// Queues a message that the sender need not have sent.
+    func receive(_ message: PeerMessage, from sender: ReplicaProcess) {
+        inputs.append(.peerMessage(from: sender.id, message))
+    }
+
     func turn(now: UInt64) throws -> ReplicaEffects {
         replica.step(.tick(now: now, wallMilliseconds: now))
-        for input in exchange(&inputs, with: []) { replica.step(input) }
         replica.step(.pollCompleted)
+        for input in exchange(&inputs, with: []) {
+            switch input {
+            case .request(let request): replica.submit(request)
+            case .peerMessage(let sender, let message): replica.receive(message, from: sender)
+            default: replica.step(input)
+            }
+        }
         effects.removeAll()
         replica.takeEffects(replacing: &effects)
         deadline = effects.nextDeadline
@@ -82,6 +94,7 @@ final class ReplicaProcess {
         notices += effects.notices.filter { if case .raftStatus = $0 { false } else { true } }
         probes += effects.probes.map { ($0.id, $0.probe, now) }
         jobs += effects.jobs
+        if let changed = effects.changes { changes.append(changed) }
         writes += effects.logWrites
         reads += effects.logReads
         snapshotJobs += effects.snapshotJobs
@@ -101,25 +114,35 @@ final class ReplicaProcess {
         let shown = [
             status.revision.rawValue, status.epoch.rawValue, UInt64(status.featureLevel), status.nodesCount,
             status.stateBytesMax, status.stateNodesMax, status.valueBytesMax, status.commitNumber, status.lastNumber,
-            status.appliedNumber, status.boot, deadline,
+            status.appliedNumber, status.boot, deadline, max(status.clusterClock, state.clock),
         ]
         let actual = [
             state.revision.rawValue, state.epoch.rawValue, UInt64(state.featureLevel), state.nodesCount,
             state.setting(.stateBytesMax), state.setting(.stateNodesMax), state.setting(.valueBytesMax),
             position.commitIndex.rawValue, position.lastIndex.rawValue, replica.appliedIndex.rawValue,
-            start.record.boot, replica.nextDeadline,
+            start.record.boot, replica.nextDeadline, replica.heardClusterClock,
         ]
         guard shown == actual, status.clusterID == start.record.clusterID else {
             throw Violation("\(name) shows \(shown), not \(actual)")
         }
+        guard (2...20).contains(status.waitingRequests) else { return }
+        // The leader holds each keep-alive under the id 0.
+        let held = replica.heldRequests.map(\.rawValue)
+        guard Set(held).subtracting([0]).count + held.count(where: { $0 == 0 }) == status.waitingRequests,
+            replica.leftovers.allSatisfy({ $0.size == 0 })
+        else { throw Violation("\(name) holds \(held) and \(replica.leftovers), and counts \(status.waitingRequests)") }
+    }
+
+    func finishWrites(_ count: Int = .max) {
+        guard let last = writes.prefix(count).last else { return }
+        for write in writes.prefix(count) { store(write) }
+        writes.removeFirst(min(count, writes.count))
+        inputs.append(.logDurable(last.sequence))
     }
 
     /// Does the work that is not held, and queues its results.
     func work() throws {
-        if !held.contains(.logWrites), let last = writes.last {
-            for write in exchange(&writes, with: []) { store(write) }
-            inputs.append(.logDurable(last.sequence))
-        }
+        if !held.contains(.logWrites) { finishWrites() }
         for first in held.contains(.logReads) ? [] : exchange(&reads, with: []) {
             let entries = Array(log.drop { $0.index < first }.prefix(3))
             inputs.append(isLogUnreadable ? .logUnreadable(from: first) : .logRead(from: first, entries))

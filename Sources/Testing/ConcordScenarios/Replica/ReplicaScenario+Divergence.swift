@@ -13,6 +13,7 @@ extension ReplicaScenario {
         [
             ("state reports", reportStates), ("diverged member", diverge), ("divided voters", divide),
             ("undecided voters", leaveUndecided), ("corrupt single member", corruptSingleMember),
+            ("damage during a job", divergeDuringJob), ("request for a snapshot", requestSnapshot),
         ]
     }
 
@@ -27,12 +28,15 @@ extension ReplicaScenario {
     }
 
     private func reportStates() throws {
-        let (leader, followers) = try form { $0.stateChecks = Self.quickChecks }
+        let (leader, followers) = try form {
+            $0.stateChecks = Self.quickChecks
+            $0.stateChecks.reportMilliseconds = 190
+        }
         try write(130 + Int(random.below(20)), at: leader)
         let (start, applied) = (cluster.now, leader.status.appliedNumber)
         try cluster.pass(650)
         try expect(
-            times(of: "stateReport", from: leader, to: followers[0], since: start + 1), every: 200...200, atLeast: 3,
+            times(of: "stateReport", from: leader, to: followers[0], since: start + 1), every: 190...190, atLeast: 3,
             "reports")
         guard case .stateReport(let report) = cluster.sent.last?.message else { throw Violation("there is no report") }
         let remembered = stride(from: applied / 8 * 8 - 120, to: applied, by: 8)
@@ -58,7 +62,7 @@ extension ReplicaScenario {
         let lost = ["barrier", "positionsRequest", "keepAliveRequest", "transferRequest", "forward"]
         var calls: [Call] = []
         if member !== leader {
-            cluster.filter = { $0.message.kind != "positionsRequest" }
+            cluster.lose("positionsRequest")
             calls = [cluster.send(.cluster, to: member)]
             try cluster.settle()
             cluster.filter = { !lost.contains($0.message.kind) }
@@ -76,7 +80,7 @@ extension ReplicaScenario {
         try expect(refused.reply?.revision, .zero, "the revision of a diverged member")
         let next = try awaitLeader(within: 0)
         try require(next !== member, "a diverged member leads")
-        cluster.filter = { _ in true }
+        cluster.lose()
         try write(at: next)
         let start = cluster.now
         try cluster.pass(450)
@@ -100,7 +104,7 @@ extension ReplicaScenario {
         try write(at: leader)
         let index = leader.status.appliedIndex
         try damage(followers[0], isConsistent: true)
-        cluster.filter = { $0.message.kind != "forward" }
+        cluster.lose("forward")
         let pending = cluster.send(put(), to: followers[0])
         try expect("the division", in: 0...200) { cluster.members.allSatisfy { $0.status.agreement == .divided } }
         try expect(pending.kind, "outcomeUnknown", "a pending write")
@@ -124,8 +128,10 @@ extension ReplicaScenario {
         try write(at: leader)
         try damage(followers[0], isConsistent: true)
         try expect("the doubt", in: 0...200) { leader.status.agreement == .undecided }
-        if random.chance(percent: 50) {
+        if rotate(true, false) {
+            try write(at: leader)
             try expect("the end of writes", in: 1000...1000) { leader.status.agreement == .divided }
+            try expectNotices([.statesDivided(leader.status.appliedIndex)], of: leader)
             try expect(cluster.send(put(), to: leader), "readOnly")
         } else {
             // A voter that finds the fault in its own memory ends the dispute.
@@ -142,17 +148,106 @@ extension ReplicaScenario {
     }
 
     private func corruptSingleMember() throws {
-        let isFoundBySnapshot = random.chance(percent: 50)
+        let isFoundBySnapshot = rotate(true, false)
         let (member, _) = try form(1) {
             if isFoundBySnapshot { $0.snapshots.logBytes = 2000 } else { $0.stateChecks = Self.quickChecks }
         }
         try write(at: member)
         try cluster.pass(200)
+        if !isFoundBySnapshot {
+            try expect(member.status.comparedIndex, member.status.appliedIndex, "the compared index")
+        }
         let waiting = cluster.send(poll(wait: 9000), to: member)
         try damage(member, isConsistent: false)
         if isFoundBySnapshot { try write(bytes: 2000, at: member) }
         try expect("the halt", in: 0...(isFoundBySnapshot ? 0 : 330)) { member.halt == .corruptState }
         try expect(waiting.kind, "diverged", "a pending request")
         try expect(member.disk.names.filter { $0.hasPrefix("snapshot") }, [], "the snapshots of a corrupt state")
+    }
+
+    /// Nothing of the diverged state survives: no job, entry, hash, comparison or snapshot.
+    private func divergeDuringJob() throws {
+        let (leader, followers) = try form {
+            ($0.stateChecks, $0.snapshots, $0.jobThreshold) = (Self.quickChecks, SnapshotSettings(logBytes: 3000), 30)
+            $0.stateChecks.pauseMilliseconds = 60_000
+        }
+        let (member, finishes) = (followers[0], rotate(true, false))
+        try write(12, bytes: 300, at: leader)
+        try cluster.pass(200)
+        for one in cluster.members { one.held = [.jobs] }
+        for _ in 0..<40 { cluster.send(put(), to: leader) }
+        try cluster.settle()
+        try damage(member, isConsistent: true)
+        for one in cluster.members where finishes { one.held = [] }
+        cluster.lose("snapshotChunk")
+        try expect("the detection", in: 0...200) { member.status.agreement == .diverged }
+        try require(member.disk.names.contains("distrusted"), "the directory is not marked")
+        try require(!member.replica.appliesEntryInJob && member.replica.gauges.unappliedEntries == 0, "entries wait")
+        for one in cluster.members { one.held = one === member ? [.snapshots] : [] }
+        cluster.lose()
+        try cluster.pass(1430)
+        let passes = member.replica.soundPassesCount
+        member.held = []
+        try member.work()
+        try cluster.turn(member)
+        try expect(member.status.agreement, .unknown, "the agreement after the repair")
+        cluster.sent = []
+        try cluster.pass(200)
+        try require(member.replica.soundPassesCount > passes, "the new state is not scrubbed")
+        try require(!member.disk.names.contains("distrusted") && member.snapshots.count == 1, "old files stay")
+        for case .stateReport(let report) in cluster.sent.filter({ $0.from === member }).map(\.message) {
+            try require(report.points.allSatisfy { $0.index.rawValue >= member.snapshots[0] }, "old hashes stay")
+        }
+        try followSchedule(of: member, writes: 15, at: leader)
+    }
+
+    /// A leader sends a snapshot once a majority has confirmed it or a second has passed, and only while it is wanted.
+    private func requestSnapshot() throws {
+        let (leader, followers) = try form { ($0.stateChecks, $0.snapshots.logBytes) = (Self.quickChecks, 3000) }
+        let member = followers[0]
+        func request() { leader.receive(.snapshotRequest(from: leader.status.appliedIndex), from: member) }
+        func queries() -> [UInt64] {
+            exchange(&cluster.sent, with: []).compactMap {
+                if case .snapshotChunk(let chunk) = $0.message { chunk.identity.index.rawValue } else { nil }
+            }
+        }
+        try cluster.pass(1000)
+        try expect("a report", in: 0...200) { cluster.sent.last?.at == cluster.now }
+        cluster.filter = { $0.from !== member || $0.message.kind != "stateReport" }
+        request()
+        try cluster.pass(199)
+        try expect(queries(), [], "the queries before a new comparison")
+        try cluster.pass(1)
+        try expect(queries(), leader.snapshots, "the queries after it")
+        try write(bytes: 3000, at: leader)
+        try cluster.pass(200)
+        request()
+        try cluster.pass(1300)
+        try expect(queries(), [leader.snapshots[1]], "the queries for a single request for a newer snapshot")
+        cluster.lose("stateReport")
+        try write(at: leader)
+        for _ in 0..<5 {
+            try expect(queries(), [], "the queries without a confirmation")
+            request()
+            try cluster.pass(210)
+        }
+        try expect(queries(), [leader.status.appliedNumber], "the queries after the wait")
+        request()
+        cluster.lose()
+        try cluster.pass(200)
+        try write(at: leader)
+        request()
+        leader.receive(.stateReport(StateReport(points: [])), from: member)
+        try cluster.settle()
+        try require(leader.snapshots.last != leader.status.appliedNumber, "a member that has recovered gets a snapshot")
+        // A dispute ends when those who now dissent have given up.
+        cluster.lose("stateReport")
+        let wrong = StateReport(points: [IndexedStateHash(index: leader.status.appliedIndex, hash: 1)])
+        let reports = [wrong, StateReport(points: []), wrong, StateReport(points: [], isStateDiverged: true)]
+        for (position, report) in reports.enumerated() {
+            leader.receive(.stateReport(report), from: followers[position / 2])
+            try cluster.settle()
+            try expect(leader.status.agreement, position < 3 ? .undecided : .agreed, "the agreement")
+        }
     }
 }

@@ -13,7 +13,8 @@ extension ReplicaScenario {
         [
             ("transfer", transfer), ("failed transfer", failTransfer), ("shutdown", stepDown),
             ("full disks", fillDisks),
-            ("hung disk", hangDisk), ("paused leader", pauseLeader),
+            ("hung disk", hangDisk), ("paused leader", pauseLeader), ("second transfer", transferAgain),
+            ("lost entries", loseEntries),
         ]
     }
 
@@ -25,6 +26,9 @@ extension ReplicaScenario {
         for name in ["m9", String(repeating: "m", count: 70_000)] {
             try expect(cluster.send(.transferLeadership(to: name), to: asked), "unknownMember")
         }
+        let longest = cluster.send(.transferLeadership(to: String(repeating: "m", count: 512)), to: followers[1])
+        try cluster.turn(followers[1])
+        try expect(longest.kind, "none", "the follower's own answer about a name that a member may have")
         try expect(cluster.send(.transferLeadership(to: leader.name), to: asked), leads(leader))
         let calls = [.transferLeadership(to: random.draw(from: [target.name, "\(target.id)"])), put()].map {
             cluster.send($0, to: asked)
@@ -39,16 +43,9 @@ extension ReplicaScenario {
         try expect(cluster.send(.transferLeadership(to: nil), to: target), leads(followers[1]))
     }
 
-    /// Keeps the leader's order to campaign from its target.
-    private func loseOrdersToCampaign() {
-        cluster.filter = {
-            if case .raft(let message) = $0.message, case .timeoutNow = message.body { false } else { true }
-        }
-    }
-
     private func failTransfer() throws {
         let (leader, followers) = try form()
-        loseOrdersToCampaign()
+        cluster.lose("timeoutNow")
         let body = ReplicaRequest.Body.transferLeadership(to: followers[0].name)
         let calls = cluster.members.map { cluster.send(body, to: $0) }
         let impatient = cluster.send(body, to: followers[1], timeout: 100)
@@ -71,7 +68,7 @@ extension ReplicaScenario {
         leader.inputs.append(.stepDown)
         let next = try awaitLeader(within: 0)
         try require(next !== leader, "the leader has stayed")
-        loseOrdersToCampaign()
+        cluster.lose("timeoutNow")
         next.inputs.append(.stepDown)
         try expect("the resignation", in: 250...250) { !next.replica.isLeader }
         let last = try awaitLeader()
@@ -94,7 +91,7 @@ extension ReplicaScenario {
         first.inputs.append(.diskSpace(isFull: true))
         try expect("the transfer", in: 0...0) { free.replica.isLeader }
         for member in cluster.members { try expect(cluster.send(put(), to: member), "noSpace") }
-        try expect(cluster.send(.write(.delete(DeleteOperation(key: key("/a"))), .none), to: full), "applied")
+        try apply(.delete(DeleteOperation(key: key("/a"))), at: full)
         // With all disks full, leadership does not go round.
         free.inputs.append(.diskSpace(isFull: true))
         try cluster.pass(1100)
@@ -107,27 +104,77 @@ extension ReplicaScenario {
         // A report ends by itself if the one that revokes it is lost.
         full.inputs.append(.diskSpace(isFull: true))
         try cluster.settle()
-        cluster.filter = { $0.message.kind != "diskFree" }
+        cluster.lose("diskFree")
         full.inputs.append(.diskSpace(isFull: false))
         try cluster.pass(999)
         try expect(cluster.send(put(), to: free), "noSpace")
         try cluster.pass(1)
         try write(at: free)
-        // Each candidate gets its turn, a second apart.
-        first.inputs.append(.diskSpace(isFull: false))
-        loseOrdersToCampaign()
-        try cluster.settle()
-        free.notices = []
-        free.inputs.append(.diskSpace(isFull: true))
-        for count in 1...4 {
-            try expect("a failed transfer", in: count == 1 ? 250...250 : 950...1050) { free.notices.count == count }
+        // A new leader first waits for the reports. Then each candidate gets its turn, a second apart.
+        let next = try form(4).1[0]
+        next.inputs.append(.diskSpace(isFull: true))
+        try makeLeader(next)
+        cluster.lose("timeoutNow")
+        for count in 1...5 {
+            try expect("a failed transfer", in: count == 1 ? 550...550 : 1000...1000) { next.notices.count == count }
         }
-        let notices = free.notices
-        try require(notices[0] != notices[1] && notices[2] != notices[3], "the candidates do not take turns")
+        let notices = next.notices.map { "\($0)" }
+        try require(Set(notices.prefix(3)).count == 3 && notices[3] != notices[4], "the candidates do not take turns")
+    }
+
+    /// Nothing of a transfer outlives the term in which it began.
+    private func transferAgain() throws {
+        let (leader, followers) = try form()
+        try makeLeader(followers[0])
+        try makeLeader(leader)
+        leader.inputs.append(.stepDown)
+        try cluster.settle()
+        try makeLeader(leader)
+        cluster.lose("timeoutNow")
+        cluster.sent = []
+        try expect(cluster.send(.transferLeadership(to: nil), to: leader), "abandoned", after: 250...250)
+        try require(leader.replica.isLeader, "the leader has resigned")
+        try expect(times(of: "response", from: leader, since: 0), [], "the answers to earlier requests")
+        let call = cluster.send(.transferLeadership(to: followers[0].name), to: followers[1], timeout: 1500)
+        try cluster.settle()
+        cluster.cutOff = [followers[0]]
+        cluster.filter = { [unowned self] sent in
+            guard case .raft(let message) = sent.message, case .preVoteRequest = message.body else {
+                return sent.message.kind != "transferRequest"
+            }
+            return sent.from === leader || cluster.now > call.sentAt + 1500
+        }
+        leader.inputs.append(.resign)
+        try expect(call, "timeout", after: 1500...1550)
+    }
+
+    /// One member gets its lost entries back. If a majority has lost some, the operator must step in.
+    private func loseEntries() throws {
+        let (leader, followers) = try form()
+        let losers = rotate([followers[0]], followers)
+        for member in losers {
+            member.restart(now: cluster.now) {
+                $0.hardState.term = Term($0.hardState.term.rawValue + 1)
+                $0.hardState.possibleLogLoss = PossibleLogLoss(term: $0.hardState.term, claim: nil, isConfirmed: true)
+            }
+        }
+        try cluster.pass(2000)
+        for member in losers {
+            try expectNotices([losers.count == 1 ? .logLossResolved : .logLossUnrecoverable], of: member)
+        }
+        try expectNotices([], of: leader)
     }
 
     private func hangDisk() throws {
-        let (leader, _) = try form()
+        let (leader, followers) = try form()
+        // An acknowledgement waits only for its own write.
+        let member = followers[0]
+        member.held = [.logWrites]
+        try write(2, at: leader)
+        member.finishWrites(1)
+        try cluster.settle()
+        try expect(leader.replica.gauges.peers.map(\.lag).sorted(), [0, 1], "the lags after the first write")
+        member.held = []
         leader.held = [.logWrites]
         try write(at: leader)
         try expect("the step-down", in: 250...10_000) { !leader.replica.isLeader }
@@ -149,7 +196,7 @@ extension ReplicaScenario {
         try expect(cluster.send(claim(lease, wait: 0), to: next), "applied")
         let call = cluster.send(claim(waiter, wait: 1000), to: next)
         try cluster.settle()
-        try expect(cluster.send(.transferLeadership(to: leader.name), to: next), leads(leader))
+        try makeLeader(leader)
         try expect(call, "lockTimeout", after: 1000...1050)
     }
 }

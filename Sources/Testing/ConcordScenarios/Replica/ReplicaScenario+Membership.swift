@@ -12,7 +12,8 @@ extension ReplicaScenario {
     var membershipEpisodes: [Episode] {
         [
             ("formation", formSlowly), ("different lists", listOtherMembers), ("new member", addMember),
-            ("removed member", removeMember), ("moved member", moveMember),
+            ("removed member", removeMember), ("moved member", moveMember), ("late cancellation", cancelLate),
+            ("member info", recordInfo), ("strangers", meetStrangers),
         ]
     }
 
@@ -55,6 +56,17 @@ extension ReplicaScenario {
             try expectNotices([.listDiffers(peer: other.id)], of: member)
             try expect(times(of: "announce", from: member, since: 0).count, 1, "the announcements")
         }
+        // An announcement is judged once all members are known, and no longer counts once its sender is replaced.
+        try start(3) { if $0.record.name == "m1" { $0.listed[0].peerAddress = "other:2" } }
+        let members = cluster.members
+        cluster.connect(members[1])
+        try cluster.settle()
+        members[0].inputs.append(.peerConnected(members[2].identity))
+        try cluster.settle()
+        try expectNotices([.listDiffers(peer: members[1].id)], of: members[0])
+        members[0].inputs.append(.peerConnected(try cluster.add("m1", joins: false).identity))
+        try cluster.settle()
+        try expectNotices([], of: members[0])
     }
 
     private func view(at member: ReplicaProcess) throws -> ClusterView {
@@ -77,15 +89,15 @@ extension ReplicaScenario {
             let known = member.replica.state.members.members.count { $0.info != nil }
             if member === leader, known < 3 { throw Violation("a change of members has dropped their addresses") }
         }
-        try expect(cluster.send(.write(.changeMembers(change), .none), to: followers[1]), "applied")
+        try apply(.changeMembers(change), at: followers[1])
         try expect(try view(at: leader).changeWaitsFor, "\(joiner.name) to catch up", "what the change waits for")
         try require(
             cluster.members.dropLast().allSatisfy { $0.targets.contains("new:2") }, "the learner is not dialled")
         let refusal = isReplacement ? "ambiguousName" : "notVoter"
         try expect(cluster.send(.transferLeadership(to: joiner.name), to: leader), refusal)
         try expect(Set(leader.replica.gauges.peers.map(\.name)).count, 3, "the names in the gauges")
-        guard random.chance(percent: 70) else {
-            try expect(cluster.send(.write(.cancelMemberChange, .none), to: leader), "applied")
+        guard rotate(true, true, false) else {
+            try apply(.cancelMemberChange, at: leader)
             try expect(try view(at: leader).members.count, 3, "the members after the cancellation")
             return try expect("the last dial", in: 10_000...10_000 + Self.slack) { !leader.targets.contains("new:2") }
         }
@@ -101,7 +113,7 @@ extension ReplicaScenario {
 
     private func removeMember() throws {
         let (leader, followers) = try form()
-        let (member, isAway) = (random.draw(from: [leader, followers[0]]), random.chance(percent: 50))
+        let (member, isAway) = (random.draw(from: [leader, followers[0]]), rotate(false, true, true))
         let waiting = cluster.send(poll(wait: 60_000), to: member, timeout: 60_000)
         try cluster.settle()
         if isAway { try isolate(member) }
@@ -114,12 +126,15 @@ extension ReplicaScenario {
             }
             cluster.cutOff = []
         }
-        try expect("the halt", in: 0...(isAway ? 500 : 0)) {
+        let reconnects = rotate(false, false, true)
+        if reconnects { cluster.connect(member, followers[1]) }
+        try expect("the halt", in: 0...(isAway && !reconnects ? 500 : 0)) {
             if case .removed = member.halt { true } else { false }
         }
         try expect(waiting.kind, "noLeader", "a pending request")
         try require(
-            cluster.members.contains { $0.targets.contains(member.address) }, "a removed member gets no answers")
+            reconnects || cluster.members.contains { $0.targets.contains(member.address) },
+            "a removed member gets no answers")
     }
 
     private func moveMember() throws {
@@ -137,7 +152,10 @@ extension ReplicaScenario {
         var isFirst = true
         cluster.filter = { $0.message.kind != "memberMet" || !exchange(&isFirst, with: false) }
         cluster.connect(member, followers[1])
-        try expect("the second report", in: 1000...2000 + Self.slack) { leader.targets != before }
+        try expect("the first report", in: 0...1000 + Self.slack) { !isFirst }
+        try cluster.pass(1000)
+        try cluster.turn(followers[1])
+        try expect("the second report", in: 0...0) { leader.targets != before }
         try expect(leader.targets, [followers[1].address, "moved:2"].sorted(), "the leader's addresses")
         let info = followers[1].replica.state.members.members.first { $0.name == member.name }?.info
         try expect([info?.peerAddress, info?.clientURL], ["moved:2", "http://moved:1"], "the replicated addresses")
@@ -150,5 +168,79 @@ extension ReplicaScenario {
         try require(leader.targets.contains("moved:2"), "a late handshake has moved a member")
         try expect(member.targets, [leader.address, followers[1].address].sorted(), "the addresses with a leader")
         try expect(times(of: "memberMet", from: followers[1], since: 0).count, 2, "the reports")
+    }
+
+    /// A cancellation in the log holds the joint configuration back, and another write does not.
+    private func cancelLate() throws {
+        let (leader, followers) = try form()
+        let joiner = try cluster.add("m3", joins: true)
+        cluster.cutOff = [joiner]
+        cluster.connect(joiner, leader)
+        let addition = MemberAddition(id: joiner.id.rawValue, name: joiner.name, peerAddress: joiner.address)
+        try apply(.changeMembers(ChangeMembersOperation(add: [addition])), at: leader)
+        try expect(leader.replica.state.members.members.count { $0.info != nil }, 4, "the members with addresses")
+        for follower in followers { follower.held = [.logWrites] }
+        let cancels = rotate(true, false)
+        let call = try sendSingly([cancels ? .write(.cancelMemberChange, .none) : put()], to: leader)[0]
+        cluster.cutOff = []
+        cluster.connect(joiner, leader)
+        try cluster.pass(500)
+        try expect(leader.log.last?.kind, cancels ? .commands : .configuration, "the last entry")
+        for follower in followers { follower.held = [] }
+        try expect(call, "applied", after: 500...500)
+        try expect(leader.replica.votersCount, cancels ? 3 : 4, "the voters")
+    }
+
+    /// A handshake counts at once. The leader logs it in one entry, and again if that entry is lost.
+    private func recordInfo() throws {
+        let (leader, followers) = try form()
+        var moved = leader.identity
+        (moved.boot, moved.peerAddress, moved.clientURL) = (2, "moved:2", "http://moved:1")
+        followers[0].inputs.append(.peerConnected(moved))
+        try cluster.turn(followers[0])
+        try expect(followers[0].status.leaderClientURL, moved.clientURL, "the leader's URL")
+        try require(followers[0].targets.contains("moved:2"), "the new address is not dialled")
+        let (next, others) = try form()
+        let last = next.status.lastNumber
+        var upgraded = others[0].identity
+        (upgraded.boot, upgraded.peerAddress) = (2, "new:2")
+        cluster.cutOff = [next]
+        for _ in 0..<2 {
+            next.inputs.append(.peerConnected(upgraded))
+            try cluster.settle()
+        }
+        try expect(next.status.lastNumber, last + 1, "the entries of two handshakes")
+        _ = try awaitLeader()
+        cluster.cutOff = []
+        try cluster.pass(300)
+        try makeLeader(next)
+        try require(others[1].targets.contains("new:2"), "the logged address is not dialled")
+        cluster.afterTurn = { if $1.targets != nil { throw Violation("\($0.name) repeats its addresses") } }
+        try cluster.pass(100)
+    }
+
+    /// A member dials up to 64 peers outside its configuration, until 10 s after their last message.
+    private func meetStrangers() throws {
+        let member = try form(2).1[0]
+        let stranger = try cluster.add("m9", joins: true)
+        cluster.paused = cluster.members.filter { $0 !== member }
+        func hear(_ change: (inout PeerIdentity) -> Void, _ message: PeerMessage = .membershipRequest) throws {
+            var peer = stranger.identity
+            change(&peer)
+            member.inputs += [.peerConnected(peer), .peerMessage(from: peer.id, message)]
+            try cluster.pass(1)
+        }
+        try hear({ $0.clusterID = ClusterID(1) }, .removed(LogIndex(99)))
+        try expect(member.halt, nil, "the halt on the word of another cluster")
+        try cluster.pass(3000)
+        try expect(times(of: "membershipRequest", from: member, since: 0), every: 1000...1050, atLeast: 3, "questions")
+        try hear { _ in }
+        try expect("the last dial", in: 9999...10_050) { !member.targets.contains(stranger.address) }
+        for address in ["old:2", "new:2"] { try hear { $0.peerAddress = address } }
+        for number in 1...64 as ClosedRange<UInt128> {
+            try require(member.targets.contains("new:2"), "\(number) strangers are too many")
+            try hear { ($0.id, $0.peerAddress) = (MemberID(number), "\(number):2") }
+        }
+        try require(member.targets.count == 65 && !member.targets.contains("new:2"), "the oldest stranger stays")
     }
 }

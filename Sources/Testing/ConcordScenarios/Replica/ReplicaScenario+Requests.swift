@@ -13,9 +13,9 @@ extension ReplicaScenario {
 
     var requestEpisodes: [Episode] {
         [
-            ("no leader", waitWithoutLeader), ("lost request", loseRequests), ("refused write", refuseWrites),
+            ("no leader", waitWithoutLeader),
             ("overload", overload), ("waits", endWaits), ("positions", showPositions), ("feature level", holdLevel),
-            ("backup of the log", backUpLog), ("local read", readAfterRestart), ("forwarded writes", forwardTooMany),
+            ("backup of the log", backUpLog), ("local read", readAfterRestart),
         ]
     }
 
@@ -23,7 +23,7 @@ extension ReplicaScenario {
     func questions(_ lease: LeaseID) -> [ReplicaRequest.Body] {
         [
             read(), poll(wait: 0), .watch([WatchRequest(subject: .node(key("/a")), after: nil, isInitial: false)]),
-            .cluster, .backup(.linearizable, minimum: .zero), .keepAlive(KeepAlive(leases: [lease], renews: true)),
+            .cluster, .backup(.linearizable, minimum: .zero), renewal(lease),
             .transferLeadership(to: "nobody"),
         ]
     }
@@ -37,14 +37,23 @@ extension ReplicaScenario {
         try cluster.settle()
         let gauges = member.replica.gauges
         try expect([gauges.writes, gauges.reads, gauges.keepAlives, gauges.peers.count], [1, 5, 1, 0], "the gauges")
-        let abandoned = calls.remove(at: Int(random.below(7)))
-        member.inputs.append(.abandon(abandoned.id))
+        let abandoned = try sendSingly(questions(lease), to: member)
+        member.inputs += abandoned.map { .abandon($0.id) }
         // The tables are searched before the next input of another kind, or at the end of the turn.
-        if random.chance(percent: 50) { calls.append(cluster.send(read(), to: member, timeout: timeout)) }
-        try cluster.settle()
+        if rotate(true, false) { calls.append(cluster.send(read(), to: member, timeout: timeout)) }
+        try cluster.turn(member)
         try expect(member.status.waitingRequests, calls.count, "the waiting requests")
         for call in calls { try expect(call, "noLeader", after: timeout...timeout + Self.slack) }
-        try expect(abandoned.kind, "none", "the answer to a client that has left")
+        cluster.cutOff = []
+        try expect("the return of the leader", in: 0...500) { member.replica.hasLeader }
+        let crossed = cluster.send(renewal(lease), to: member)
+        try cluster.turn(member)
+        member.inputs.append(.abandon(crossed.id))
+        cluster.paused = [member]
+        try cluster.settle()
+        cluster.paused = []
+        try cluster.settle()
+        try require((abandoned + [crossed]).allSatisfy { $0.reply == nil }, "a client that has left gets an answer")
     }
 
     /// A restarted member serves local reads by itself once one read barrier has passed.
@@ -55,105 +64,15 @@ extension ReplicaScenario {
         member.restart(now: cluster.now) { _ in }
         cluster.cutOff = [member]
         try expect(cluster.send(read("/a", .local), to: member, timeout: 100), "noLeader", after: 100...150)
+        try require(
+            member.gate.isCatchingUp && member.replica.accessGate.isCatchingUp, "a stale gate counts as current")
         cluster.cutOff = []
         try expect("the catch-up", in: 0...500) { member.status.appliedIndex == leader.status.appliedIndex }
         try expect(cluster.send(read("/a", .local), to: member), "answer")
+        try require(!member.gate.isCatchingUp, "the gate does not catch up")
+        try expect(member.status.leaderClientURL, leader.start.clientURL, "the leader's URL from the log")
         cluster.cutOff = [member]
         try expect(cluster.send(read("/a", .local), to: member), "answer")
-    }
-
-    /// A leader holds 10,000 forwarded writes for one proposal.
-    private func forwardTooMany() throws {
-        let (leader, followers) = try form()
-        cluster.filter = { sent in
-            guard sent.message.kind == "forward" else { return sent.message.kind != "refusal" }
-            leader.inputs += Array(repeating: .peerMessage(from: sent.from.id, sent.message), count: 10_000)
-            return true
-        }
-        try write(at: followers[0])
-        try expect(times(of: "refusal", from: leader, since: 0).count, 1, "the refusals")
-    }
-
-    private func loseRequests() throws {
-        let (first, followers) = try form()
-        let (member, lease) = (followers[0], try grant(at: first))
-        var (leader, other) = (first, followers[1])
-        let cases: [(message: String, body: ReplicaRequest.Body, answer: String)] = [
-            ("forward", put("/b"), "applied"), ("barrier", read(), "notFound"),
-            ("positionsRequest", .cluster, "answer"),
-            ("keepAliveRequest", .keepAlive(KeepAlive(leases: [lease], renews: true)), "answer"),
-            ("transferRequest", .transferLeadership(to: "nobody"), "unknownMember"),
-        ]
-        for (message, body, answer) in cases {
-            let (ending, timeout) = (random.below(3), 100 + random.below(100))
-            var count = 0
-            cluster.filter = { sent in
-                if sent.message.kind == message { count += 1 }
-                return sent.message.kind != message || ending != 0 && count > 1
-            }
-            let call = cluster.send(body, to: member, timeout: ending == 0 ? timeout : 5000)
-            try cluster.pass(10)
-            switch ending {
-            case 0:
-                try expect(
-                    call, message == "forward" ? "outcomeUnknown" : "timeout", after: timeout...timeout + Self.slack)
-                cluster.filter = { _ in true }
-                try cluster.pass(1100)
-                continue
-            case 1:
-                try expect(cluster.send(.transferLeadership(to: other.name), to: leader), leads(other))
-                swap(&leader, &other)
-                try expect(call, answer, after: 10...30)
-            default: try expect(call, answer, after: (message == "barrier" ? 250 : 1000)...1000 + Self.slack)
-            }
-            try expect(count, 2, "the messages of the kind \(message)")
-        }
-        cluster.filter = { $0.message.kind != "forward" }
-        let call = cluster.send(put(), to: member)
-        try cluster.pass(10)
-        cluster.filter = { _ in true }
-        cluster.connect(member, other)
-        try cluster.pass(10)
-        cluster.connect(member, leader)
-        try expect(call, "applied", after: 20...20)
-    }
-
-    /// Answers in the leader's place.
-    private func refuseWrites() throws {
-        let (leader, followers) = try form()
-        let member = followers[0]
-        func refuse(_ refusal: @escaping (Origin) -> PeerMessage) {
-            cluster.filter = { sent in
-                guard case .forward(let command) = sent.message, let origin = command.origin else { return true }
-                member.inputs.append(.peerMessage(from: leader.id, refusal(origin)))
-                return false
-            }
-        }
-        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: false) }
-        let call = cluster.send(put(), to: member, timeout: 500)
-        try expect(call, "timeout", after: 500...550)
-        try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 140, 300, 460], "the attempts")
-        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: true) }
-        try expect(cluster.send(put(), to: member), "overloaded")
-        refuse { .forwardRefused(boot: $0.boot + 1, sequence: $0.sequence, overloaded: true) }
-        try expect(cluster.send(put(), to: member, timeout: 100), "outcomeUnknown", after: 100...150)
-        cluster.filter = { sent in
-            guard case .transferRequest(let id, _) = sent.message else { return true }
-            member.inputs.append(.peerMessage(from: leader.id, .transferResponse(id: id, .refused(.notLeader))))
-            return false
-        }
-        let transfer = cluster.send(.transferLeadership(to: nil), to: member, timeout: 100)
-        try expect(transfer, "timeout", after: 100...150)
-        try expect(
-            times(of: "transferRequest", from: member, since: transfer.sentAt), every: 20...20, atLeast: 5, "tries")
-        // A member that does not lead says so, and appends nothing.
-        var isFirst = true
-        cluster.filter = { sent in
-            guard sent.message.kind == "forward", exchange(&isFirst, with: false) else { return true }
-            followers[1].inputs.append(.peerMessage(from: member.id, sent.message))
-            return false
-        }
-        try expect(cluster.send(put(), to: member), "applied", after: 20...20)
     }
 
     private func overload() throws {
@@ -168,10 +87,11 @@ extension ReplicaScenario {
         member.replica.pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
         let body = read()
         while calls.count < 10_000 { calls.append(cluster.send(body, to: member, timeout: 100)) }
-        for body in [body, put(), .keepAlive(KeepAlive(leases: [lease], renews: false))] {
+        for body in [body, put(), renewal(lease, renews: false)] {
             try expect(cluster.send(body, to: member), "overloaded")
         }
-        calls.append(cluster.send(.keepAlive(KeepAlive(leases: [lease], renews: true)), to: member, timeout: 100))
+        member.inputs.append(.abandon(calls[9].id))
+        calls += [body, renewal(lease)].map { cluster.send($0, to: member, timeout: 100) }
         for call in calls.prefix(3) + calls.suffix(2) { try expect(call, "noLeader", after: 100...150) }
     }
 
@@ -226,7 +146,11 @@ extension ReplicaScenario {
         try expect(asked.status.featureLevel, 2, "the level")
         try expect(cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: asked), "featureLevelTooLow")
         try expect(
-            cluster.send(.keepAlive(KeepAlive(leases: [LeaseID(1)], renews: true)), to: asked), "featureLevelTooLow")
+            cluster.send(renewal(LeaseID(1)), to: asked), "featureLevelTooLow")
+        // Only a barrier shows that the level has not risen.
+        cluster.lose("barrier")
+        try expect(cluster.send(renewal(LeaseID(1)), to: followers[0], timeout: 100), "timeout", after: 100...150)
+        cluster.lose()
         old.restart(now: cluster.now) { $0.advertisedFeatureLevel = $0.featureLevel }
         cluster.connect(old)
         _ = try grant(at: try awaitLeader())
@@ -239,8 +163,16 @@ extension ReplicaScenario {
 
     /// The member has entries that it does not know to be committed.
     private func backUpLog() throws {
-        let isEvicting = random.chance(percent: 50)
+        try start(2)
+        cluster.lose("raft")
+        cluster.connect(cluster.members[0])
+        try cluster.settle()
+        try expect(
+            cluster.send(.backup(.local, minimum: .zero), to: cluster.members[0]), "recovering", after: 750...800)
+        let isEvicting = rotate(true, false)
         let (leader, _) = try form { $0.appliedCommandsPerTurn = 2 }
+        let learner = MemberAddition(id: 9, name: "m9", peerAddress: "m9:2")
+        try apply(.changeMembers(ChangeMembersOperation(add: [learner])), at: leader)
         let (revision, count) = (leader.status.revision.rawValue, 3 + random.below(5))
         cluster.cutOff = [leader]
         for _ in 0..<count {
@@ -264,6 +196,7 @@ extension ReplicaScenario {
             guard case .backup(let source) = call.reply?.result else { throw Violation("there is no backup") }
             try expect(source.state.revision.rawValue, revision + count, "the revision of the backup")
             try expect(source.indexNumber, leader.status.lastNumber, "its index")
+            try expect(source.state.members.members.count, 4, "its members")
         }
         try expect(calls[2], "noLeader", after: wait)
     }

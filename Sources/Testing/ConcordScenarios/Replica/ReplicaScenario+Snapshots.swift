@@ -17,7 +17,7 @@ extension ReplicaScenario {
         ]
     }
 
-    private static let small = SnapshotSettings(logBytes: 3000, chunkBytes: 200, windowBytes: 600)
+    static let small = SnapshotSettings(logBytes: 3000, chunkBytes: 200, windowBytes: 600)
 
     private func size(ofSnapshot index: UInt64, at member: ReplicaProcess) -> UInt64 {
         UInt64(member.disk.contents(of: file(ofSnapshot: index, at: member))?.count ?? 0)
@@ -27,23 +27,41 @@ extension ReplicaScenario {
         member.disk.names.first { SnapshotName.position(of: $0)?.index.rawValue == index } ?? ""
     }
 
-    /// A snapshot is due once the log has grown by the setting and by the last snapshot, or would be slow to apply.
     private func takeSnapshots() throws {
-        var settings = SnapshotSettings(logBytes: 500 + random.below(2000))
-        if random.chance(percent: 50) { settings.replayBytes = 1 }
-        let (member, _) = try form(1) { [settings] in $0.snapshots = settings }
-        try expect(cluster.send(put("/large", bytes: Int(random.below(20_000))), to: member), "applied")
-        for _ in 0..<60 {
+        var settings = SnapshotSettings(logBytes: 1500 + random.below(1000))
+        settings.replayBytes = rotate(settings.replayBytes, 1, 1)
+        let (member, _) = try form(1) { [unowned self, settings] in
+            ($0.snapshots, $0.jobThreshold) = (settings, rotate(nil, nil, 0))
+        }
+        try write(bytes: 0, at: member)
+        let sizes = member.log.map(\.bytes)
+        try write(bytes: Int(settings.logBytes) - sizes.reduce(sizes[sizes.count - 1], +), at: member)
+        try expect(member.snapshots, [member.status.appliedNumber], "the snapshots at the exact size")
+        try expect(cluster.send(put("/large", bytes: 10_000 + Int(random.below(10_000))), to: member), "applied")
+        try followSchedule(of: member, writes: 60, at: member)
+    }
+
+    /// A snapshot is due once the log has grown by the setting and by the last snapshot, or would be slow to apply. It
+    /// stays due if it finds no space.
+    func followSchedule(of member: ReplicaProcess, writes: Int, at leader: ReplicaProcess) throws {
+        let settings = member.start.snapshots
+        for _ in 0..<writes {
             let before = member.snapshots
-            try write(bytes: Int(random.below(400)), at: member)
+            if member === leader, before.count == 2, random.chance(percent: 50) { member.disk.fill(leaving: 0) }
+            try write(bytes: 100 + Int(random.below(300)), at: leader)
+            member.disk.capacityBytes = nil
+            if exchange(&member.notices, with: []) == [.snapshotPostponed(milliseconds: 1000)] {
+                try cluster.pass(1000)
+            }
             let entries = member.log.filter { $0.index.rawValue > before.last ?? 0 }
-            let bytes = entries.reduce(0) { $0 + UInt64($1.payload.count + Entry.overheadBytes) }
+            let bytes = entries.reduce(0) { $0 + UInt64($1.bytes) }
             let lastBytes = before.last.map { size(ofSnapshot: $0, at: member) } ?? 0
             let replay = bytes + UInt64(entries.count) * 1048
             let isDue =
                 bytes >= settings.logBytes && (bytes >= lastBytes || replay >= max(settings.replayBytes, lastBytes / 2))
             let expected = Array((before + (isDue ? [member.status.appliedNumber] : [])).suffix(2))
             try expect(member.snapshots, expected, "the snapshots after \(bytes) bytes of log")
+            guard member === leader else { continue }
             try expect(member.released.rawValue, expected.count == 2 ? expected[0] : 0, "the released log")
         }
     }
@@ -67,16 +85,20 @@ extension ReplicaScenario {
     }
 
     /// Returns a leader, and a follower that is cut off and can catch up only with a snapshot.
-    private func fallBehind() throws -> (ReplicaProcess, ReplicaProcess) {
-        let (leader, followers) = try form { $0.snapshots = Self.small }
-        cluster.cutOff = [followers[0]]
-        while leader.released <= followers[0].status.lastIndex { try write(bytes: 300, at: leader) }
-        // Only a state that a majority has confirmed is sent.
-        try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
+    func fallBehind(_ settings: SnapshotSettings = small) throws -> (ReplicaProcess, ReplicaProcess) {
+        let (leader, followers) = try form { $0.snapshots = settings }
+        try leaveBehind(followers[0], leader)
         return (leader, followers[0])
     }
 
-    private func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: ClosedRange<UInt64>)
+    func leaveBehind(_ member: ReplicaProcess, _ leader: ReplicaProcess, bytes: Int = 300) throws {
+        cluster.cutOff = [member]
+        while leader.released <= member.status.lastIndex { try write(bytes: bytes, at: leader) }
+        // Only a state that a majority has confirmed is sent.
+        try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
+    }
+
+    func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: ClosedRange<UInt64>)
         throws
     {
         try expect("the recovery", in: range) { member.status.appliedIndex == leader.status.appliedIndex }
@@ -84,28 +106,34 @@ extension ReplicaScenario {
         try require(!member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "a partial snapshot stays")
     }
 
-    private var chunks: [SnapshotChunk] {
+    var chunks: [SnapshotChunk] {
         cluster.sent.compactMap {
             if case .snapshotChunk(let chunk) = $0.message, !chunk.bytes.isEmpty { chunk } else { nil }
         }
+    }
+
+    /// Reconnects a member whose disk does not take the chunks.
+    func beginTransfer(to member: ReplicaProcess) throws {
+        (member.held, cluster.cutOff, cluster.sent) = ([.snapshots], [], [])
+        try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
     }
 
     private func sendSnapshot() throws {
         let (leader, member) = try fallBehind()
         let index = leader.snapshots[1]
         let offsets = Array(stride(from: 0, to: size(ofSnapshot: index, at: leader), by: 200))
-        member.held = [.snapshots]
-        cluster.cutOff = []
-        try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
+        try beginTransfer(to: member)
         try expect(chunks.map(\.offset), [0, 200, 400], "the first window")
-        let lost = random.chance(percent: 50) ? offsets.last : nil
+        try cluster.pass(607)
+        let lost = rotate(offsets.last, nil)
         var isLosing = true
         cluster.filter = { sent in
+            if sent.message.kind == "snapshotStatus" { leader.receive(sent.message, from: member) }
             guard case .snapshotChunk(let chunk) = sent.message, chunk.offset == lost else { return true }
             return !exchange(&isLosing, with: false)
         }
         member.held = []
-        try expectCatchUp(of: member, with: leader, in: lost == nil ? 0...Self.slack : 1000...1000 + Self.slack)
+        try expectCatchUp(of: member, with: leader, in: lost == nil ? 0...Self.slack : 1000...1000)
         try expect(chunks.map(\.offset), offsets + (lost.map { [$0] } ?? []), "the chunks")
         try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
         try expect(member.snapshots, [index], "the receiver's snapshots")
@@ -117,62 +145,74 @@ extension ReplicaScenario {
     private func damageSnapshot() throws {
         let (leader, member) = try fallBehind()
         let index = leader.snapshots[1]
+        try write(at: leader)
         cluster.cutOff = []
-        switch random.below(3) {
+        switch rotate(0, 1, 2) {
         case 0:
-            var isFirst = true
             cluster.filter = { sent in
-                guard case .snapshotChunk(var chunk) = sent.message, chunk.offset == 200,
-                    exchange(&isFirst, with: false)
-                else { return true }
+                guard case .snapshotChunk(var chunk) = sent.message, chunk.offset == 200, member.notices.count < 2
+                else {
+                    return true
+                }
                 chunk.bytes[7] ^= 1
                 sent.message = .snapshotChunk(chunk)
                 return true
             }
-            try expectCatchUp(of: member, with: leader, in: 1000...1000 + 2 * Self.slack)
-            try expectNotices([.snapshotRefused(chunks[0].identity), .snapshotInstalled(LogIndex(index))], of: member)
+            try expectCatchUp(of: member, with: leader, in: 2000...2000 + 2 * Self.slack)
+            let refusal = Notice.snapshotRefused(chunks[0].identity)
+            try expectNotices([refusal, refusal, .snapshotInstalled(LogIndex(index))], of: member)
             try expectNotices([], of: leader)
             try expect(
-                leader.snapshotJobs.count { if case .verify = $0 { true } else { false } }, 1, "the verifications")
+                leader.snapshotJobs.count { if case .verify = $0 { true } else { false } }, 2, "the verifications")
         case 1:
             leader.disk.flipBit(1, ofByte: 300, in: file(ofSnapshot: index, at: leader))
             try expectCatchUp(of: member, with: leader, in: 1000...3000)
             try expectNotices([.snapshotUnusable(chunks[0].identity)], of: leader)
             try expect(leader.snapshots.last, leader.status.appliedNumber, "the replacement")
+            try write(at: leader)
+            try expect(leader.snapshots.last, leader.status.appliedNumber - 1, "the only replacement")
         default:
             member.disk.fill(leaving: random.draw(from: [0, 300]))
             try expect("the refusal", in: 0...Self.slack) { !member.notices.isEmpty }
             try expect(member.notices[0], .snapshotPostponed(milliseconds: 1000), "the notice")
             member.disk.capacityBytes = nil
+            let jobs = member.snapshotJobs.count
+            member.receive(.snapshotChunk(chunks[0]), from: leader)
+            try cluster.settle()
+            try expect(member.snapshotJobs.count, jobs, "the jobs during the pause")
             try expectCatchUp(of: member, with: leader, in: 1000...9000)
         }
     }
 
     /// The log and the snapshot that a receiver needs are kept, until that takes too much space or the receiver is silent.
     private func retainLog() throws {
-        let (leader, member) = try fallBehind()
+        let (leader, followers) = try form { $0.snapshots = Self.small }
+        let member = followers[0]
+        // The limit grows with the snapshots, so the history must not. The log that was released does not count.
+        try apply(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), at: leader)
+        try write(8, bytes: 3000, at: leader)
+        try leaveBehind(member, leader)
         let index = leader.snapshots[1]
-        member.held = [.snapshots]
-        cluster.cutOff = []
-        try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
+        try beginTransfer(to: member)
         while leader.snapshots.count < 3 { try write(bytes: 300, at: leader) }
         try expect([leader.snapshots[0], leader.released.rawValue], [index, index], "what is kept for the receiver")
         let newer = leader.snapshots[1]
-        switch random.below(3) {
+        switch rotate(0, 1, 2) {
         case 0:
             member.held = []
-            try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+            cluster.lose("append", to: member)
+            try cluster.settle()
+            try expect(
+                [leader.snapshots[0], leader.released.rawValue], [newer, index], "what is kept after the transfer")
+            cluster.lose()
+            try expectCatchUp(of: member, with: leader, in: 0...500)
             try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
             try expect(leader.released.rawValue, newer, "the released log")
         case 1:
             cluster.cutOff = [member]
             try expect("the release", in: 2000...2000 + Self.slack) { leader.released.rawValue == newer }
         default:
-            // The limit grows with the snapshots, so the history must not.
-            try expect(
-                cluster.send(.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), .none), to: leader),
-                "applied")
-            for _ in 0..<120 { try write(bytes: 300, at: leader) }
+            try write(10, bytes: 3000, at: leader)
             try require(leader.released.rawValue > index, "a slow receiver holds the log without limit")
         }
         try require(!leader.snapshots.contains(index), "the receiver's snapshot stays")
@@ -184,7 +224,7 @@ extension ReplicaScenario {
     private func loseLog() throws {
         let (leader, followers) = try form { $0.raft.cachedLogBytes = 0 }
         cluster.cutOff = [followers[0]]
-        try write(12, at: leader)
+        try write(rotate(1, 12), at: leader)
         try cluster.pass(1000)
         leader.isLogUnreadable = true
         cluster.cutOff = []
@@ -198,5 +238,14 @@ extension ReplicaScenario {
         other.restart(now: cluster.now) { $0.evictEntries() }
         cluster.connect(other)
         try expect("the halt", in: 0...500) { if case .unreadableLog = other.halt { true } else { false } }
+        cluster.filter = { sent in
+            guard case .raft(var message) = sent.message, case .append(var append) = message.body else { return true }
+            for position in append.entries.indices { append.entries[position].payload = [0xFF] }
+            message.body = .append(append)
+            sent.message = .raft(message)
+            return true
+        }
+        try write(at: leader)
+        try expect(followers[0].halt, .unreadableEntry(leader.status.lastIndex), "the halt at a malformed entry")
     }
 }

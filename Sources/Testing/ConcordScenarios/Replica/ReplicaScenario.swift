@@ -13,7 +13,7 @@ import ConcordStorage
 final class ReplicaScenario: Scenario {
     typealias Call = ReplicaCluster.Call
 
-    private static let episodesPerSeed = 6
+    private static let episodesPerSeed = 8
     /// Overdue requests are looked for this often.
     static let slack: UInt64 = 50
 
@@ -21,6 +21,8 @@ final class ReplicaScenario: Scenario {
     private(set) var stepsCount = 0
     var random: SeededRandom
     private let seed: UInt64
+    /// How often the seeds before this one have run the current episode.
+    private var round = 0
     private(set) var cluster: ReplicaCluster
 
     init(seed: UInt64) {
@@ -32,10 +34,12 @@ final class ReplicaScenario: Scenario {
     func run() throws {
         let all =
             requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
-            + workEpisodes
+            + workEpisodes + leaseEpisodes + healthEpisodes + watchEpisodes + accessEpisodes + retryEpisodes
+            + receiverEpisodes + [("snapshot files", handleSnapshotFiles)]
         for offset in 0..<ReplicaScenario.episodesPerSeed {
-            let (name, episode) = all[
-                (Int(seed % 1_000_000_000) * ReplicaScenario.episodesPerSeed + offset) % all.count]
+            let number = Int(seed % 1_000_000_000) * ReplicaScenario.episodesPerSeed + offset
+            let (name, episode) = all[number % all.count]
+            round = number / all.count
             stepsCount += 1
             trace?(name)
             defer { (cluster.filter, cluster.afterTurn) = ({ _ in true }, { _, _ in }) }
@@ -48,9 +52,13 @@ final class ReplicaScenario: Scenario {
         }
     }
 
+    /// Returns the options in turn, so that any 30 consecutive seeds take each of up to three.
+    func rotate<Option>(_ options: Option...) -> Option { options[round % options.count] }
+
     private func checkRest() throws {
         try cluster.settle()
         for member in cluster.members where member.halt == nil {
+            try expect(member.targets, member.replica.targets, "the addresses that \(member.name) dials")
             let leftovers = member.replica.leftovers.filter { $0.size != 0 }
             try require(leftovers.isEmpty, "\(member.name) still holds \(leftovers)")
             try expect(member.replica.heldRequests.count, 0, "the requests that \(member.name) holds")
@@ -104,6 +112,10 @@ final class ReplicaScenario: Scenario {
         try expect("the loss of the leader", in: 0...500) { member.status.raftStatus.leader == nil }
     }
 
+    func makeLeader(_ member: ReplicaProcess, line: Int = #line) throws {
+        try expect(cluster.send(.transferLeadership(to: member.name), to: member), leads(member), line: line)
+    }
+
     // MARK: Requests
 
     func put(_ path: String = "/a", bytes: Int = 1, owner: NodeOwner = .unspecified) -> ReplicaRequest.Body {
@@ -123,7 +135,25 @@ final class ReplicaScenario: Scenario {
         .write(.lock(.acquire(LockClaimRequest(lock: key("/l"), lease: lease, waitMilliseconds: wait))), .none)
     }
 
+    func renewal(_ leases: LeaseID..., renews: Bool = true) -> ReplicaRequest.Body {
+        .keepAlive(KeepAlive(leases: leases, renews: renews))
+    }
+
     func key(_ path: String) -> Key { Key(Array(path.utf8)) }
+
+    func apply(_ operation: Operation, at member: ReplicaProcess, line: Int = #line) throws {
+        try expect(cluster.send(.write(operation, .none), to: member, as: .local), "applied", line: line)
+    }
+
+    /// Sends each request in a turn of its own.
+    @discardableResult
+    func sendSingly(_ bodies: [ReplicaRequest.Body], to member: ReplicaProcess) throws -> [Call] {
+        try bodies.map { body in
+            let call = cluster.send(body, to: member)
+            try cluster.settle()
+            return call
+        }
+    }
 
     /// Writes `count` entries.
     func write(_ count: Int = 1, bytes: Int = 1, at member: ReplicaProcess) throws {

@@ -52,6 +52,13 @@ final class ReplicaProcess {
             featureLevel: start.advertisedFeatureLevel, build: start.build, clusterID: start.record.clusterID)
     }
 
+    /// What the member would present after a restart at another address.
+    var movedIdentity: PeerIdentity {
+        var moved = identity
+        (moved.boot, moved.peerAddress, moved.clientURL) = (moved.boot + 1, "moved:2", "http://moved:1")
+        return moved
+    }
+
     var address: String { start.peerAddress ?? "" }
 
     /// The indices of the snapshot files, oldest first.
@@ -130,19 +137,15 @@ final class ReplicaProcess {
         let held = replica.heldRequests.map(\.rawValue)
         guard Set(held).subtracting([0]).count + held.count(where: { $0 == 0 }) == status.waitingRequests,
             replica.leftovers.allSatisfy({ $0.size == 0 })
-        else { throw Violation("\(name) holds \(held) and \(replica.leftovers), and counts \(status.waitingRequests)") }
-    }
-
-    func finishWrites(_ count: Int = .max) {
-        guard let last = writes.prefix(count).last else { return }
-        for write in writes.prefix(count) { store(write) }
-        writes.removeFirst(min(count, writes.count))
-        inputs.append(.logDurable(last.sequence))
+        else { throw Violation("\(name) holds \(held) and \(replica.leftovers) for \(status.waitingRequests)") }
     }
 
     /// Does the work that is not held, and queues its results.
     func work() throws {
-        if !held.contains(.logWrites) { finishWrites() }
+        if !held.contains(.logWrites), let last = writes.last {
+            for write in exchange(&writes, with: []) { store(write) }
+            inputs.append(.logDurable(last.sequence))
+        }
         for first in held.contains(.logReads) ? [] : exchange(&reads, with: []) {
             let entries = Array(log.drop { $0.index < first }.prefix(3))
             inputs.append(isLogUnreadable ? .logUnreadable(from: first) : .logRead(from: first, entries))

@@ -1,10 +1,6 @@
 import ConcordBytes
 import ConcordModel
-import ConcordRaft
 import ConcordReplica
-import ConcordSimulator
-import ConcordState
-import ConcordStorage
 
 // How members check callers while they lag, wait or are cut off.
 
@@ -36,8 +32,7 @@ extension ReplicaScenario {
         cluster.lose()
         try expect(early, "notFound", after: 10...500)
         // Only a known caller may wait for a revision.
-        let future = ReplicaRequest.Body.read(
-            .node(NodeQuery(key: .root)), .local, minimum: member.status.revision.next)
+        let future = Body.read(.node(NodeQuery(key: .root)), .local, minimum: member.status.revision.next)
         try expect(cluster.send(future, to: member), "unauthenticated")
         let waiting = cluster.send(future, to: member, as: caller)
         try cluster.pass(10)
@@ -63,13 +58,12 @@ extension ReplicaScenario {
         let (caller, start) = (try createToken([Right(.backups, .read)], ttl: ttl, at: leader), cluster.now)
         try cluster.pass(100)
         try isolate(member)
-        let backup = ReplicaRequest.Body.backup(.local, minimum: .zero)
-        let calls = [caller, .anonymous].map { cluster.send(backup, to: member, as: $0) }
+        let calls = [caller, .anonymous].map { cluster.send(Self.localBackup, to: member, as: $0) }
         for (call, kind) in zip(calls, ["answer", "unauthenticated"]) { try expect(call, kind, after: 750...800) }
         let (last, left) = (leader.status.lastNumber, start + ttl - cluster.now)
         try expect("the logged expiry", in: left...left + Self.slack) { leader.status.lastNumber > last }
         try cluster.turn(member)
         try expect(member.gate.clock, leader.gate.clock, "the clock of a member that is cut off")
-        try expect(cluster.send(backup, to: member, as: caller), "unauthenticated", after: 0...Self.slack)
+        try expect(cluster.send(Self.localBackup, to: member, as: caller), "unauthenticated", after: 0...Self.slack)
     }
 }

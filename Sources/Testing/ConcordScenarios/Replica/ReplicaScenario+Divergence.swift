@@ -35,15 +35,13 @@ extension ReplicaScenario {
         try write(130 + Int(random.below(20)), at: leader)
         let (start, applied) = (cluster.now, leader.status.appliedNumber)
         try cluster.pass(650)
-        try expect(
-            times(of: "stateReport", from: leader, to: followers[0], since: start + 1), every: 190...190, atLeast: 3,
-            "reports")
+        let reports = times(of: "stateReport", from: leader, to: followers[0], since: start + 1)
+        try expect(reports, every: 190...190, atLeast: 3, "reports")
         guard case .stateReport(let report) = cluster.sent.last?.message else { throw Violation("there is no report") }
         let remembered = stride(from: applied / 8 * 8 - 120, to: applied, by: 8)
         try expect(report.points.map(\.index.rawValue), remembered + [applied], "the reported indices")
-        for member in cluster.members {
-            try expect(
-                "\(member.status.agreement) \(member.status.comparedNumber)", "agreed \(applied)", "the agreement")
+        for status in cluster.members.map(\.status) {
+            try expect("\(status.agreement) \(status.comparedNumber)", "agreed \(applied)", "the agreement")
         }
         // A pass takes a step for each 256 records, and a pause follows it.
         let passes = leader.replica.soundPassesCount
@@ -57,15 +55,12 @@ extension ReplicaScenario {
         let (holder, waiter) = (try grant(at: leader), try grant(at: leader))
         try write(at: leader)
         try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
-        let waits = [poll(wait: 9000), claim(waiter, wait: 9000)].map { cluster.send($0, to: member) }
-        try cluster.settle()
-        let lost = ["barrier", "positionsRequest", "keepAliveRequest", "transferRequest", "forward"]
+        let waits = try sendSingly([poll(wait: 9000), claim(waiter, wait: 9000)], to: member)
         var calls: [Call] = []
         if member !== leader {
             cluster.lose("positionsRequest")
-            calls = [cluster.send(.cluster, to: member)]
-            try cluster.settle()
-            cluster.filter = { !lost.contains($0.message.kind) }
+            calls = try sendSingly([.cluster], to: member)
+            cluster.lose("barrier", "positionsRequest", "keepAliveRequest", "transferRequest", "forward")
             calls += (questions(holder) + [put()]).map { cluster.send($0, to: member) }
         }
         let index = member.status.appliedIndex
@@ -84,9 +79,8 @@ extension ReplicaScenario {
         try write(at: next)
         let start = cluster.now
         try cluster.pass(450)
-        try expect(
-            times(of: "snapshotRequest", from: member, to: next, since: start + 1), every: 200...200, atLeast: 2,
-            "requests")
+        let requests = times(of: "snapshotRequest", from: member, to: next, since: start + 1)
+        try expect(requests, every: 200...200, atLeast: 2, "requests")
         try expect(member.replica.gauges.unappliedEntries, 0, "the entries that wait for a diverged state")
         member.held = []
         try expect("the recovery", in: 0...1500) { member.status.agreement == .agreed }
@@ -154,9 +148,7 @@ extension ReplicaScenario {
         }
         try write(at: member)
         try cluster.pass(200)
-        if !isFoundBySnapshot {
-            try expect(member.status.comparedIndex, member.status.appliedIndex, "the compared index")
-        }
+        if !isFoundBySnapshot { try expect(member.status.comparedIndex, member.status.appliedIndex, "the index") }
         let waiting = cluster.send(poll(wait: 9000), to: member)
         try damage(member, isConsistent: false)
         if isFoundBySnapshot { try write(bytes: 2000, at: member) }
@@ -169,7 +161,7 @@ extension ReplicaScenario {
     private func divergeDuringJob() throws {
         let (leader, followers) = try form {
             ($0.stateChecks, $0.snapshots, $0.jobThreshold) = (Self.quickChecks, SnapshotSettings(logBytes: 3000), 30)
-            $0.stateChecks.pauseMilliseconds = 60_000
+            ($0.stateChecks.pauseMilliseconds, $0.snapshots.replayBytes) = (60_000, 1)
         }
         let (member, finishes) = (followers[0], rotate(true, false))
         try write(12, bytes: 300, at: leader)
@@ -198,7 +190,7 @@ extension ReplicaScenario {
         for case .stateReport(let report) in cluster.sent.filter({ $0.from === member }).map(\.message) {
             try require(report.points.allSatisfy { $0.index.rawValue >= member.snapshots[0] }, "old hashes stay")
         }
-        try followSchedule(of: member, writes: 15, at: leader)
+        try followSchedule(of: member, writes: 25, at: leader)
     }
 
     /// A leader sends a snapshot once a majority has confirmed it or a second has passed, and only while it is wanted.
@@ -237,16 +229,14 @@ extension ReplicaScenario {
         try cluster.pass(200)
         try write(at: leader)
         request()
-        leader.receive(.stateReport(StateReport(points: [])), from: member)
-        try cluster.settle()
+        try feed(.peerMessage(from: member.id, .stateReport(StateReport(points: []))), to: leader)
         try require(leader.snapshots.last != leader.status.appliedNumber, "a member that has recovered gets a snapshot")
         // A dispute ends when those who now dissent have given up.
         cluster.lose("stateReport")
         let wrong = StateReport(points: [IndexedStateHash(index: leader.status.appliedIndex, hash: 1)])
         let reports = [wrong, StateReport(points: []), wrong, StateReport(points: [], isStateDiverged: true)]
         for (position, report) in reports.enumerated() {
-            leader.receive(.stateReport(report), from: followers[position / 2])
-            try cluster.settle()
+            try feed(.peerMessage(from: followers[position / 2].id, .stateReport(report)), to: leader)
             try expect(leader.status.agreement, position < 3 ? .undecided : .agreed, "the agreement")
         }
     }

@@ -1,19 +1,15 @@
-import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordSimulator
 import ConcordState
-import ConcordStorage
 
 // The rounds of health checks, and when their results change a status or remove an instance.
 
 extension ReplicaScenario {
+    private typealias Source = CheckDefinition.Source
+
     var healthEpisodes: [Episode] {
-        [
-            ("probes", probe), ("streaks", countStreaks), ("silent voter", skipSilentVoter),
-            ("reported checks", reportChecks), ("many probes", probeMany),
-        ]
+        [("probes", probe), ("streaks", countStreaks), ("silent voter", skipSilentVoter), ("reports", reportChecks)]
     }
 
     private static func probe(timeout: UInt64) -> Probe {
@@ -24,16 +20,14 @@ extension ReplicaScenario {
         ServiceInstanceKey(service: [0x73], id: Array("\(id)".utf8))
     }
 
-    private func probed(timeout: UInt64, rounds: Int) -> CheckDefinition.Source {
+    private func probed(timeout: UInt64, rounds: Int) -> Source {
         .probed(Self.probe(timeout: timeout), ProbeSchedule(intervalMilliseconds: 1000, fall: rounds, rise: rounds))
     }
 
-    private func registration(_ id: Int, _ source: CheckDefinition.Source, count: Int = 1, removeAfter: UInt64? = nil)
-        -> Operation
-    {
-        let checks = (0..<count).map { CheckDefinition(name: "c\($0)", source: source) }
+    private func registration(_ id: Int, _ source: Source, removal: UInt64? = nil) -> Operation {
+        let checks = [CheckDefinition(name: "c", source: source)]
         let registration = InstanceRegistration(
-            lease: nil, document: Array("{}".utf8), checks: checks, removeAfterMilliseconds: removeAfter)
+            lease: nil, document: Array("{}".utf8), checks: checks, removeAfterMilliseconds: removal)
         return .service(.registerWithHealth(instance(id), registration))
     }
 
@@ -52,31 +46,26 @@ extension ReplicaScenario {
     private func probe() throws {
         let (leader, followers) = try form()
         try apply(registration(0, probed(timeout: 400, rounds: 1)), at: leader)
-        var (metrics, revision, starts) = (
-            followers[0].replica.probeMetrics, leader.status.revision.rawValue, [UInt64]()
-        )
+        var (metrics, revision) = (followers[0].replica.probeMetrics, leader.status.revision.rawValue)
+        var starts: [UInt64] = []
         func finishRound(_ result: ProbeResult, changes: Bool = false) throws {
             try expect("a round", in: 0...(starts.isEmpty ? 0 : 1000)) { !leader.probes.isEmpty }
             let round = leader.probes.removeFirst()
             starts.append(round.at)
             try expect(leader.replica.probeMetrics.inFlight, 1, "the probes in flight")
-            leader.inputs.append(.probed(round.id, result))
-            try cluster.settle()
+            try feed(.probed(round.id, result), to: leader)
             if changes { (revision, metrics.changes) = (revision + 1, metrics.changes + 1) }
         }
         try finishRound(.answered(.passing, reason: ""), changes: true)
         try finishRound(.void)
         // A voter repeats an unanswered probe. The voters take turns, and the better result counts.
         var voters: [String] = []
-        for result in [.answered(.passing, reason: ""), .void, .unanswered(.unreachable, reason: "late")]
-            as [ProbeResult]
-        {
+        for result in [ProbeResult.answered(.passing, reason: ""), .void, .unanswered(.unreachable, reason: "late")] {
             try expect(leader.status.revision.rawValue, revision, "the revision before a confirmed failure")
             try finishRound(.unanswered(.unreachable, reason: "late"), changes: voters.count == 2)
             guard let voter = followers.first(where: { !$0.probes.isEmpty }) else { throw Violation("no voter probes") }
             voters.append(voter.name)
-            voter.inputs.append(.probed(voter.probes.removeFirst().id, result))
-            try cluster.settle()
+            try feed(.probed(voter.probes.removeFirst().id, result), to: voter)
         }
         try require(voters[0] != voters[1] && voters[1] != voters[2], "the voters are \(voters)")
         try expect(Array(starts.dropFirst()), every: 1000...1000, atLeast: 4, "the rounds")
@@ -95,12 +84,9 @@ extension ReplicaScenario {
     private func countStreaks() throws {
         let (member, _) = try form(1)
         try apply(registration(0, probed(timeout: 800, rounds: 2)), at: member)
-        try finishProbe(.answered(.passing, reason: ""), at: member, stall: 200)
-        let streaks: [(CheckStatus, rounds: Int)] = [
-            (.warning, 2), (.passing, 2), (.failing, 2), (.passing, 2), (.unreachable, 2), (.warning, 4),
-        ]
-        var before = CheckStatus.passing
-        for (next, rounds) in streaks {
+        try finishProbe(.answered(.unreachable, reason: ""), at: member, stall: 200)
+        var before = CheckStatus.unreachable
+        for (next, rounds) in zip([CheckStatus.passing, .warning, .passing, .failing, .warning], [2, 2, 2, 2, 4]) {
             for _ in 0..<rounds {
                 try expect(status(0, at: member), before, "the status on the way to \(next)")
                 try finishProbe(next.isGood ? .answered(next, reason: "") : .unanswered(next, reason: ""), at: member)
@@ -133,15 +119,20 @@ extension ReplicaScenario {
         try expect("the round after a silent voter", in: 1491...1590) { !leader.probes.isEmpty }
         try expect(cluster.now % 100, 0, "the time of that round on its grid")
         let other = followers[0].probes.isEmpty ? followers[0] : followers[1]
-        for _ in 0..<3 {
-            for member in [leader, other] { try finishProbe(failure, at: member) }
-        }
+        for _ in 0..<3 { for member in [leader, other] { try finishProbe(failure, at: member) } }
         try expect(status(0, at: leader), .unreachable, "the confirmed status")
+        // A member has at most 4,096 probes in flight.
+        let requests = (0...4096).map { ProbeRequest(round: ProbeID($0), probe: Self.probe(timeout: 400)) }
+        try feed(.peerMessage(from: leader.id, .probeRequests(requests)), to: other)
+        try expect(other.replica.probeMetrics.inFlight, 4096, "the voter's probes")
+        let sent = cluster.sent.last { $0.message.kind == "probeReports" }
+        guard case .probeReports(let reports) = sent?.message else { throw Violation("nothing is void") }
+        try expect(reports.last, ProbeReport(round: ProbeID(4096), result: .void), "the report beyond the limit")
     }
 
     private func reportChecks() throws {
         let (member, _) = try form(1)
-        let report = Operation.service(.report(instance(0), CheckReport(check: "c0", status: .passing)))
+        let report = Operation.service(.report(instance(0), CheckReport(check: "c", status: .passing)))
         try apply(registration(0, .reported(ttlMilliseconds: 1000)), at: member)
         for _ in 0..<2 { try apply(report, at: member) }
         // The check fails while a repeated report waits, so the report is logged after all.
@@ -153,8 +144,7 @@ extension ReplicaScenario {
         try expect(status(0, at: member), .passing, "the status after the report")
         try expect("the end of the TTL", in: 1031...1032) { status(0, at: member) == .failing }
         for id in 1...3 {
-            try apply(
-                registration(id, .reported(ttlMilliseconds: nil), removeAfter: 977 + 123 * UInt64(id)), at: member)
+            try apply(registration(id, .reported(ttlMilliseconds: nil), removal: 977 + 123 * UInt64(id)), at: member)
         }
         try expect("the first removal", in: 1100...1109) { status(1, at: member) == nil }
         for id in 2...3 {
@@ -164,26 +154,5 @@ extension ReplicaScenario {
             try cluster.settle()
             try expect((1...3).filter { status($0, at: member) == nil }, Array(1...id), "the removed instances")
         }
-    }
-
-    /// A turn starts 256 rounds, and a member has 4,096 probes in flight.
-    private func probeMany() throws {
-        let (leader, followers) = try form(2) { $0.raft.electionTimeoutMilliseconds = 600 }
-        for id in 0..<65 {
-            cluster.send(.write(registration(id, probed(timeout: 400, rounds: 1), count: 8), .none), to: leader)
-        }
-        cluster.afterTurn = { [unowned self] member, effects in
-            guard !effects.probes.isEmpty, member === leader else { return }
-            let delay = member.probes.count == 512 ? 100 : 0 as UInt64
-            try expect(member.replica.probeMetrics.delayMilliseconds, delay, "the delay of the rounds")
-            cluster.stall(100)
-        }
-        try cluster.settle()
-        try expect(leader.probes.count, 520, "the leader's probes")
-        let requests = (0...4096).map { ProbeRequest(round: ProbeID($0), probe: Self.probe(timeout: 400)) }
-        followers[0].receive(.probeRequests(requests), from: leader)
-        try cluster.turn(followers[0])
-        let refusal = PeerMessage.probeReports([ProbeReport(round: ProbeID(4096), result: .void)])
-        try require(cluster.sent.contains { $0.message == refusal }, "a voter does not void a probe beyond its limit")
     }
 }

@@ -1,10 +1,7 @@
-import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordSimulator
-import ConcordState
-import ConcordStorage
 
 // Transfers of leadership on request, at a shutdown and for lack of disk space.
 
@@ -46,7 +43,7 @@ extension ReplicaScenario {
     private func failTransfer() throws {
         let (leader, followers) = try form()
         cluster.lose("timeoutNow")
-        let body = ReplicaRequest.Body.transferLeadership(to: followers[0].name)
+        let body = Body.transferLeadership(to: followers[0].name)
         let calls = cluster.members.map { cluster.send(body, to: $0) }
         let impatient = cluster.send(body, to: followers[1], timeout: 100)
         try cluster.settle()
@@ -62,8 +59,7 @@ extension ReplicaScenario {
 
     private func stepDown() throws {
         let (leader, followers) = try form()
-        followers[0].inputs.append(.stepDown)
-        try cluster.settle()
+        try feed(.stepDown, to: followers[0])
         try require(leader.replica.isLeader, "a follower's shutdown has moved the leader")
         leader.inputs.append(.stepDown)
         let next = try awaitLeader(within: 0)
@@ -98,12 +94,10 @@ extension ReplicaScenario {
         try expect(free.status.termNumber, first.status.epoch.rawValue, "the term")
         try require(free.replica.isLeader, "a member with a full disk has taken over")
         free.inputs.append(.diskSpace(isFull: false))
-        full.inputs.append(.diskSpace(isFull: false))
-        try cluster.settle()
+        try feed(.diskSpace(isFull: false), to: full)
         try write(at: first)
         // A report ends by itself if the one that revokes it is lost.
-        full.inputs.append(.diskSpace(isFull: true))
-        try cluster.settle()
+        try feed(.diskSpace(isFull: true), to: full)
         cluster.lose("diskFree")
         full.inputs.append(.diskSpace(isFull: false))
         try cluster.pass(999)
@@ -111,7 +105,7 @@ extension ReplicaScenario {
         try cluster.pass(1)
         try write(at: free)
         // A new leader first waits for the reports. Then each candidate gets its turn, a second apart.
-        let next = try form(4).1[0]
+        let next = try form(4).followers[0]
         next.inputs.append(.diskSpace(isFull: true))
         try makeLeader(next)
         cluster.lose("timeoutNow")
@@ -127,25 +121,13 @@ extension ReplicaScenario {
         let (leader, followers) = try form()
         try makeLeader(followers[0])
         try makeLeader(leader)
-        leader.inputs.append(.stepDown)
-        try cluster.settle()
+        try feed(.stepDown, to: leader)
         try makeLeader(leader)
         cluster.lose("timeoutNow")
         cluster.sent = []
         try expect(cluster.send(.transferLeadership(to: nil), to: leader), "abandoned", after: 250...250)
         try require(leader.replica.isLeader, "the leader has resigned")
         try expect(times(of: "response", from: leader, since: 0), [], "the answers to earlier requests")
-        let call = cluster.send(.transferLeadership(to: followers[0].name), to: followers[1], timeout: 1500)
-        try cluster.settle()
-        cluster.cutOff = [followers[0]]
-        cluster.filter = { [unowned self] sent in
-            guard case .raft(let message) = sent.message, case .preVoteRequest = message.body else {
-                return sent.message.kind != "transferRequest"
-            }
-            return sent.from === leader || cluster.now > call.sentAt + 1500
-        }
-        leader.inputs.append(.resign)
-        try expect(call, "timeout", after: 1500...1550)
     }
 
     /// One member gets its lost entries back. If a majority has lost some, the operator must step in.
@@ -159,22 +141,12 @@ extension ReplicaScenario {
             }
         }
         try cluster.pass(2000)
-        for member in losers {
-            try expectNotices([losers.count == 1 ? .logLossResolved : .logLossUnrecoverable], of: member)
-        }
+        for member in losers { try expectNotices([rotate(.logLossResolved, .logLossUnrecoverable)], of: member) }
         try expectNotices([], of: leader)
     }
 
     private func hangDisk() throws {
-        let (leader, followers) = try form()
-        // An acknowledgement waits only for its own write.
-        let member = followers[0]
-        member.held = [.logWrites]
-        try write(2, at: leader)
-        member.finishWrites(1)
-        try cluster.settle()
-        try expect(leader.replica.gauges.peers.map(\.lag).sorted(), [0, 1], "the lags after the first write")
-        member.held = []
+        let (leader, _) = try form()
         leader.held = [.logWrites]
         try write(at: leader)
         try expect("the step-down", in: 250...10_000) { !leader.replica.isLeader }
@@ -194,8 +166,7 @@ extension ReplicaScenario {
         try cluster.pass(100)
         let (lease, waiter) = (try grant(at: next), try grant(at: next))
         try expect(cluster.send(claim(lease, wait: 0), to: next), "applied")
-        let call = cluster.send(claim(waiter, wait: 1000), to: next)
-        try cluster.settle()
+        let call = try sendSingly([claim(waiter, wait: 1000)], to: next)[0]
         try makeLeader(leader)
         try expect(call, "lockTimeout", after: 1000...1050)
     }

@@ -2,18 +2,13 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordSimulator
 import ConcordState
-import ConcordStorage
 
 // When leases, nodes with a TTL and lock claims end.
 
 extension ReplicaScenario {
     var leaseEpisodes: [Episode] {
-        [
-            ("lease timers", expireLease), ("many leases", expireManyLeases), ("order of expiries", expireInOrder),
-            ("late renewal", renewLate),
-        ]
+        [("leases", expireLease), ("many leases", expireManyLeases), ("TTLs", expireInOrder), ("renewal", renewLate)]
     }
 
     private func expireLease() throws {
@@ -21,11 +16,9 @@ extension ReplicaScenario {
         var ttl = 1000 + 100 * random.below(10)
         let (lease, member) = (try grant(ttl, at: leader), followers[0])
         try cluster.pass(300)
-        let inspection = cluster.send(renewal(lease, renews: false), to: member)
-        try expect(inspection, "answer")
-        guard case .answer(.coordination(.lease(let view))) = inspection.reply?.result else {
-            throw Violation("no lease")
-        }
+        let call = cluster.send(renewal(lease, renews: false), to: member)
+        try expect(call, "answer")
+        guard case .answer(.coordination(.lease(let view))) = call.reply?.result else { throw Violation("no lease") }
         try expect(view.remainingMilliseconds, ttl + ttl * 3 / 100 + 1 - 300, "the remaining time")
         switch rotate(0, 1, 2) {
         case 0: try expect(cluster.send(renewal(lease), to: member), "answer")

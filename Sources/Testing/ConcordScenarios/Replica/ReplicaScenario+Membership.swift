@@ -21,7 +21,7 @@ extension ReplicaScenario {
         try start(3)
         let members = cluster.members
         try expect(members[0].targets, ["m1:2", "m2:2"], "the addresses to dial")
-        for body in [.cluster, .backup(.local, minimum: .zero), .transferLeadership(to: nil)] as [ReplicaRequest.Body] {
+        for body in [.cluster, .backup(.local, minimum: .zero), .transferLeadership(to: nil)] as [Body] {
             try expect(cluster.send(body, to: members[0]), "recovering")
         }
         try expect(cluster.send(put(), to: members[0], timeout: 100), "recovering", after: 100...150)
@@ -61,15 +61,13 @@ extension ReplicaScenario {
         let members = cluster.members
         cluster.connect(members[1])
         try cluster.settle()
-        members[0].inputs.append(.peerConnected(members[2].identity))
-        try cluster.settle()
+        try feed(.peerConnected(members[2].identity), to: members[0])
         try expectNotices([.listDiffers(peer: members[1].id)], of: members[0])
-        members[0].inputs.append(.peerConnected(try cluster.add("m1", joins: false).identity))
-        try cluster.settle()
+        try feed(.peerConnected(try cluster.add("m1", joins: false).identity), to: members[0])
         try expectNotices([], of: members[0])
     }
 
-    private func view(at member: ReplicaProcess) throws -> ClusterView {
+    func view(at member: ReplicaProcess) throws -> ClusterView {
         let call = cluster.send(.cluster, to: member)
         try expect(call, "answer")
         guard case .cluster(let view) = call.reply?.result else { throw Violation("there is no view") }
@@ -121,20 +119,16 @@ extension ReplicaScenario {
         let call = cluster.send(.write(.changeMembers(change), .none), to: followers[1])
         try expect(call, "applied", after: 0...(isAway ? 2500 : 0))
         if isAway {
-            try expect("the last dial", in: 10_000...10_000 + Self.slack) {
-                !followers[1].targets.contains(member.address)
-            }
+            try expect("the last dial", in: 10_000...10_050) { !followers[1].targets.contains(member.address) }
             cluster.cutOff = []
         }
         let reconnects = rotate(false, false, true)
         if reconnects { cluster.connect(member, followers[1]) }
-        try expect("the halt", in: 0...(isAway && !reconnects ? 500 : 0)) {
-            if case .removed = member.halt { true } else { false }
-        }
+        let limit: UInt64 = isAway && !reconnects ? 500 : 0
+        try expect("the halt", in: 0...limit) { if case .removed = member.halt { true } else { false } }
         try expect(waiting.kind, "noLeader", "a pending request")
-        try require(
-            reconnects || cluster.members.contains { $0.targets.contains(member.address) },
-            "a removed member gets no answers")
+        let isDialled = cluster.members.contains { $0.targets.contains(member.address) }
+        try require(reconnects || isDialled, "a removed member gets no answers")
     }
 
     private func moveMember() throws {
@@ -194,34 +188,27 @@ extension ReplicaScenario {
     /// A handshake counts at once. The leader logs it in one entry, and again if that entry is lost.
     private func recordInfo() throws {
         let (leader, followers) = try form()
-        var moved = leader.identity
-        (moved.boot, moved.peerAddress, moved.clientURL) = (2, "moved:2", "http://moved:1")
-        followers[0].inputs.append(.peerConnected(moved))
+        followers[0].inputs.append(.peerConnected(leader.movedIdentity))
         try cluster.turn(followers[0])
-        try expect(followers[0].status.leaderClientURL, moved.clientURL, "the leader's URL")
+        try expect(followers[0].status.leaderClientURL, "http://moved:1", "the leader's URL")
         try require(followers[0].targets.contains("moved:2"), "the new address is not dialled")
         let (next, others) = try form()
         let last = next.status.lastNumber
-        var upgraded = others[0].identity
-        (upgraded.boot, upgraded.peerAddress) = (2, "new:2")
         cluster.cutOff = [next]
-        for _ in 0..<2 {
-            next.inputs.append(.peerConnected(upgraded))
-            try cluster.settle()
-        }
-        try expect(next.status.lastNumber, last + 1, "the entries of two handshakes")
+        for _ in 0..<rotate(1, 2) { try feed(.peerConnected(others[0].movedIdentity), to: next) }
+        try expect(next.status.lastNumber, last + 1, "the entries of the handshakes")
         _ = try awaitLeader()
         cluster.cutOff = []
         try cluster.pass(300)
         try makeLeader(next)
-        try require(others[1].targets.contains("new:2"), "the logged address is not dialled")
+        try require(others[1].targets.contains("moved:2"), "the logged address is not dialled")
         cluster.afterTurn = { if $1.targets != nil { throw Violation("\($0.name) repeats its addresses") } }
         try cluster.pass(100)
     }
 
     /// A member dials up to 64 peers outside its configuration, until 10 s after their last message.
     private func meetStrangers() throws {
-        let member = try form(2).1[0]
+        let member = try form(2).followers[0]
         let stranger = try cluster.add("m9", joins: true)
         cluster.paused = cluster.members.filter { $0 !== member }
         func hear(_ change: (inout PeerIdentity) -> Void, _ message: PeerMessage = .membershipRequest) throws {

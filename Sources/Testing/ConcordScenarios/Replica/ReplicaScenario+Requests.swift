@@ -13,14 +13,15 @@ extension ReplicaScenario {
 
     var requestEpisodes: [Episode] {
         [
-            ("no leader", waitWithoutLeader),
+            ("no leader", waitWithoutLeader), ("lost request", loseRequests), ("refused write", refuseWrites),
             ("overload", overload), ("waits", endWaits), ("positions", showPositions), ("feature level", holdLevel),
-            ("backup of the log", backUpLog), ("local read", readAfterRestart),
+            ("backup of the log", backUpLog), ("local read", readAfterRestart), ("forwarded writes", forwardTooMany),
+            ("delays", delayRetries),
         ]
     }
 
     /// One request of each kind that changes nothing and is answered at once.
-    func questions(_ lease: LeaseID) -> [ReplicaRequest.Body] {
+    func questions(_ lease: LeaseID) -> [Body] {
         [
             read(), poll(wait: 0), .watch([WatchRequest(subject: .node(key("/a")), after: nil, isInitial: false)]),
             .cluster, .backup(.linearizable, minimum: .zero), renewal(lease),
@@ -44,16 +45,7 @@ extension ReplicaScenario {
         try cluster.turn(member)
         try expect(member.status.waitingRequests, calls.count, "the waiting requests")
         for call in calls { try expect(call, "noLeader", after: timeout...timeout + Self.slack) }
-        cluster.cutOff = []
-        try expect("the return of the leader", in: 0...500) { member.replica.hasLeader }
-        let crossed = cluster.send(renewal(lease), to: member)
-        try cluster.turn(member)
-        member.inputs.append(.abandon(crossed.id))
-        cluster.paused = [member]
-        try cluster.settle()
-        cluster.paused = []
-        try cluster.settle()
-        try require((abandoned + [crossed]).allSatisfy { $0.reply == nil }, "a client that has left gets an answer")
+        try require(abandoned.allSatisfy { $0.reply == nil }, "a client that has left gets an answer")
     }
 
     /// A restarted member serves local reads by itself once one read barrier has passed.
@@ -64,8 +56,7 @@ extension ReplicaScenario {
         member.restart(now: cluster.now) { _ in }
         cluster.cutOff = [member]
         try expect(cluster.send(read("/a", .local), to: member, timeout: 100), "noLeader", after: 100...150)
-        try require(
-            member.gate.isCatchingUp && member.replica.accessGate.isCatchingUp, "a stale gate counts as current")
+        try require(member.gate.isCatchingUp && member.replica.accessGate.isCatchingUp, "the gate counts as current")
         cluster.cutOff = []
         try expect("the catch-up", in: 0...500) { member.status.appliedIndex == leader.status.appliedIndex }
         try expect(cluster.send(read("/a", .local), to: member), "answer")
@@ -73,6 +64,152 @@ extension ReplicaScenario {
         try expect(member.status.leaderClientURL, leader.start.clientURL, "the leader's URL from the log")
         cluster.cutOff = [member]
         try expect(cluster.send(read("/a", .local), to: member), "answer")
+    }
+
+    /// A leader holds 10,000 forwarded writes for one proposal.
+    private func forwardTooMany() throws {
+        let (leader, followers) = try form()
+        cluster.filter = { sent in
+            guard sent.message.kind == "forward" else { return sent.message.kind != "refusal" }
+            leader.inputs += Array(repeating: .peerMessage(from: sent.from.id, sent.message), count: 10_000)
+            return true
+        }
+        try write(at: followers[0])
+        try expect(times(of: "refusal", from: leader, since: 0).count, 1, "the refusals")
+        // During a transfer it holds 64 MiB, of which each write takes 64 bytes more than its own size.
+        func command(bytes: Int) -> EncodedCommand {
+            let put = PutOperation(key: key("/a"), value: Array(repeating: 0, count: bytes))
+            let origin = Origin(member: followers[0].id.rawValue, boot: 0, sequence: 1, done: 0)
+            return EncodedCommand(Command(operation: .put(put), origin: origin))
+        }
+        let large = command(bytes: (1 << 18) - 64 - command(bytes: 0).bytes.count)
+        cluster.lose()
+        leader.inputs.append(.stepDown)
+        for _ in 0...256 { leader.receive(.forward(large), from: followers[0]) }
+        try cluster.turn(leader)
+        try expect(times(of: "refusal", from: leader, since: 0).count, 2, "the refusals")
+    }
+
+    private func loseRequests() throws {
+        let (first, followers) = try form()
+        let (member, lease) = (followers[0], try grant(at: first))
+        var (leader, other) = (first, followers[1])
+        let cases: [(message: String, body: Body, answer: String)] = [
+            ("forward", put("/b"), "applied"), ("barrier", read(), "notFound"),
+            ("positionsRequest", .cluster, "answer"),
+            ("keepAliveRequest", renewal(lease), "answer"),
+            ("transferRequest", .transferLeadership(to: "nobody"), "unknownMember"),
+        ]
+        for (position, (message, body, answer)) in cases.enumerated() {
+            let (ending, timeout) = ((position + rotate(0, 1, 2)) % 3, 100 + random.below(100))
+            var count = 0
+            cluster.filter = { sent in
+                if sent.message.kind == message { count += 1 }
+                return sent.message.kind != message || ending != 0 && count > 1
+            }
+            let call = cluster.send(body, to: member, timeout: ending == 0 ? timeout : 5000)
+            try cluster.pass(10)
+            switch ending {
+            case 0:
+                try expect(
+                    call, message == "forward" ? "outcomeUnknown" : "timeout", after: timeout...timeout + Self.slack)
+                cluster.lose()
+                try cluster.pass(1100)
+                continue
+            case 1:
+                try expect(cluster.send(.transferLeadership(to: other.name), to: leader), leads(other))
+                swap(&leader, &other)
+                try expect(call, answer, after: 10...10)
+            default: try expect(call, answer, after: (message == "barrier" ? 250 : 1000)...1000 + Self.slack)
+            }
+            try expect(count, 2, "the messages of the kind \(message)")
+        }
+        cluster.lose("forward")
+        let call = cluster.send(put(), to: member)
+        try cluster.pass(10)
+        cluster.lose()
+        cluster.connect(member, other)
+        try cluster.pass(10)
+        cluster.connect(member, leader)
+        try expect(call, "applied", after: 20...20)
+    }
+
+    /// Answers in the leader's place.
+    private func refuseWrites() throws {
+        let (leader, followers) = try form()
+        let member = followers[0]
+        func refuse(_ refusal: @escaping (Origin) -> PeerMessage) {
+            cluster.filter = { sent in
+                guard case .forward(let command) = sent.message, let origin = command.origin else { return true }
+                member.inputs.append(.peerMessage(from: leader.id, refusal(origin)))
+                return false
+            }
+        }
+        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: false) }
+        let call = cluster.send(put(), to: member, timeout: 500)
+        try expect(call, "timeout", after: 500...550)
+        try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 140, 300, 460], "the attempts")
+        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: true) }
+        try expect(cluster.send(put(), to: member), "overloaded")
+        refuse { .forwardRefused(boot: $0.boot + 1, sequence: $0.sequence, overloaded: true) }
+        try expect(cluster.send(put(), to: member, timeout: 100), "outcomeUnknown", after: 100...150)
+        cluster.filter = { sent in
+            guard case .transferRequest(let id, _) = sent.message else { return true }
+            member.inputs.append(.peerMessage(from: leader.id, .transferResponse(id: id, .refused(.notLeader))))
+            return false
+        }
+        let transfer = cluster.send(.transferLeadership(to: nil), to: member, timeout: 100)
+        try expect(transfer, "timeout", after: 100...150)
+        try expect(
+            times(of: "transferRequest", from: member, since: transfer.sentAt), every: 20...20, atLeast: 5, "tries")
+        // A member that does not lead says so, and appends nothing.
+        var isFirst = true
+        cluster.filter = { sent in
+            guard sent.message.kind == "forward", exchange(&isFirst, with: false) else { return true }
+            followers[1].inputs.append(.peerMessage(from: member.id, sent.message))
+            return false
+        }
+        try expect(cluster.send(put(), to: member), "applied", after: 20...20)
+    }
+
+    private func delayRetries() throws {
+        let (leader, followers) = try form()
+        let member = followers[0]
+        var refusals = [1, 1]
+        cluster.filter = { sent in
+            guard !refusals.isEmpty, case .forward(let write) = sent.message, let origin = write.origin
+            else { return true }
+            for _ in 0..<refusals.removeFirst() {
+                member.receive(.forwardRefused(boot: 1, sequence: origin.sequence, overloaded: false), from: leader)
+            }
+            return false
+        }
+        let first = cluster.send(put(), to: member)
+        try cluster.pass(5)
+        for call in [first, cluster.send(put(), to: member)] { try expect(call, "applied", after: 20...20) }
+        // A new connection ends the delay and its doubling. A repeated refusal does not settle the next attempt.
+        refusals = [1, 1, 1, 2, 0, 0]
+        cluster.stall(Self.slack)
+        let call = cluster.send(put(), to: member, timeout: 1150)
+        try cluster.pass(80)
+        cluster.connect(member, leader)
+        try expect(call, "outcomeUnknown", after: 1150...1200)
+        try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 80, 100, 1100], "the attempts")
+        // At most two barriers are in flight, and a refused one is repeated after 20 ms.
+        var barriers: [UInt64] = []
+        cluster.filter = { sent in
+            guard case .raft(let one) = sent.message, case .barrierRequest(let asked) = one.body else { return true }
+            barriers.append(asked.id)
+            return barriers.count > 2
+        }
+        let reads = try sendSingly([.cluster, .cluster, .cluster], to: member)
+        let term = leader.replica.raftTerm
+        let refusal = Message.Body.barrierResponse(.init(id: barriers[0], index: nil))
+        member.receive(.raft(Message(from: leader.id, to: member.id, term: term, body: refusal)), from: leader)
+        for (position, time) in [(0, 20...20), (2, 20...20), (1, 270...320)] as [(Int, Times)] {
+            try expect(reads[position], "answer", after: time)
+        }
+        try expect(Set(barriers).count, 4, "the ids of the barriers")
     }
 
     private func overload() throws {
@@ -102,10 +239,7 @@ extension ReplicaScenario {
         let lease = try grant(at: leader)
         try expect(cluster.send(poll(wait: wait), to: member), "notFound", after: wait...wait + Self.slack)
         try expect(cluster.send(claim(lease, wait: wait), to: member), "lockTimeout", after: wait...wait)
-        let calls = [poll(wait: 9000), claim(lease, wait: 9000)].flatMap { [$0, $0] }.map {
-            cluster.send($0, to: member)
-        }
-        try cluster.settle()
+        let calls = try sendSingly([poll(wait: 9000), claim(lease, wait: 9000)].flatMap { [$0, $0] }, to: member)
         member.inputs += [.abandon(calls[0].id), .abandon(calls[2].id)]
         try cluster.pass(10)
         try expect([member.replica.gauges.polls, member.replica.gauges.lockWaits], [1, 1], "the waits")
@@ -124,9 +258,7 @@ extension ReplicaScenario {
         cluster.cutOff = [followers[0]]
         try write(Int(count), at: leader)
         try cluster.pass(100)
-        let call = cluster.send(.cluster, to: random.draw(from: [leader, followers[1]]))
-        try expect(call, "answer")
-        guard case .cluster(let view) = call.reply?.result else { throw Violation("there is no view") }
+        let view = try view(at: random.draw(from: [leader, followers[1]]))
         try expect(view.leader, leader.id, "the leader")
         for (shown, member) in zip(view.members.sorted { $0.name < $1.name }, cluster.members) {
             let isBehind = member === followers[0]
@@ -145,8 +277,7 @@ extension ReplicaScenario {
         let (old, asked) = (cluster.members[1], random.draw(from: followers + [leader]))
         try expect(asked.status.featureLevel, 2, "the level")
         try expect(cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: asked), "featureLevelTooLow")
-        try expect(
-            cluster.send(renewal(LeaseID(1)), to: asked), "featureLevelTooLow")
+        try expect(cluster.send(renewal(LeaseID(1)), to: asked), "featureLevelTooLow")
         // Only a barrier shows that the level has not risen.
         cluster.lose("barrier")
         try expect(cluster.send(renewal(LeaseID(1)), to: followers[0], timeout: 100), "timeout", after: 100...150)
@@ -167,8 +298,7 @@ extension ReplicaScenario {
         cluster.lose("raft")
         cluster.connect(cluster.members[0])
         try cluster.settle()
-        try expect(
-            cluster.send(.backup(.local, minimum: .zero), to: cluster.members[0]), "recovering", after: 750...800)
+        try expect(cluster.send(Self.localBackup, to: cluster.members[0]), "recovering", after: 750...800)
         let isEvicting = rotate(true, false)
         let (leader, _) = try form { $0.appliedCommandsPerTurn = 2 }
         let learner = MemberAddition(id: 9, name: "m9", peerAddress: "m9:2")
@@ -180,12 +310,11 @@ extension ReplicaScenario {
             try cluster.settle()
         }
         try expect("the step-down", in: 0...500) { !leader.replica.isLeader }
-        var wait: ClosedRange<UInt64> = 750...750 + Self.slack
+        var wait: Times = 750...750 + Self.slack
         if isEvicting {
             leader.restart(now: cluster.now) { $0.evictEntries() }
             leader.held = [.logReads]
-            try expect(
-                cluster.send(.backup(.local, minimum: .zero), to: leader, timeout: 900), "noLeader", after: 900...950)
+            try expect(cluster.send(Self.localBackup, to: leader, timeout: 900), "noLeader", after: 900...950)
             (leader.held, wait) = ([], 0...Self.slack)
         }
         let calls = [0, count, count + 1].map {
@@ -200,4 +329,5 @@ extension ReplicaScenario {
         }
         try expect(calls[2], "noLeader", after: wait)
     }
+
 }

@@ -1,8 +1,6 @@
-import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordSimulator
 import ConcordState
 import ConcordStorage
 
@@ -13,7 +11,7 @@ extension ReplicaScenario {
         let (member, _) = try form(1)
         let sources = try (0..<2).map { _ in
             try write(at: member)
-            let call = try sendSingly([.backup(.local, minimum: .zero)], to: member)[0]
+            let call = try sendSingly([Self.localBackup], to: member)[0]
             guard case .backup(let source) = call.reply?.result else { throw Violation("there is no backup") }
             return source
         }
@@ -42,17 +40,17 @@ extension ReplicaScenario {
     }
 
     private func receiveFiles(_ source: BackupSource) throws {
-        func receipt(dropping count: Int) throws -> SnapshotJob {
+        func receipt(bytes: Int) throws -> SnapshotJob {
             let disk = SimulatedDisk(seed: 1)
             var (writer, image) = (try SnapshotWriter(source.header, on: disk), StateImageWriter(source.state))
-            try writer.append(Array(image.next(bytes: 1 << 20)?.dropLast(count) ?? []))
+            try writer.append(image.next(bytes: bytes) ?? [])
             let stored = try writer.finish()
             return .receive(
                 stored.identity, cluster: source.header.cluster, bytes: disk.contents(of: stored.fileName) ?? [])
         }
-        let (files, whole) = (try SnapshotFiles(), try receipt(dropping: 0))
+        let (files, whole) = (try SnapshotFiles(), try receipt(bytes: 1 << 20))
         try SnapshotFiles(featureLevel: 2).run([whole], ["received", "unsupported"], files: 0)
-        try files.run([try receipt(dropping: 1)], ["received", "refused"], files: 0)
+        try files.run([try receipt(bytes: 1)], ["received", "refused"], files: 0)
         try files.run([whole, .discardReceived], ["received"], files: 0)
         let before = files.disk.operations
         try files.run([whole], ["received", "installed"], files: 1)

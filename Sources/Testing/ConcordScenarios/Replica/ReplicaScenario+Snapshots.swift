@@ -3,7 +3,6 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordSimulator
-import ConcordState
 import ConcordStorage
 
 // When snapshots are taken, how they travel, and what happens if they are damaged or find no space.
@@ -13,11 +12,12 @@ extension ReplicaScenario {
         [
             ("snapshot schedule", takeSnapshots), ("snapshot without space", postponeSnapshots),
             ("snapshot transfer", sendSnapshot), ("damaged snapshot", damageSnapshot),
-            ("slow receiver", retainLog), ("unreadable log", loseLog),
+            ("slow receiver", retainLog), ("unreadable log", loseLog), ("interrupted transfer", resumeTransfer),
+            ("other snapshot", offerOtherSnapshot), ("installation", install), ("files", handleSnapshotFiles),
         ]
     }
 
-    static let small = SnapshotSettings(logBytes: 3000, chunkBytes: 200, windowBytes: 600)
+    private static let small = SnapshotSettings(logBytes: 3000, chunkBytes: 200, windowBytes: 600)
 
     private func size(ofSnapshot index: UInt64, at member: ReplicaProcess) -> UInt64 {
         UInt64(member.disk.contents(of: file(ofSnapshot: index, at: member))?.count ?? 0)
@@ -30,9 +30,8 @@ extension ReplicaScenario {
     private func takeSnapshots() throws {
         var settings = SnapshotSettings(logBytes: 1500 + random.below(1000))
         settings.replayBytes = rotate(settings.replayBytes, 1, 1)
-        let (member, _) = try form(1) { [unowned self, settings] in
-            ($0.snapshots, $0.jobThreshold) = (settings, rotate(nil, nil, 0))
-        }
+        let threshold = rotate(nil, nil, 0)
+        let (member, _) = try form(1) { [settings] in ($0.snapshots, $0.jobThreshold) = (settings, threshold) }
         try write(bytes: 0, at: member)
         let sizes = member.log.map(\.bytes)
         try write(bytes: Int(settings.logBytes) - sizes.reduce(sizes[sizes.count - 1], +), at: member)
@@ -50,9 +49,7 @@ extension ReplicaScenario {
             if member === leader, before.count == 2, random.chance(percent: 50) { member.disk.fill(leaving: 0) }
             try write(bytes: 100 + Int(random.below(300)), at: leader)
             member.disk.capacityBytes = nil
-            if exchange(&member.notices, with: []) == [.snapshotPostponed(milliseconds: 1000)] {
-                try cluster.pass(1000)
-            }
+            if case .snapshotPostponed(let pause) = member.notices.popLast() { try cluster.pass(pause) }
             let entries = member.log.filter { $0.index.rawValue > before.last ?? 0 }
             let bytes = entries.reduce(0) { $0 + UInt64($1.bytes) }
             let lastBytes = before.last.map { size(ofSnapshot: $0, at: member) } ?? 0
@@ -85,35 +82,33 @@ extension ReplicaScenario {
     }
 
     /// Returns a leader, and a follower that is cut off and can catch up only with a snapshot.
-    func fallBehind(_ settings: SnapshotSettings = small) throws -> (ReplicaProcess, ReplicaProcess) {
+    private func fallBehind(_ settings: SnapshotSettings = small) throws -> (ReplicaProcess, ReplicaProcess) {
         let (leader, followers) = try form { $0.snapshots = settings }
         try leaveBehind(followers[0], leader)
         return (leader, followers[0])
     }
 
-    func leaveBehind(_ member: ReplicaProcess, _ leader: ReplicaProcess, bytes: Int = 300) throws {
+    private func leaveBehind(_ member: ReplicaProcess, _ leader: ReplicaProcess, bytes: Int = 300) throws {
         cluster.cutOff = [member]
         while leader.released <= member.status.lastIndex { try write(bytes: bytes, at: leader) }
         // Only a state that a majority has confirmed is sent.
         try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
     }
 
-    func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: ClosedRange<UInt64>)
-        throws
-    {
+    private func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: Times) throws {
         try expect("the recovery", in: range) { member.status.appliedIndex == leader.status.appliedIndex }
         try expect(member.status.stateHash, leader.status.stateHash, "the recovered state")
         try require(!member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "a partial snapshot stays")
     }
 
-    var chunks: [SnapshotChunk] {
+    private var chunks: [SnapshotChunk] {
         cluster.sent.compactMap {
             if case .snapshotChunk(let chunk) = $0.message, !chunk.bytes.isEmpty { chunk } else { nil }
         }
     }
 
     /// Reconnects a member whose disk does not take the chunks.
-    func beginTransfer(to member: ReplicaProcess) throws {
+    private func beginTransfer(to member: ReplicaProcess) throws {
         (member.held, cluster.cutOff, cluster.sent) = ([.snapshots], [], [])
         try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
     }
@@ -150,11 +145,8 @@ extension ReplicaScenario {
         switch rotate(0, 1, 2) {
         case 0:
             cluster.filter = { sent in
-                guard case .snapshotChunk(var chunk) = sent.message, chunk.offset == 200, member.notices.count < 2
-                else {
-                    return true
-                }
-                chunk.bytes[7] ^= 1
+                guard case .snapshotChunk(var chunk) = sent.message, chunk.offset == 200 else { return true }
+                if member.notices.count < 2 { chunk.bytes[7] ^= 1 }
                 sent.message = .snapshotChunk(chunk)
                 return true
             }
@@ -162,8 +154,7 @@ extension ReplicaScenario {
             let refusal = Notice.snapshotRefused(chunks[0].identity)
             try expectNotices([refusal, refusal, .snapshotInstalled(LogIndex(index))], of: member)
             try expectNotices([], of: leader)
-            try expect(
-                leader.snapshotJobs.count { if case .verify = $0 { true } else { false } }, 2, "the verifications")
+            try expect(leader.snapshotJobs.count { if case .verify = $0 { true } else { false } }, 2, "verifications")
         case 1:
             leader.disk.flipBit(1, ofByte: 300, in: file(ofSnapshot: index, at: leader))
             try expectCatchUp(of: member, with: leader, in: 1000...3000)
@@ -176,10 +167,8 @@ extension ReplicaScenario {
             try expect("the refusal", in: 0...Self.slack) { !member.notices.isEmpty }
             try expect(member.notices[0], .snapshotPostponed(milliseconds: 1000), "the notice")
             member.disk.capacityBytes = nil
-            let jobs = member.snapshotJobs.count
-            member.receive(.snapshotChunk(chunks[0]), from: leader)
-            try cluster.settle()
-            try expect(member.snapshotJobs.count, jobs, "the jobs during the pause")
+            try feed(.peerMessage(from: leader.id, .snapshotChunk(chunks[0])), to: member)
+            try expect(member.snapshotJobs.count { "\($0)" == "discardReceived" }, 1, "the attempts to receive")
             try expectCatchUp(of: member, with: leader, in: 1000...9000)
         }
     }
@@ -194,7 +183,7 @@ extension ReplicaScenario {
         try leaveBehind(member, leader)
         let index = leader.snapshots[1]
         try beginTransfer(to: member)
-        while leader.snapshots.count < 3 { try write(bytes: 300, at: leader) }
+        for _ in 0..<100 where leader.snapshots.count < 3 { try write(bytes: 300, at: leader) }
         try expect([leader.snapshots[0], leader.released.rawValue], [index, index], "what is kept for the receiver")
         let newer = leader.snapshots[1]
         switch rotate(0, 1, 2) {
@@ -202,8 +191,7 @@ extension ReplicaScenario {
             member.held = []
             cluster.lose("append", to: member)
             try cluster.settle()
-            try expect(
-                [leader.snapshots[0], leader.released.rawValue], [newer, index], "what is kept after the transfer")
+            try expect([leader.snapshots[0], leader.released.rawValue], [newer, index], "what is still kept")
             cluster.lose()
             try expectCatchUp(of: member, with: leader, in: 0...500)
             try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
@@ -238,14 +226,78 @@ extension ReplicaScenario {
         other.restart(now: cluster.now) { $0.evictEntries() }
         cluster.connect(other)
         try expect("the halt", in: 0...500) { if case .unreadableLog = other.halt { true } else { false } }
-        cluster.filter = { sent in
-            guard case .raft(var message) = sent.message, case .append(var append) = message.body else { return true }
-            for position in append.entries.indices { append.entries[position].payload = [0xFF] }
-            message.body = .append(append)
-            sent.message = .raft(message)
-            return true
+        other.isLogUnreadable = false
+        other.restart(now: cluster.now) { $0.entries[$0.entries.count - 1].payload = [0xFF] }
+        try expect("the halt", in: 0...500) { other.halt == .unreadableEntry(other.status.lastIndex) }
+    }
+
+    private func resumeTransfer() throws {
+        let (leader, member) = try fallBehind()
+        let index = leader.snapshots[1]
+        try beginTransfer(to: member)
+        switch rotate(0, 1, 2) {
+        case 0:
+            for next in cluster.members where next !== leader && next !== member { try makeLeader(next) }
+        case 1:
+            while leader.snapshots.last == index { try write(bytes: 1000, at: leader) }
+            cluster.cutOff = [member]
+            try cluster.pass(2100)
+            cluster.cutOff = []
+        default:
+            // The sender goes on from where the receiver says that it is.
+            leader.receive(.snapshotStatus(SnapshotStatus(identity: chunks[0].identity, received: 1000)), from: member)
+            try cluster.settle()
+            try expect(chunks.map(\.offset).prefix(4), [0, 200, 400, 1000], "the chunks")
         }
-        try write(at: leader)
-        try expect(followers[0].halt, .unreadableEntry(leader.status.lastIndex), "the halt at a malformed entry")
+        member.held = []
+        try expectCatchUp(of: member, with: leader, in: 0...1100)
+        try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
+    }
+
+    private func offerOtherSnapshot() throws {
+        let (leader, member) = try fallBehind(SnapshotSettings(logBytes: 3000))
+        // A chunk is taken even if it is larger than the receiver's window, and a whole snapshot is not given up.
+        member.restart(now: cluster.now) { $0.snapshots = Self.small }
+        try beginTransfer(to: member)
+        var other = SnapshotChunk(identity: chunks[0].identity, offset: 0, bytes: [0])
+        other.identity.index = leader.status.lastIndex.next
+        try feed(.peerMessage(from: leader.id, .snapshotChunk(other)), to: member)
+        member.held = []
+        try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+        // A partial snapshot is deleted, once, when the log has overtaken it.
+        try feed(.peerMessage(from: leader.id, .snapshotChunk(other)), to: member)
+        try require(member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "nothing is received")
+        member.snapshotJobs = []
+        try write(2, at: leader)
+        try expectCatchUp(of: member, with: leader, in: 0...0)
+        try expect(member.snapshotJobs.count, 1, "the jobs for an obsolete snapshot")
+        try feed(.snapshot(.unsupported(other.identity, featureLevel: nil)), to: member)
+        try expect(member.halt, .buildTooOld(featureLevel: ModelLimits.featureLevel + 1), "the halt at a newer format")
+    }
+
+    /// The snapshot ends a job, grants a lock, wakes all watchers and restarts the schedule.
+    private func install() throws {
+        var settings = SnapshotSettings(logBytes: 1500)
+        settings.replayBytes = 1
+        let (leader, followers) = try form { [settings] in ($0.snapshots, $0.jobThreshold) = (settings, 30) }
+        let (member, holder, isWatched) = (followers[0], try grant(at: leader), rotate(true, false))
+        try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
+        let waiting = try sendSingly([claim(try grant(at: leader), wait: 9000)], to: member)[0]
+        try expect(cluster.send(put("/large", bytes: 12_000), to: leader), "applied")
+        try write(4, bytes: 200, at: leader)
+        member.held = [.jobs]
+        for _ in 0..<40 { cluster.send(put(), to: leader) }
+        try cluster.settle()
+        cluster.cutOff = [member]
+        try apply(.lease(.revoke(holder)), at: leader)
+        try leaveBehind(member, leader, bytes: 1000)
+        member.replica.trackChanges(isWatched)
+        cluster.cutOff = []
+        try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+        member.held = []
+        try expect(waiting.kind, "applied", "the claim")
+        member.replica.trackChanges(true)
+        try followSchedule(of: member, writes: 20, at: leader)
+        try expect(member.changes.prefix(2).map { $0.subjects == nil }, [isWatched, false], "the unlisted changes")
     }
 }

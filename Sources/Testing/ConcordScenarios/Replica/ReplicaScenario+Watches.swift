@@ -1,10 +1,5 @@
-import ConcordBytes
 import ConcordModel
-import ConcordRaft
 import ConcordReplica
-import ConcordSimulator
-import ConcordState
-import ConcordStorage
 
 // What wakes long polls, lock waits and watchers, and what they then get.
 
@@ -24,8 +19,7 @@ extension ReplicaScenario {
         let query = Query.topic(.messages(TopicRead(topic: key("/t"), from: .next, limit: 9)))
         for ending in ["message", "time", "shutdown"] {
             let wait: UInt64 = ending == "time" ? 20 : 9000
-            let body = ReplicaRequest.Body.poll(
-                query, .topic(key("/t")), after: nil, minimum: .zero, waitMilliseconds: wait)
+            let body = Body.poll(query, .topic(key("/t")), after: nil, minimum: .zero, waitMilliseconds: wait)
             let call = try sendSingly([body], to: member)[0]
             cluster.lose("barrier")
             if ending == "shutdown" { member.inputs.append(.endWaits) }
@@ -33,9 +27,7 @@ extension ReplicaScenario {
             try apply(.topic(.publish(key("/t"), Array(ending.utf8))), at: leader)
             cluster.lose()
             try expect(call, "answer", after: 100...(ending == "message" ? 100 : 450))
-            guard case .answer(.topic(.page(let page))) = call.reply?.result else {
-                throw Violation("there is no page")
-            }
+            guard case .answer(.topic(.page(let page))) = call.reply?.result else { throw Violation("no page") }
             try expect(page.messages.map(\.value), [Array(ending.utf8)], "the messages")
         }
     }
@@ -55,8 +47,7 @@ extension ReplicaScenario {
         // Watchers read before an entry that may evict much, and after entries that fill half of the history.
         member.replica.trackChanges(true)
         member.held = [.logWrites]
-        let deletion = ReplicaRequest.Body.write(.delete(DeleteOperation(key: key("/d"), recursive: true)), .none)
-        try sendSingly([put(), put(), deletion] + Array(repeating: put(), count: 6), to: member)
+        try sendSingly([put(), put(), deleteTree("/d")] + Array(repeating: put(), count: 6), to: member)
         member.held = []
         try cluster.settle()
         let seen = member.changes.map { "\($0.since.rawValue - starts[0].revision.rawValue) \($0.mayBeEvicted)" }
@@ -79,26 +70,20 @@ extension ReplicaScenario {
         try cluster.settle()
         let expected = [[.lock(key("/l")), .topic(key("/t"))], Set(WatchSubject.all(touchedBy: key("/a")))]
         try expect(member.changes.map(\.subjects), expected, "the subjects before and in a job")
-        for number in 0..<40 {
-            cluster.send(
-                number < count
-                    ? .write(acquire("/l\(number)", holder), .none) : put("/\(number)", owner: .lease(holder)),
-                to: member)
-        }
-        let queued = ReplicaRequest.Body.write(acquire("/l", waiter), .key([1]))
+        for number in 0..<count { cluster.send(.write(acquire("/l\(number)", holder), .none), to: member) }
+        for number in count..<40 { cluster.send(put("/\(number)", owner: .lease(holder)), to: member) }
+        let queued = Body.write(acquire("/l", waiter), .key([1]))
         try cluster.settle()
         let waiting = try sendSingly([queued], to: member)[0]
         try apply(.lease(.revoke(holder)), at: member)
         try expect(waiting, "applied")
-        try expect(
-            member.changes.last?.subjects?.contains(.lock(key("/l"))), count == 3 ? true : nil, "the listed lock")
+        try expect(member.changes.last?.subjects?.contains(.lock(key("/l"))), count == 3 ? true : nil, "the lock")
         // The stored outcome of a retry says that the claim is queued.
         try expect(cluster.send(queued, to: member), "applied")
         try write(at: member)
         try expect(member.changes.last?.subjects, expected[1], "the subjects after a job")
-        let fenced = ReplicaRequest.Body.write(
-            .put(PutOperation(key: key("/a"), value: [])), .none,
-            tokens: [LockToken(lock: key("/l"), token: Revision(1))])
+        let stale = LockToken(lock: key("/l"), token: Revision(1))
+        let fenced = Body.write(.put(PutOperation(key: key("/a"), value: [])), .none, tokens: [stale])
         try require(try sendSingly([fenced], to: member)[0].kind != "applied", "a write with a stale token is applied")
     }
 }

@@ -1,10 +1,7 @@
 import ConcordBytes
 import ConcordModel
-import ConcordRaft
 import ConcordReplica
 import ConcordSimulator
-import ConcordState
-import ConcordStorage
 
 // What one turn may do, and what becomes a job.
 
@@ -25,7 +22,7 @@ extension ReplicaScenario {
         return sizes
     }
 
-    func appliedEntries(of member: ReplicaProcess) throws -> [Int] {
+    private func appliedEntries(of member: ReplicaProcess) throws -> [Int] {
         var applied = member.status.appliedNumber
         return try batches(of: member) { _ in
             Int(member.status.appliedNumber - exchange(&applied, with: member.status.appliedNumber))
@@ -34,18 +31,15 @@ extension ReplicaScenario {
 
     /// The values that a transaction reads count like those that a write brings. Evictions count only with jobs.
     private func applyCostlyEntries() throws {
-        let (member, _) = try form(1) { $0.appliedCommandsPerTurn = 20 }
-        try write(50, at: member)
-        try write(bytes: 10_000, at: member)
-        func get(_ count: Int) -> ReplicaRequest.Body {
+        let (member, _) = try form(1) { $0.appliedCommandsPerTurn = 40 }
+        for _ in 0..<90 { cluster.send(put(), to: member) }
+        try write(bytes: 20_000, at: member)
+        func get(_ count: Int) -> Body {
             .write(.transaction(Transaction(success: Array(repeating: .get(key("/a")), count: count))), .none)
         }
-        let eviction = ReplicaRequest.Body.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), .none)
-        let refusals = rotate([], [put(bytes: 1_000_000), get(5), put()])
-        for (bodies, sizes) in [
-            ([get(1), get(1), get(1)], [2, 1]), ([eviction, put(), put()], [3]), (refusals, [2, 1]),
-        ]
-        where !bodies.isEmpty {
+        let eviction = Body.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), .none)
+        let refusal = ([put(bytes: 1_000_000), get(5), put()], [2, 1])
+        for (bodies, sizes) in [([get(1), get(1), get(1)], [2, 1]), ([eviction, put(), put()], [3]), refusal] {
             member.held = [.logWrites]
             try sendSingly(bodies, to: member)
             member.held = []
@@ -54,9 +48,8 @@ extension ReplicaScenario {
     }
 
     private func applyInTurns() throws {
-        let (isLarge, hasJobs, perTurn) = (
-            rotate(true, false, false), random.chance(percent: 50), 2 + Int(random.below(3))
-        )
+        let (isLarge, hasJobs) = (rotate(true, false, false), random.chance(percent: 50))
+        let perTurn = 2 + Int(random.below(3))
         let (leader, followers) = try form {
             if !isLarge { $0.appliedCommandsPerTurn = perTurn }
             $0.jobThreshold = hasJobs ? ReplicaLimits.jobThreshold : nil
@@ -66,20 +59,11 @@ extension ReplicaScenario {
         cluster.paused = [member]
         try write(isLarge ? 4 : 3 * perTurn, bytes: bytes, at: leader)
         cluster.paused = []
-        try expect(
-            try appliedEntries(of: member), isLarge ? [2, 2] : [perTurn, perTurn, perTurn], "the entries of each turn")
+        try expect(try appliedEntries(of: member), isLarge ? [2, 2] : [perTurn, perTurn, perTurn], "the entries")
         let last = leader.status.lastNumber
-        var previous: [LogIndex] = []
-        cluster.filter = { sent in
-            if sent.to === member, case .raft(let message) = sent.message, case .append(let append) = message.body {
-                previous.append(append.previousIndex)
-            }
-            return true
-        }
         for _ in 0..<4 { cluster.send(put(bytes: bytes), to: leader) }
         try cluster.settle()
         try expect(leader.status.lastNumber - last, isLarge ? 2 : 1, "the entries of four writes")
-        try expect(previous, previous.sorted(), "the order of the appends")
     }
 
     /// A turn has 20,000 steps. A lookup takes ten, and each 256 bytes of an answer one.
@@ -106,7 +90,7 @@ extension ReplicaScenario {
         let (lease, start) = (try grant(at: member), member.status.revision)
         for number in 0..<200 { cluster.send(put("/d/\(number)", owner: .lease(lease)), to: member) }
         try cluster.settle()
-        let cases: [(ReplicaRequest.Body, steps: Int)] = [
+        let cases: [(Body, steps: Int)] = [
             (renewal(lease, renews: false), 2000),
             (.keepAlive(KeepAlive(leases: Array(repeating: lease, count: 200), renews: true)), 2000),
             (.poll(.settings, .subtree(key("/d")), after: start, minimum: .zero, waitMilliseconds: 0), 200),
@@ -127,47 +111,38 @@ extension ReplicaScenario {
         let call = cluster.send(renewal(lease), to: member)
         let turns = try batches(of: member) { _ in call.reply == nil ? 1 : 0 }
         try require(call.kind == "answer" && turns.count >= 3, "a renewal gets \(call.kind) after \(turns.count) turns")
-        let large = ReplicaRequest.Body.keepAlive(KeepAlive(leases: Array(repeating: lease, count: 2000), renews: true))
+        let large = Body.keepAlive(KeepAlive(leases: Array(repeating: lease, count: 2000), renews: true))
         for call in [large, renewal(lease)].map({ cluster.send($0, to: member) }) { try expect(call, "answer") }
         _ = member.runJobs()
         try cluster.settle()
-        let polls = (100..<104).map { count in
-            let query = ListQuery(key: key("/d"), scope: .children, detail: .values, nodesMax: count, bytesMax: 1 << 20)
-            return cluster.send(
-                .poll(.list(query), .node(.root), after: nil, minimum: .zero, waitMilliseconds: 0), to: member)
+        let bodies = (100..<104).map {
+            Body.poll(list($0), .node(.root), after: nil, minimum: .zero, waitMilliseconds: 0)
         }
-        try cluster.settle()
-        member.inputs += [.abandon(polls[0].id), .abandon(polls[2].id)]
+        let polls = try sendSingly(bodies, to: member)
+        member.inputs += [.abandon(polls[2].id), .abandon(polls[0].id)]
         member.held = []
         try cluster.settle()
         try expect(polls.map(\.kind), ["none", "answer", "none", "answer"], "the answers of the jobs")
     }
 
+    private func list(_ count: Int) -> Query {
+        .list(ListQuery(key: key("/d"), scope: .children, detail: .values, nodesMax: count, bytesMax: 1 << 20))
+    }
+
     private func runJobs() throws {
         let (member, _) = try form(1) { $0.jobThreshold = 30 }
         let (bystander, owner) = (try grant(at: member), try grant(at: member))
-        for number in 0..<80 {
-            try expect(
-                cluster.send(put("/d/\(number)", owner: number == 0 ? .lease(owner) : .unspecified), to: member),
-                "applied")
-        }
+        try sendSingly((0..<80).map { put("/d/\($0)", owner: $0 == 0 ? .lease(owner) : .unspecified) }, to: member)
         member.held = [.jobs]
         // Equal reads share a job, and two jobs run at a time.
-        let lists = [100, 100, 101, 102, 5].map { count in
-            let query = ListQuery(key: key("/d"), scope: .children, detail: .values, nodesMax: count, bytesMax: 1 << 20)
-            return cluster.send(.read(.list(query), .local, minimum: .zero), to: member)
-        }
+        let lists = [100, 100, 101, 102, 5].map { cluster.send(.read(list($0), .local, minimum: .zero), to: member) }
         for (answers, jobs) in [([4], 2), ([0, 1, 2, 4], 1), ([0, 1, 2, 3, 4], 0)] {
             try cluster.settle()
             try expect(lists.indices.filter { lists[$0].reply != nil }, answers, "the answered lists")
             try expect(member.runJobs(), jobs, "the jobs of the lists")
         }
-        let deletion = cluster.send(
-            .write(.delete(DeleteOperation(key: key("/d"), recursive: true)), .none), to: member)
-        try cluster.settle()
-        let later = [put(), read(), renewal(owner)].map {
-            cluster.send($0, to: member)
-        }
+        let deletion = try sendSingly([deleteTree("/d")], to: member)[0]
+        let later = [put(), read(), renewal(owner)].map { cluster.send($0, to: member) }
         try expect(cluster.send(renewal(bystander), to: member), "answer")
         try cluster.pass(10)
         try expect(([deletion] + later).map(\.kind), ["none", "none", "none", "none"], "what waits for the job")

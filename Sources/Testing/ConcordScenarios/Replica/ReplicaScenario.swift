@@ -12,10 +12,14 @@ import ConcordStorage
 /// a notice is right if another mechanism makes up for it.
 final class ReplicaScenario: Scenario {
     typealias Call = ReplicaCluster.Call
+    typealias Roles = (leader: ReplicaProcess, followers: [ReplicaProcess])
+    typealias Times = ClosedRange<UInt64>
+    typealias Body = ReplicaRequest.Body
 
     private static let episodesPerSeed = 8
     /// Overdue requests are looked for this often.
     static let slack: UInt64 = 50
+    static let localBackup = Body.backup(.local, minimum: .zero)
 
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
@@ -34,8 +38,7 @@ final class ReplicaScenario: Scenario {
     func run() throws {
         let all =
             requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
-            + workEpisodes + leaseEpisodes + healthEpisodes + watchEpisodes + accessEpisodes + retryEpisodes
-            + receiverEpisodes + [("snapshot files", handleSnapshotFiles)]
+            + workEpisodes + leaseEpisodes + healthEpisodes + watchEpisodes + accessEpisodes
         for offset in 0..<ReplicaScenario.episodesPerSeed {
             let number = Int(seed % 1_000_000_000) * ReplicaScenario.episodesPerSeed + offset
             let (name, episode) = all[number % all.count]
@@ -77,10 +80,7 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Starts a cluster, and waits until all its members serve.
-    /// - Returns: the leader and its followers.
-    func form(_ count: Int = 3, _ configure: @escaping (inout ReplicaStart) -> Void = { _ in }) throws -> (
-        ReplicaProcess, [ReplicaProcess]
-    ) {
+    func form(_ count: Int = 3, _ configure: @escaping (inout ReplicaStart) -> Void = { _ in }) throws -> Roles {
         try start(count, configure)
         for member in cluster.members { cluster.connect(member) }
         let leader = try awaitLeader()
@@ -118,26 +118,28 @@ final class ReplicaScenario: Scenario {
 
     // MARK: Requests
 
-    func put(_ path: String = "/a", bytes: Int = 1, owner: NodeOwner = .unspecified) -> ReplicaRequest.Body {
+    func put(_ path: String = "/a", bytes: Int = 1, owner: NodeOwner = .unspecified) -> Body {
         let value = [UInt8](repeating: 0x76, count: bytes)
         return .write(.put(PutOperation(key: key(path), value: value, createsParents: true, owner: owner)), .none)
     }
 
-    func read(_ path: String = "/a", _ consistency: ReadConsistency = .linearizable) -> ReplicaRequest.Body {
+    func read(_ path: String = "/a", _ consistency: ReadConsistency = .linearizable) -> Body {
         .read(.node(NodeQuery(key: key(path))), consistency, minimum: .zero)
     }
 
-    func poll(_ path: String = "/polled", wait: UInt64) -> ReplicaRequest.Body {
+    func poll(_ path: String = "/polled", wait: UInt64) -> Body {
         .poll(.node(NodeQuery(key: key(path))), .node(key(path)), after: nil, minimum: .zero, waitMilliseconds: wait)
     }
 
-    func claim(_ lease: LeaseID, wait: UInt64) -> ReplicaRequest.Body {
+    func claim(_ lease: LeaseID, wait: UInt64) -> Body {
         .write(.lock(.acquire(LockClaimRequest(lock: key("/l"), lease: lease, waitMilliseconds: wait))), .none)
     }
 
-    func renewal(_ leases: LeaseID..., renews: Bool = true) -> ReplicaRequest.Body {
+    func renewal(_ leases: LeaseID..., renews: Bool = true) -> Body {
         .keepAlive(KeepAlive(leases: leases, renews: renews))
     }
+
+    func deleteTree(_ path: String) -> Body { .write(.delete(DeleteOperation(key: key(path), recursive: true)), .none) }
 
     func key(_ path: String) -> Key { Key(Array(path.utf8)) }
 
@@ -145,9 +147,15 @@ final class ReplicaScenario: Scenario {
         try expect(cluster.send(.write(operation, .none), to: member, as: .local), "applied", line: line)
     }
 
+    /// Gives a member an input, and lets the cluster come to rest.
+    func feed(_ input: ReplicaInput, to member: ReplicaProcess) throws {
+        member.inputs.append(input)
+        try cluster.settle()
+    }
+
     /// Sends each request in a turn of its own.
     @discardableResult
-    func sendSingly(_ bodies: [ReplicaRequest.Body], to member: ReplicaProcess) throws -> [Call] {
+    func sendSingly(_ bodies: [Body], to member: ReplicaProcess) throws -> [Call] {
         try bodies.map { body in
             let call = cluster.send(body, to: member)
             try cluster.settle()
@@ -175,7 +183,7 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Waits for a reply, which must come at one of these times after the request.
-    func expect(_ call: Call, _ kind: String, after range: ClosedRange<UInt64> = 0...0, line: Int = #line) throws {
+    func expect(_ call: Call, _ kind: String, after range: Times = 0...0, line: Int = #line) throws {
         let end = call.sentAt + range.upperBound
         _ = try cluster.pass(end - min(end, cluster.now)) { call.reply != nil }
         try require(
@@ -184,7 +192,7 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Waits for something that must first be true at one of these times from now.
-    func expect(_ what: String, in range: ClosedRange<UInt64>, _ isTrue: () -> Bool) throws {
+    func expect(_ what: String, in range: Times, _ isTrue: () -> Bool) throws {
         let time = try cluster.pass(range.upperBound, until: isTrue)
         try require(time.map(range.contains) == true, "\(what) comes after \(time as Any) ms, not \(range)")
     }
@@ -203,7 +211,7 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Checks that the times follow each other at one of these intervals.
-    func expect(_ times: [UInt64], every interval: ClosedRange<UInt64>, atLeast count: Int, _ what: String) throws {
+    func expect(_ times: [UInt64], every interval: Times, atLeast count: Int, _ what: String) throws {
         let isSteady = zip(times, times.dropFirst()).allSatisfy { interval.contains($1 - $0) }
         try require(isSteady && times.count >= count, "\(what) come at \(times), not every \(interval) ms")
     }

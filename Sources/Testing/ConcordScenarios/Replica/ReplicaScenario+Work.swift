@@ -39,7 +39,9 @@ extension ReplicaScenario {
         }
         let eviction = Body.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), .none)
         let refusal = ([put(bytes: 1_000_000), get(5), put()], [2, 1])
-        for (bodies, sizes) in [([get(1), get(1), get(1)], [2, 1]), ([eviction, put(), put()], [3]), refusal] {
+        let backlog = (Array(repeating: put(), count: 1040), Array(repeating: 40, count: 26))
+        let last = rotate(refusal, backlog, refusal)
+        for (bodies, sizes) in [([get(1), get(1), get(1)], [2, 1]), ([eviction, put(), put()], [3]), last] {
             member.held = [.logWrites]
             try sendSingly(bodies, to: member)
             member.held = []

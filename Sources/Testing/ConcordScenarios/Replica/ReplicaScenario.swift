@@ -16,7 +16,7 @@ final class ReplicaScenario: Scenario {
     typealias Times = ClosedRange<UInt64>
     typealias Body = ReplicaRequest.Body
 
-    private static let episodesPerSeed = 8
+    private static let episodesPerSeed = 7
     /// Overdue requests are looked for this often.
     static let slack: UInt64 = 50
     static let localBackup = Body.backup(.local, minimum: .zero)

@@ -195,6 +195,7 @@ extension ReplicaScenario {
         let (next, others) = try form()
         let last = next.status.lastNumber
         cluster.cutOff = [next]
+        cluster.lose("memberMet")
         for _ in 0..<rotate(1, 2) { try feed(.peerConnected(others[0].movedIdentity), to: next) }
         try expect(next.status.lastNumber, last + 1, "the entries of the handshakes")
         _ = try awaitLeader()

@@ -3,7 +3,6 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordSimulator
-import ConcordState
 import ConcordStorage
 
 // When snapshots are taken, how they travel, and what happens if they are damaged or find no space.
@@ -13,7 +12,8 @@ extension ReplicaScenario {
         [
             ("snapshot schedule", takeSnapshots), ("snapshot without space", postponeSnapshots),
             ("snapshot transfer", sendSnapshot), ("damaged snapshot", damageSnapshot),
-            ("slow receiver", retainLog), ("unreadable log", loseLog),
+            ("slow receiver", retainLog), ("unreadable log", loseLog), ("interrupted transfer", resumeTransfer),
+            ("other snapshot", offerOtherSnapshot), ("installation", install), ("files", handleSnapshotFiles),
         ]
     }
 
@@ -27,23 +27,38 @@ extension ReplicaScenario {
         member.disk.names.first { SnapshotName.position(of: $0)?.index.rawValue == index } ?? ""
     }
 
-    /// A snapshot is due once the log has grown by the setting and by the last snapshot, or would be slow to apply.
     private func takeSnapshots() throws {
-        var settings = SnapshotSettings(logBytes: 500 + random.below(2000))
-        if random.chance(percent: 50) { settings.replayBytes = 1 }
-        let (member, _) = try form(1) { [settings] in $0.snapshots = settings }
-        try expect(cluster.send(put("/large", bytes: Int(random.below(20_000))), to: member), "applied")
-        for _ in 0..<60 {
+        var settings = SnapshotSettings(logBytes: 1500 + random.below(1000))
+        settings.replayBytes = rotate(settings.replayBytes, 1, 1)
+        let threshold = rotate(nil, nil, 0)
+        let (member, _) = try form(1) { [settings] in ($0.snapshots, $0.jobThreshold) = (settings, threshold) }
+        try write(bytes: 0, at: member)
+        let sizes = member.log.map(\.bytes)
+        try write(bytes: Int(settings.logBytes) - sizes.reduce(sizes[sizes.count - 1], +), at: member)
+        try expect(member.snapshots, [member.status.appliedNumber], "the snapshots at the exact size")
+        try expect(cluster.send(put("/large", bytes: 10_000 + Int(random.below(10_000))), to: member), "applied")
+        try followSchedule(of: member, writes: 60, at: member)
+    }
+
+    /// A snapshot is due once the log has grown by the setting and by the last snapshot, or would be slow to apply. It
+    /// stays due if it finds no space.
+    func followSchedule(of member: ReplicaProcess, writes: Int, at leader: ReplicaProcess) throws {
+        let settings = member.start.snapshots
+        for _ in 0..<writes {
             let before = member.snapshots
-            try write(bytes: Int(random.below(400)), at: member)
+            if member === leader, before.count == 2, random.chance(percent: 50) { member.disk.fill(leaving: 0) }
+            try write(bytes: 100 + Int(random.below(300)), at: leader)
+            member.disk.capacityBytes = nil
+            if case .snapshotPostponed(let pause) = member.notices.popLast() { try cluster.pass(pause) }
             let entries = member.log.filter { $0.index.rawValue > before.last ?? 0 }
-            let bytes = entries.reduce(0) { $0 + UInt64($1.payload.count + Entry.overheadBytes) }
+            let bytes = entries.reduce(0) { $0 + UInt64($1.bytes) }
             let lastBytes = before.last.map { size(ofSnapshot: $0, at: member) } ?? 0
             let replay = bytes + UInt64(entries.count) * 1048
             let isDue =
                 bytes >= settings.logBytes && (bytes >= lastBytes || replay >= max(settings.replayBytes, lastBytes / 2))
             let expected = Array((before + (isDue ? [member.status.appliedNumber] : [])).suffix(2))
             try expect(member.snapshots, expected, "the snapshots after \(bytes) bytes of log")
+            guard member === leader else { continue }
             try expect(member.released.rawValue, expected.count == 2 ? expected[0] : 0, "the released log")
         }
     }
@@ -67,18 +82,20 @@ extension ReplicaScenario {
     }
 
     /// Returns a leader, and a follower that is cut off and can catch up only with a snapshot.
-    private func fallBehind() throws -> (ReplicaProcess, ReplicaProcess) {
-        let (leader, followers) = try form { $0.snapshots = Self.small }
-        cluster.cutOff = [followers[0]]
-        while leader.released <= followers[0].status.lastIndex { try write(bytes: 300, at: leader) }
-        // Only a state that a majority has confirmed is sent.
-        try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
+    private func fallBehind(_ settings: SnapshotSettings = small) throws -> (ReplicaProcess, ReplicaProcess) {
+        let (leader, followers) = try form { $0.snapshots = settings }
+        try leaveBehind(followers[0], leader)
         return (leader, followers[0])
     }
 
-    private func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: ClosedRange<UInt64>)
-        throws
-    {
+    private func leaveBehind(_ member: ReplicaProcess, _ leader: ReplicaProcess, bytes: Int = 300) throws {
+        cluster.cutOff = [member]
+        while leader.released <= member.status.lastIndex { try write(bytes: bytes, at: leader) }
+        // Only a state that a majority has confirmed is sent.
+        try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
+    }
+
+    private func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: Times) throws {
         try expect("the recovery", in: range) { member.status.appliedIndex == leader.status.appliedIndex }
         try expect(member.status.stateHash, leader.status.stateHash, "the recovered state")
         try require(!member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "a partial snapshot stays")
@@ -90,22 +107,28 @@ extension ReplicaScenario {
         }
     }
 
+    /// Reconnects a member whose disk does not take the chunks.
+    private func beginTransfer(to member: ReplicaProcess) throws {
+        (member.held, cluster.cutOff, cluster.sent) = ([.snapshots], [], [])
+        try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
+    }
+
     private func sendSnapshot() throws {
         let (leader, member) = try fallBehind()
         let index = leader.snapshots[1]
         let offsets = Array(stride(from: 0, to: size(ofSnapshot: index, at: leader), by: 200))
-        member.held = [.snapshots]
-        cluster.cutOff = []
-        try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
+        try beginTransfer(to: member)
         try expect(chunks.map(\.offset), [0, 200, 400], "the first window")
-        let lost = random.chance(percent: 50) ? offsets.last : nil
+        try cluster.pass(607)
+        let lost = rotate(offsets.last, nil)
         var isLosing = true
         cluster.filter = { sent in
+            if sent.message.kind == "snapshotStatus" { leader.receive(sent.message, from: member) }
             guard case .snapshotChunk(let chunk) = sent.message, chunk.offset == lost else { return true }
             return !exchange(&isLosing, with: false)
         }
         member.held = []
-        try expectCatchUp(of: member, with: leader, in: lost == nil ? 0...Self.slack : 1000...1000 + Self.slack)
+        try expectCatchUp(of: member, with: leader, in: lost == nil ? 0...Self.slack : 1000...1000)
         try expect(chunks.map(\.offset), offsets + (lost.map { [$0] } ?? []), "the chunks")
         try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
         try expect(member.snapshots, [index], "the receiver's snapshots")
@@ -117,62 +140,67 @@ extension ReplicaScenario {
     private func damageSnapshot() throws {
         let (leader, member) = try fallBehind()
         let index = leader.snapshots[1]
+        try write(at: leader)
         cluster.cutOff = []
-        switch random.below(3) {
+        switch rotate(0, 1, 2) {
         case 0:
-            var isFirst = true
             cluster.filter = { sent in
-                guard case .snapshotChunk(var chunk) = sent.message, chunk.offset == 200,
-                    exchange(&isFirst, with: false)
-                else { return true }
-                chunk.bytes[7] ^= 1
+                guard case .snapshotChunk(var chunk) = sent.message, chunk.offset == 200 else { return true }
+                if member.notices.count < 2 { chunk.bytes[7] ^= 1 }
                 sent.message = .snapshotChunk(chunk)
                 return true
             }
-            try expectCatchUp(of: member, with: leader, in: 1000...1000 + 2 * Self.slack)
-            try expectNotices([.snapshotRefused(chunks[0].identity), .snapshotInstalled(LogIndex(index))], of: member)
+            try expectCatchUp(of: member, with: leader, in: 2000...2000 + 2 * Self.slack)
+            let refusal = Notice.snapshotRefused(chunks[0].identity)
+            try expectNotices([refusal, refusal, .snapshotInstalled(LogIndex(index))], of: member)
             try expectNotices([], of: leader)
-            try expect(
-                leader.snapshotJobs.count { if case .verify = $0 { true } else { false } }, 1, "the verifications")
+            try expect(leader.snapshotJobs.count { if case .verify = $0 { true } else { false } }, 2, "verifications")
         case 1:
             leader.disk.flipBit(1, ofByte: 300, in: file(ofSnapshot: index, at: leader))
             try expectCatchUp(of: member, with: leader, in: 1000...3000)
             try expectNotices([.snapshotUnusable(chunks[0].identity)], of: leader)
             try expect(leader.snapshots.last, leader.status.appliedNumber, "the replacement")
+            try write(at: leader)
+            try expect(leader.snapshots.last, leader.status.appliedNumber - 1, "the only replacement")
         default:
             member.disk.fill(leaving: random.draw(from: [0, 300]))
             try expect("the refusal", in: 0...Self.slack) { !member.notices.isEmpty }
             try expect(member.notices[0], .snapshotPostponed(milliseconds: 1000), "the notice")
             member.disk.capacityBytes = nil
+            try feed(.peerMessage(from: leader.id, .snapshotChunk(chunks[0])), to: member)
+            try expect(member.snapshotJobs.count { "\($0)" == "discardReceived" }, 1, "the attempts to receive")
             try expectCatchUp(of: member, with: leader, in: 1000...9000)
         }
     }
 
     /// The log and the snapshot that a receiver needs are kept, until that takes too much space or the receiver is silent.
     private func retainLog() throws {
-        let (leader, member) = try fallBehind()
+        let (leader, followers) = try form { $0.snapshots = Self.small }
+        let member = followers[0]
+        // The limit grows with the snapshots, so the history must not. The log that was released does not count.
+        try apply(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), at: leader)
+        try write(8, bytes: 3000, at: leader)
+        try leaveBehind(member, leader)
         let index = leader.snapshots[1]
-        member.held = [.snapshots]
-        cluster.cutOff = []
-        try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
-        while leader.snapshots.count < 3 { try write(bytes: 300, at: leader) }
+        try beginTransfer(to: member)
+        for _ in 0..<100 where leader.snapshots.count < 3 { try write(bytes: 300, at: leader) }
         try expect([leader.snapshots[0], leader.released.rawValue], [index, index], "what is kept for the receiver")
         let newer = leader.snapshots[1]
-        switch random.below(3) {
+        switch rotate(0, 1, 2) {
         case 0:
             member.held = []
-            try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+            cluster.lose("append", to: member)
+            try cluster.settle()
+            try expect([leader.snapshots[0], leader.released.rawValue], [newer, index], "what is still kept")
+            cluster.lose()
+            try expectCatchUp(of: member, with: leader, in: 0...500)
             try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
             try expect(leader.released.rawValue, newer, "the released log")
         case 1:
             cluster.cutOff = [member]
             try expect("the release", in: 2000...2000 + Self.slack) { leader.released.rawValue == newer }
         default:
-            // The limit grows with the snapshots, so the history must not.
-            try expect(
-                cluster.send(.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]), .none), to: leader),
-                "applied")
-            for _ in 0..<120 { try write(bytes: 300, at: leader) }
+            try write(10, bytes: 3000, at: leader)
             try require(leader.released.rawValue > index, "a slow receiver holds the log without limit")
         }
         try require(!leader.snapshots.contains(index), "the receiver's snapshot stays")
@@ -184,7 +212,7 @@ extension ReplicaScenario {
     private func loseLog() throws {
         let (leader, followers) = try form { $0.raft.cachedLogBytes = 0 }
         cluster.cutOff = [followers[0]]
-        try write(12, at: leader)
+        try write(rotate(1, 12), at: leader)
         try cluster.pass(1000)
         leader.isLogUnreadable = true
         cluster.cutOff = []
@@ -198,5 +226,78 @@ extension ReplicaScenario {
         other.restart(now: cluster.now) { $0.evictEntries() }
         cluster.connect(other)
         try expect("the halt", in: 0...500) { if case .unreadableLog = other.halt { true } else { false } }
+        other.isLogUnreadable = false
+        other.restart(now: cluster.now) { $0.entries[$0.entries.count - 1].payload = [0xFF] }
+        try expect("the halt", in: 0...500) { other.halt == .unreadableEntry(other.status.lastIndex) }
+    }
+
+    private func resumeTransfer() throws {
+        let (leader, member) = try fallBehind()
+        let index = leader.snapshots[1]
+        try beginTransfer(to: member)
+        switch rotate(0, 1, 2) {
+        case 0:
+            for next in cluster.members where next !== leader && next !== member { try makeLeader(next) }
+        case 1:
+            while leader.snapshots.last == index { try write(bytes: 1000, at: leader) }
+            cluster.cutOff = [member]
+            try cluster.pass(2100)
+            cluster.cutOff = []
+        default:
+            // The sender goes on from where the receiver says that it is.
+            leader.receive(.snapshotStatus(SnapshotStatus(identity: chunks[0].identity, received: 1000)), from: member)
+            try cluster.settle()
+            try expect(chunks.map(\.offset).prefix(4), [0, 200, 400, 1000], "the chunks")
+        }
+        member.held = []
+        try expectCatchUp(of: member, with: leader, in: 0...1100)
+        try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
+    }
+
+    private func offerOtherSnapshot() throws {
+        let (leader, member) = try fallBehind(SnapshotSettings(logBytes: 3000))
+        // A chunk is taken even if it is larger than the receiver's window, and a whole snapshot is not given up.
+        member.restart(now: cluster.now) { $0.snapshots = Self.small }
+        try beginTransfer(to: member)
+        var other = SnapshotChunk(identity: chunks[0].identity, offset: 0, bytes: [0])
+        other.identity.index = leader.status.lastIndex.next
+        try feed(.peerMessage(from: leader.id, .snapshotChunk(other)), to: member)
+        member.held = []
+        try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+        // A partial snapshot is deleted, once, when the log has overtaken it.
+        try feed(.peerMessage(from: leader.id, .snapshotChunk(other)), to: member)
+        try require(member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "nothing is received")
+        member.snapshotJobs = []
+        try write(2, at: leader)
+        try expectCatchUp(of: member, with: leader, in: 0...0)
+        try expect(member.snapshotJobs.count, 1, "the jobs for an obsolete snapshot")
+        try feed(.snapshot(.unsupported(other.identity, featureLevel: nil)), to: member)
+        try expect(member.halt, .buildTooOld(featureLevel: ModelLimits.featureLevel + 1), "the halt at a newer format")
+    }
+
+    /// The snapshot ends a job, grants a lock, wakes all watchers and restarts the schedule.
+    private func install() throws {
+        var settings = SnapshotSettings(logBytes: 1500)
+        settings.replayBytes = 1
+        let (leader, followers) = try form { [settings] in ($0.snapshots, $0.jobThreshold) = (settings, 30) }
+        let (member, holder, isWatched) = (followers[0], try grant(at: leader), rotate(true, false))
+        try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
+        let waiting = try sendSingly([claim(try grant(at: leader), wait: 9000)], to: member)[0]
+        try expect(cluster.send(put("/large", bytes: 12_000), to: leader), "applied")
+        try write(4, bytes: 200, at: leader)
+        member.held = [.jobs]
+        for _ in 0..<40 { cluster.send(put(), to: leader) }
+        try cluster.settle()
+        cluster.cutOff = [member]
+        try apply(.lease(.revoke(holder)), at: leader)
+        try leaveBehind(member, leader, bytes: 1000)
+        member.replica.trackChanges(isWatched)
+        cluster.cutOff = []
+        try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+        member.held = []
+        try expect(waiting.kind, "applied", "the claim")
+        member.replica.trackChanges(true)
+        try followSchedule(of: member, writes: 20, at: leader)
+        try expect(member.changes.prefix(2).map { $0.subjects == nil }, [isWatched, false], "the unlisted changes")
     }
 }

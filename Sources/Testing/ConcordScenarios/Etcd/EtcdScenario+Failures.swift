@@ -58,9 +58,12 @@ extension EtcdScenario {
         let read = EtcdTransaction(then: [.read(EtcdRead(requests.range()))])
         let local = WireMessage(read.success[0], isSerializable: true)
         try call(.keys("Range"), local) { try answer(read, of: $0, floor: 0) }
+        let mixed = [local, WireMessage(read.success[0])].shuffled(using: &random).map {
+            WireMessage().with(1, "request_range", [$0])
+        }
         let (route, request) = random.draw(from: [
             (EtcdRoute.keys("Range"), WireMessage(read.success[0])), (.keys("Txn"), WireMessage(read)),
-            (.keys("Txn"), WireMessage()),
+            (.keys("Txn"), WireMessage()), (.keys("Txn"), WireMessage().with(2, "success[]", mixed)),
             (.keys("Txn"), WireMessage(EtcdTransaction(then: [.nested(read)]), isSerializable: true)),
             (.member("List"), WireMessage().with(1, "linearizable", true)), (.lease("Leases"), WireMessage()),
             (.election("Leader"), WireMessage()), (.auth("UserList", "user/list"), WireMessage()),

@@ -8,7 +8,10 @@ import ConcordState
 
 extension ReplicaScenario {
     var leaseEpisodes: [Episode] {
-        [("leases", expireLease), ("many leases", expireManyLeases), ("TTLs", expireInOrder), ("renewal", renewLate)]
+        [
+            ("leases", expireLease), ("many leases", expireManyLeases), ("TTLs", expireInOrder), ("renewal", renewLate),
+            ("paused lease", pauseLease),
+        ]
     }
 
     private func expireLease() throws {
@@ -32,6 +35,14 @@ extension ReplicaScenario {
         // The expiry waits for two polls, which may come a millisecond apart, so that a keep-alive in a socket counts.
         let end = ttl + ttl * 3 / 100 + 1
         try expect("the expiry", in: end...end + 2) { leader.replica.state.leasesCount == 0 }
+    }
+
+    /// Only about one heartbeat interval of the leader's pause counts against a lease.
+    private func pauseLease() throws {
+        let (member, _) = try form(1)
+        _ = try grant(1000, at: member)
+        cluster.stall(200 + random.below(5000))
+        try expect("the expiry", in: 950...1031) { member.replica.state.leasesCount == 0 }
     }
 
     /// An entry ends leases with at most 500 changes, and a new leader takes over the deadlines in parts.

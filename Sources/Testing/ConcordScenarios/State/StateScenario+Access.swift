@@ -51,6 +51,21 @@ extension StateScenario {
         try require(!state.isAccessEnabled, "access control stays on")
     }
 
+    /// A ZooKeeper session ends with the token that last wrote in it, and with no other.
+    func checkSessionToken() throws {
+        let (session, writers) = (try openSession(), (0..<3).map { _ in draw(["a", "b"]) })
+        try must(initialize("first", .closed))
+        for id in ["a", "b"] { try must(createToken(id, role: AccessRole.admin)) }
+        let write = SessionWrite(attachment: session, identities: [], requests: [[.delete(path("/a"), version: -1)]])
+        for id in writers {
+            var command = Command(operation: .zooKeeper(.write(write)))
+            command.principal = Principal(token: bytes(id), digest: filler(32)).bytes
+            _ = state.apply(command)
+        }
+        try must(.access(.revokeToken(bytes("a"))))
+        try expect(state.refusal(of: session), writers.last == "a" ? .sessionExpired : nil, "a session of \(writers)")
+    }
+
     /// A write needs the right on each parent that it creates.
     func checkRightsOnParents() throws {
         try must(initialize("first", .closed))

@@ -34,6 +34,7 @@ final class StateScenario: Scenario {
         try step("grace", checkGrace)
         try step("access rules", checkAccessRules)
         try step("etcd's users", checkEtcdUsers)
+        try step("a session's token", checkSessionToken)
         try step("rights on parents", checkRightsOnParents)
         try step("rights on a lease", checkRightsOnLease)
         try step("a listing of deleted nodes", checkListingOfDeleted)

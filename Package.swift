@@ -65,8 +65,10 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
 }
 
 /// The first three give orders to other code and to processes, and wait for them. Optimizing the other two would add
-/// minutes to every build, and save a fifth of a second for each seed.
-let unoptimizedModules = ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference", "ConcordScenarios"]
+/// minutes to every build, which pays only for the model, and only before thousands of seeds.
+let unoptimizedModules =
+    ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordScenarios"]
+    + (Context.environment["CONCORD_MANY_SEEDS"] == nil ? ["ConcordReference"] : [])
 
 func settings(_ name: String) -> [SwiftSetting] {
     strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])

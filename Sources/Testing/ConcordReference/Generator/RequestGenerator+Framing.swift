@@ -33,7 +33,11 @@ extension RequestGenerator {
         return request
     }
 
-    private func filler(_ count: Int) -> String { String(repeating: "x", count: max(count, 0)) }
+    /// `String(repeating:count:)` appends each character by itself, which would take a sixth of a seed's time.
+    private func filler(_ count: Int) -> String {
+        String(decoding: [UInt8](repeating: UInt8(ascii: "x"), count: max(count, 0)), as: UTF8.self)
+    }
+
     private func lines(_ count: Int) -> String { String(repeating: "X-Line: 1\r\n", count: count) }
 
     private func headVariations(of request: APIRequest) -> [Variation] {

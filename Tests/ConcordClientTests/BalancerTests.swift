@@ -94,6 +94,22 @@ import Testing
         #expect(try await ids(2, balancer) == ["a", "a"])
     }
 
+    @Test func `of the last known instances, a draining one is kept and a failing one is not`() async throws {
+        let known = [BalancerTests.instance("drains"), BalancerTests.instance("fails")]
+        var hidden = known
+        hidden[0].draining = true
+        hidden[1].status = "failing"
+        let lists = [known, [], hidden]
+        let transport = ScriptedTransport { _, index in
+            if index >= lists.count { await Latch().wait() }
+            return .success(BalancerTests.reply(lists[min(index, 2)], revision: 5 + UInt64(index)))
+        }
+        let balancer = try client(transport, waitsPass: false).balancer(for: "web", by: .roundRobin)
+        _ = try? await ids(1, balancer)
+        await eventually { transport.sent.count > lists.count }
+        #expect(try await ids(2, balancer) == ["drains", "drains"])
+    }
+
     @Test func `a balancer throws closed after a shutdown`() async throws {
         let list = BalancerTests.reply([BalancerTests.instance("a")], revision: 5)
         for hasList in [true, false] {

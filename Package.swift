@@ -65,14 +65,14 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
 }
 
 /// The first three give orders to other code and to processes, and wait for them. Optimizing the other two would add
-/// minutes to every build, which pays only for the model, and only before thousands of seeds.
-let unoptimizedModules =
-    ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordScenarios"]
-    + (Context.environment["CONCORD_MANY_SEEDS"] == nil ? ["ConcordReference"] : [])
+/// minutes to every build.
+let unoptimizedModules = ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference", "ConcordScenarios"]
 
 func settings(_ name: String) -> [SwiftSetting] {
-    strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
-        + (unoptimizedModules.contains(name) ? [unoptimized] : [])
+    let common = strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
+    // An optimized model halves the time of a seed, which pays before thousands of them.
+    if name == "ConcordReference", Context.environment["CONCORD_MANY_SEEDS"] != nil { return common }
+    return common + (unoptimizedModules.contains(name) ? [unoptimized] : [])
 }
 
 /// A module of the product. `ImportTests` checks its dependencies.

@@ -16,6 +16,23 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
 
+    @Test func `a large request on one connection too many counts as refused for its size`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_002_212)).problems == [])
+    }
+
+    @Test func `a replayed grant promises no time beyond that of its first attempt`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_003_100)).problems == [])
+    }
+
+    @Test func `a body that is withheld while the clock jumps times out without a route`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_004_671)).problems == [])
+    }
+
+    @Test(arguments: [4_000_005_273, 4_000_005_362] as [UInt64])
+    func `a ZooKeeper write that was refused outside the log is not taken for a later one`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+
     @Test func `a batch names the routes and outcomes that it has missed`() {
         var summary = SwarmSummary()
         summary.add(SeedResult.run(SimulationPlan(seed: SimulationPlan.apiSeeds.lowerBound + 3)))

@@ -30,8 +30,10 @@ extension HistoryChecker {
             {
                 leases = [lease]
             }
+            // A client counts from its first attempt, so a replay promises nothing. The expiry may be in flight behind it.
+            let promises = call.response?.headers["idempotency-replayed"] == nil ? answers : []
             for lease in leases {
-                let isRenewed = answers.contains { $0["lease"]?.string?.lease == lease && $0["ttl_ms"] != nil }
+                let isRenewed = promises.contains { $0["lease"]?.string?.lease == lease && $0["ttl_ms"] != nil }
                 let endedAt = call.response?.isFailure == false ? call.ended.time : call.ended.time + 2_100_000
                 found[lease, default: []].append(
                     Renewal(sentAt: call.sent.time, endedAt: endedAt, promise: isRenewed ? (call.sent.time, 100) : nil))

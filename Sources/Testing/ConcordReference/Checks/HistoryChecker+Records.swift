@@ -106,7 +106,10 @@ extension HistoryChecker {
         let groups = Dictionary(grouping: calls.filter { $0.response != nil }) { "\($0.response?.status ?? 0)" }
         for (code, all) in groups {
             bounds.append(("concord_http_requests_total", ["code": code], all.count, all.count + unknownCount))
-            let valid = all.filter { $0.request.isValid && !["/", "/openapi.yaml"].contains($0.request.template) }
+            // A request that has not arrived whole has no route.
+            let valid = all.filter {
+                $0.request.isValid && !["/", "/openapi.yaml"].contains($0.request.template) && !$0.says("too slowly")
+            }
             for (route, own) in Dictionary(grouping: valid, by: \.request.route) where code != "429" {
                 let words = route.split(separator: " ").map(String.init)
                 let labels = ["method": words[0], "endpoint": words[1], "code": code]
@@ -116,7 +119,8 @@ extension HistoryChecker {
         let timed = calls.count { $0.response?.status == 201 && !$0.request.template.hasPrefix("/v1/locks") }
         let waits = calls.count { $0.response?.status == 200 && $0.request.isStream }
         bounds.append(("concord_http_request_duration_seconds_count", [:], timed, calls.count - waits))
-        let refused = calls.count { $0.request.defect?.status == 429 && $0.response?.status == 429 }
+        // A request on a connection beyond the limit may be refused for its size first.
+        let refused = calls.count { $0.says("too many connections") }
         bounds.append(("concord_overload_refusals_total", ["reason": "connections"], refused, conversations.count))
         if page.total("concord_zookeeper_connections") != nil { bounds += zooKeeperBounds(conversations) }
         let wrong = bounds.filter { !($0.low...$0.high).contains(page.total($0.name, $0.labels) ?? -1) }.map {
@@ -147,6 +151,8 @@ extension HistoryChecker {
 }
 
 extension APICall {
+    fileprivate func says(_ phrase: String) -> Bool { response?.document?["detail"]?.string?.contains(phrase) == true }
+
     /// Whether it asks for a change that has not been found in the log, such as a leadership transfer.
     fileprivate var mayBeWrite: Bool {
         execution == nil ? request.method != "GET" && !request.isHead : response == nil

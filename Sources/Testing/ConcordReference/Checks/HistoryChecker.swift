@@ -152,17 +152,25 @@ package struct HistoryChecker {
     /// Finds the connection's next write with these steps. Only writes that were refused outside the log may precede it.
     private mutating func execute(_ labels: [LoggedCommand.StepLabel?], of conversation: ZooKeeperConversation) -> Bool
     {
-        while let call = conversation.calls.dropFirst(conversation.nextUnmatched).first {
-            conversation.nextUnmatched += 1
+        var best: (position: Int, reply: ZooKeeperPacket, model: Model)?
+        for (position, call) in conversation.calls.enumerated().dropFirst(conversation.nextUnmatched) {
             guard case .write(let steps, let isMulti) = call.request,
                 call.reply?.moment.index ?? .max >= versions.count,
                 steps.elementsEqual(
                     labels, by: { $1 == nil || $1 == LoggedCommand.StepLabel(path: $0.path, value: $0.value) })
             else { continue }
-            call.execution = model.write(steps, isMulti: isMulti, as: caller(on: conversation))
-            return true
+            var trial = model
+            let reply = trial.write(steps, isMulti: isMulti, as: caller(on: conversation))
+            // A refused write may have the same labels, so the first one whose reply fits is taken.
+            let fits = call.reply.map { ($0.packet.zxid, $0.packet.error) == (reply.zxid, reply.error) } ?? true
+            if fits || best == nil { best = (position, reply, trial) }
+            if fits { break }
         }
-        return false
+        guard let best else { return false }
+        conversation.calls[best.position].execution = best.reply
+        conversation.nextUnmatched = best.position + 1
+        model = best.model
+        return true
     }
 }
 

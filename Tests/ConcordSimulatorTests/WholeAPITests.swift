@@ -28,7 +28,7 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_004_671)).problems == [])
     }
 
-    @Test(arguments: [4_000_005_273, 4_000_005_362] as [UInt64])
+    @Test(arguments: [4_000_005_273, 4_000_005_362, 4_000_006_063, 4_000_010_075] as [UInt64])
     func `a ZooKeeper write that was refused outside the log is not taken for a later one`(seed: UInt64) {
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }

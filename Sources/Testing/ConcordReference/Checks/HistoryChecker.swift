@@ -164,7 +164,8 @@ package struct HistoryChecker {
             // A refused write may have the same labels, so the first one whose reply fits is taken.
             let fits = call.reply.map { ($0.packet.zxid, $0.packet.error) == (reply.zxid, reply.error) } ?? true
             if fits || best == nil { best = (position, reply, trial) }
-            if fits { break }
+            // Any write matches a step without a label, so a denied one is taken only if no later one fits.
+            if fits, reply.error != ZooKeeperFailure.noAuth.rawValue || !labels.contains(nil) { break }
         }
         guard let best else { return false }
         conversation.calls[best.position].execution = best.reply

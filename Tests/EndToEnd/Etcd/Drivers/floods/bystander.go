@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"../cluster"
-	"go.etcd.io/etcd/clientv3"
 	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
 )
 
@@ -18,7 +17,6 @@ const bystanderKey = "bystander"
 // client would reopen them and so hide a lost connection.
 type bystander struct {
 	member   *cluster.Member
-	client   *clientv3.Client
 	kv       pb.KVClient
 	watch    pb.Watch_WatchClient
 	renewals pb.Lease_LeaseKeepAliveClient
@@ -37,7 +35,7 @@ func newBystander(member *cluster.Member) (*bystander, error) {
 		return nil, err
 	}
 	connection := client.ActiveConnection()
-	b := &bystander{member: member, client: client, kv: pb.NewKVClient(connection)}
+	b := &bystander{member: member, kv: pb.NewKVClient(connection)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b, b.call("start", func() error {
 		lease, err := client.Grant(b.ctx, 10)
@@ -55,11 +53,6 @@ func newBystander(member *cluster.Member) (*bystander, error) {
 		_, err = b.watch.Recv()
 		return err
 	})
-}
-
-func (b *bystander) close() {
-	b.cancel()
-	b.client.Close()
 }
 
 func (b *bystander) runUntil(end context.Context) error {

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -40,6 +41,10 @@ type trial struct {
 }
 
 func main() {
+	if address := os.Getenv(witnessVariable); address != "" {
+		testify(address)
+		return
+	}
 	seconds := flag.Int("seconds", 12, "how long each flood lasts at least")
 	timeout := flag.String("election-timeout", "", "the members' election timeout; by default Concord's")
 	rivals := flag.Int("rivals", 0, "how many busy processes compete with the members for processors")
@@ -126,11 +131,10 @@ func try(flood flood, duration time.Duration, kind cluster.Kind, flags []string)
 	if err != nil {
 		return err
 	}
-	bystander, err := newBystander(leader)
+	witness, err := startWitness(leader.Address)
 	if err != nil {
 		return err
 	}
-	defer bystander.close()
 
 	before := servers.Memory()
 	ctx, cancel := context.WithTimeout(context.Background(), duration+cluster.Patience)
@@ -141,18 +145,18 @@ func try(flood flood, duration time.Duration, kind cluster.Kind, flags []string)
 		cancel()
 	}()
 	flood.start(t)
-	err = bystander.runUntil(ctx)
+	select {
+	case <-ctx.Done():
+	case <-witness.ended:
+	}
 	cancel()
 	t.clients.Wait()
-	if err == nil {
-		// The end of all those connections is work too.
-		aftermath, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		err = bystander.runUntil(aftermath)
-	}
+	// The end of all those connections is work too.
+	time.Sleep(time.Second)
+	err = witness.finish()
 	fmt.Printf("%s: %d %s on %d connections; memory from %d to at most %d MiB; %d calls beside it, the slowest %.2f s\n",
 		flood.name, t.done.Load(), flood.unit, t.connections.Load(), before.Resident/cluster.MiB,
-		servers.Memory().Peak/cluster.MiB, bystander.calls, bystander.slowest.Seconds())
+		servers.Memory().Peak/cluster.MiB, witness.Calls, witness.Slowest.Seconds())
 	if err == nil && t.done.Load() < flood.least {
 		err = fmt.Errorf("the flood needs at least %d %s", flood.least, flood.unit)
 	}

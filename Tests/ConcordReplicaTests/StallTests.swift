@@ -1,5 +1,6 @@
 import ConcordRaft
 import ConcordReplica
+import ConcordStorage
 import Testing
 
 /// Members whose process stands still. T is the election timeout, 250 ms.
@@ -39,6 +40,30 @@ import Testing
 
     @Test func `a leader whose slow turns add up to T gets one extension`() {
         #expect(roles(afterTurnsAt: [150, 230, 480], heartbeatMilliseconds: 50) == [.leader, .leader, .follower])
+    }
+
+    /// Heartbeats leave late in a slow turn, so their answers just miss the next one.
+    @Test(arguments: [[130], [100, 100, 55]] as [[UInt64]])
+    func `a leader whose turns stay slow keeps its office while its followers answer`(turnsMilliseconds: [UInt64]) {
+        var cluster = MemberHarness(members: 3)
+        let leader = cluster.elect()
+        cluster.pass(milliseconds: 100)
+        let before = statuses(cluster)
+        var (sent, arrived): ([ReplicaInput], [ReplicaInput]) = ([], [])
+        let ids = cluster.replicas.map(\.record.id)
+        cluster.intercept = { sender, receiver, message in
+            guard receiver == leader else { return message }
+            sent.append(.peerMessage(from: ids[sender], message))
+            return nil
+        }
+        for milliseconds in repeatElement(turnsMilliseconds, count: 20).joined() {
+            cluster.now += milliseconds
+            for member in 0..<3 { cluster.replicas[member].step(.tick(now: cluster.now, wallMilliseconds: 1)) }
+            for input in arrived { cluster.replicas[leader].step(input) }
+            (sent, arrived) = ([], sent)
+            cluster.settle()
+        }
+        #expect(statuses(cluster) == before)
     }
 
     /// - Parameter times: in milliseconds since a heartbeat. The leader reads no answers from then on.

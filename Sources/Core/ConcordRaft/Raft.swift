@@ -82,7 +82,8 @@ package struct Raft: Sendable {
         switch role {
         case .leader:
             clock.advance(to: leaderState.clusterClock(now: now), in: term, log)
-            if now >= earliestContactEnd, now >= quorumContactEnd { giveUpLeadership() } else { giveUpIfDiskHangs() }
+            leaderState.isQuorumOverdue = now >= earliestContactEnd && now >= quorumContactEnd
+            giveUpIfDiskHangs()
             giveUpIfReadHangs()
             giveUpIfQuorumHangs()
         case .follower, .preCandidate, .candidate:

@@ -11,13 +11,21 @@ extension Raft {
             let timeout = settings.electionTimeoutMilliseconds
             let slack = min(timeout / 2, timeout - 2 * settings.heartbeatMilliseconds)
             guard time >= leaderState.heartbeatDueAt + ElectionTimer.stallMilliseconds else { return }
-            // Several shorter stalls in a row can reach the deadline while the answers wait to be read.
-            let isLate = time >= leaderState.heartbeatDueAt + slack || time >= quorumContactEnd
-            if isLate, !awaitsQuorumAfterStall { leaderState.resumedAt = time }
+            leaderState.lateAt = time
+            if time >= leaderState.heartbeatDueAt + slack, !awaitsQuorumAfterStall { leaderState.resumedAt = time }
         case .follower:
             if leader != nil { timer.allowForStall(now: time) }
         case .preCandidate, .candidate: break
         }
+    }
+
+    /// Decides CheckQuorum once the turn has read its input, where the answers wait if the last turns were slow.
+    /// - Returns: whether this leader may stay.
+    mutating func recheckQuorum() -> Bool {
+        leaderState.isQuorumOverdue = false
+        // Several shorter stalls in a row can add up to the timeout.
+        if now >= quorumContactEnd, leaderState.lateAt == now, !awaitsQuorumAfterStall { leaderState.resumedAt = now }
+        return now < quorumContactEnd
     }
 
     /// Whether this leader has stalled, and no quorum has answered a round that began afterwards.

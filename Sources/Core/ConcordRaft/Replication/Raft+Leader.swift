@@ -33,6 +33,7 @@ extension Raft {
 
     /// Runs at the end of a turn. Starts a heartbeat round if one is due, and replicates to each follower.
     mutating func actAsLeader() {
+        if leaderState.isQuorumOverdue, !recheckQuorum() { return giveUpLeadership() }
         let barriersMayBegin = !leaderState.barriers.waiting.isEmpty && commitIndex >= leaderState.firstIndex
         let roundBegins = barriersMayBegin || now >= leaderState.heartbeatDueAt
         if roundBegins {

@@ -208,7 +208,8 @@ final class ServerLoop {
             if SystemClock.monotonicNanoseconds() > end { break }
         }
         let isInputDrained = nextReady == ready.count && ready.count < EventLoop.readyMax - 1
-        if !isInputDrained { peers.receiveFromMembers(scratch: scratch, now: now) }
+        // An earlier turn's poll says nothing of the answers that have arrived since.
+        if !isInputDrained || !isNew { peers.receiveFromMembers(scratch: scratch, now: now) }
         gateway.serveQueue(isInputDrained: isInputDrained, hasRunnable: ingress.ports.contains { $0.hasRunnable })
         serveTLS()
     }

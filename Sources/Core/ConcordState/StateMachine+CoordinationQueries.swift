@@ -44,7 +44,8 @@ extension StateMachine {
 
     /// Returns a lease's details, or `nil` if the lease does not exist. The lease may be a hidden one.
     package func leaseView(_ lease: LeaseID, withOwned: Bool = false) -> LeaseView? {
-        if let hidden = tree.services.hiddenLease(lease) {
+        // Reading `services` copies it, so ordinary renewals must not.
+        if lease.isHidden, let hidden = tree.services.hiddenLease(lease) {
             return LeaseView(
                 id: lease, ttlMilliseconds: hidden.position, isRenewable: true, changeRevision: .zero, ownedCount: 1)
         }

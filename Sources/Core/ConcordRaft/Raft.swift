@@ -74,7 +74,7 @@ package struct Raft: Sendable {
         return clusterClock
     }
 
-    /// Advances the clock and fires due timers. Call it first in every turn.
+    /// Advances the clock and fires due timers, but leaves CheckQuorum to `takeOutput`. Call it first in every turn.
     package mutating func tick(now time: UInt64) {
         now = max(now, time)
         expirePendingBarriers()

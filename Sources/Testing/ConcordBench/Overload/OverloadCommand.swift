@@ -18,10 +18,12 @@ extension BenchDeclaration {
     static let overload = CommandDeclaration(
         "overload", summary: "Offers a cluster more writes than it can serve.",
         discussion: """
-            The peak is the best rate of 64, 256 and 1,024 closed-loop clients. A multiple of it is then sent to the \
-            leader on a fixed schedule, pipelined where a connection is busy, while 100 leases of 3 s are renewed. The \
-            members share one processor and the generator has another, so generating more load takes none of their \
-            capacity. History and log are limited to 16 MiB each, so that memory has settled before the overload.
+            Short runs find out whether 64, 256 or 1,024 closed-loop clients write fastest. The peak is the rate of \
+            those clients over as long a time as the overload, half before it and half after it. A multiple of their \
+            best rate is sent to the leader on a fixed schedule, pipelined where a connection is busy, while 100 leases \
+            of 3 s are renewed. The members share one processor and the generator has another, so generating more load \
+            takes none of their capacity. History and log are limited to 16 MiB each, so that memory has settled before \
+            the overload.
 
             Exits with 1 unless the load was really sent, 90 % of the peak succeeds, all other responses are 429, memory \
             stays within its limit, no election happens and no lease ends.
@@ -51,16 +53,24 @@ extension Bench {
                 work: .put, clients: 0, seconds: Double(parsed[BenchDeclaration.peakSeconds]),
                 valueBytes: parsed[BenchDeclaration.valueBytes], keys: 1000,
                 endpoints: [cluster.members[leader].endpoint], seed: 1)
-            let peak = try peakRate(plan)
+            let best = try fastestClients(plan)
+            let seconds = Double(parsed[BenchDeclaration.overloadSeconds])
+            // The best of several runs is partly luck, and the speed of a shared machine drifts.
+            var reference = plan
+            reference.clients = best.count
+            reference.seconds = seconds / 2
+            let rateBefore = try closedLoopRate(reference)
             let memory = { cluster.processIdentifiers.compactMap(ProcFS.peakResidentBytes).max() ?? .max }
             let before = memory()
 
             plan.clients = parsed[BenchDeclaration.overloadConnections]
-            let rate = peak * Double(parsed[BenchDeclaration.overloadFactor])
-            let seconds = Double(parsed[BenchDeclaration.overloadSeconds])
+            let rate = max(best.rate, rateBefore) * Double(parsed[BenchDeclaration.overloadFactor])
             let (load, probe) = try LivenessProbe.run(at: plan.endpoints[0]) {
                 try OpenLoopGenerator(plan).run(rate: rate, seconds: seconds)
             }
+            // What is left of the overload in the queues must not lower the peak.
+            try await Task.sleep(for: .seconds(2))
+            let peak = (rateBefore + (try closedLoopRate(reference))) / 2
             let elections = try await cluster.status(of: leader).term - term
             let (offered, refused) = (Double(load.sent) / seconds, Double(load.refused) / seconds)
             let succeeded = Double(load.latencyNanoseconds.count) / seconds
@@ -96,20 +106,26 @@ extension Bench {
         }
     }
 
-    private func peakRate(_ plan: LoadPlan) throws -> Double {
+    private func fastestClients(_ plan: LoadPlan) throws -> (count: Int, rate: Double) {
         let settings = #"{"settings":{"history_bytes_max":\#(16 << 20)}}"#
         _ = try HTTPConnections(2, to: plan.endpoints).ask([
             HTTPConnection.request("PUT", "/v1/kv\(LoadKeys.parent)", body: ""),
             HTTPConnection.request("PUT", "/v1/cluster/settings", body: settings),
         ])
-        var (plan, peak) = (plan, 0.0)
-        for clients in [64, 256, 1024] {
-            plan.clients = clients
-            let rate = try Load.run(plan, threads: 1).operationsPerSecond
-            note("\(clients) closed-loop clients: \(Int(rate))/s")
-            peak = max(peak, rate)
+        var plan = plan
+        var best = (count: 64, rate: 0.0)
+        for count in [64, 256, 1024] {
+            plan.clients = count
+            let rate = try closedLoopRate(plan)
+            if rate > best.rate { best = (count, rate) }
         }
-        return peak
+        return best
+    }
+
+    private func closedLoopRate(_ plan: LoadPlan) throws -> Double {
+        let rate = try Load.run(plan, threads: 1).operationsPerSecond
+        note("\(plan.clients) closed-loop clients for \(plan.seconds) s: \(Int(rate))/s")
+        return rate
     }
 
     /// Pins the members to the first processor that this process may use, and this process to the last.

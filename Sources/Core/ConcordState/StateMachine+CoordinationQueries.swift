@@ -42,13 +42,15 @@ extension StateMachine {
 
     // MARK: Leases
 
-    /// Returns a lease's details, or `nil` if the lease does not exist. The lease may be a hidden one.
-    package func leaseView(_ lease: LeaseID, withOwned: Bool = false) -> LeaseView? {
+    /// Returns `nil` if the lease does not exist. The lease may be a hidden one.
+    package func leaseTerms(_ lease: LeaseID) -> LeaseTerms? {
         // Reading `services` copies it, so ordinary renewals must not.
-        if lease.isHidden, let hidden = tree.services.hiddenLease(lease) {
-            return LeaseView(
-                id: lease, ttlMilliseconds: hidden.position, isRenewable: true, changeRevision: .zero, ownedCount: 1)
-        }
+        guard lease.isHidden, let hidden = tree.services.hiddenLease(lease) else { return tree.leases.terms(lease) }
+        return LeaseTerms(ttlMilliseconds: hidden.position, isRenewable: true, changeRevision: .zero, ownedCount: 1)
+    }
+
+    /// Returns the details of a lease that a client was granted, or `nil` if it does not exist.
+    package func leaseView(_ lease: LeaseID, withOwned: Bool = false) -> LeaseView? {
         guard let record = tree.leases.record(lease) else { return nil }
         var view = leaseView(record)
         if withOwned {

@@ -124,7 +124,7 @@ import Testing
         #expect(machine.check("a", "r")?.status == .failing && machine.hiddenLeasesCount == 0)
         #expect(machine.check("a", "r")?.reason == HealthCheck.expiredReason)
         machine.report("a", .passing)
-        #expect(machine.leaseView(machine.check("a", "r")?.hiddenLease ?? first)?.ttlMilliseconds == 5000)
+        #expect(machine.leaseTerms(machine.check("a", "r")?.hiddenLease ?? first)?.ttlMilliseconds == 5000)
     }
 
     @Test func `a report in the log outlives an expiry that was proposed before it`() throws {
@@ -179,7 +179,7 @@ import Testing
         var machine = try old.reloaded()
         machine.resetForNewCluster(revision: Revision(1_000_000_000_000), epoch: Epoch(9), members: [])
         let leases = machine.leaseTTLs(from: LeaseID(0), limit: 9).map(\.lease)
-        #expect(leases.map { machine.leaseView($0)?.isRenewable } == [true])
+        #expect(leases.map { machine.leaseTerms($0)?.isRenewable } == [true])
         _ = machine.perform(.lease(.expire(leases)))
         #expect(machine.listed() == [])
         machine.report("a", .passing)

@@ -79,7 +79,7 @@ extension Replica {
         switch operation {
         case .grant(let ttlMilliseconds, _):
             let lease = LeaseID(outcome.revision.rawValue)
-            guard state.leaseView(lease) != nil else { return }
+            guard state.leaseTerms(lease) != nil else { return }
             leaseExpiry.renew(lease, ttlMilliseconds: ttlMilliseconds)
         case .revoke(let lease): leaseExpiry.remove(lease)
         case .evict(let lease, let ttlMilliseconds): leaseExpiry.shorten(lease, toMilliseconds: ttlMilliseconds)
@@ -100,7 +100,7 @@ extension Replica {
         switch operation {
         case .createSession(let session): leasesChanged(.grant(ttlMilliseconds: session.leaseMilliseconds), outcome)
         // An id with a wrong secret leaves the lease alone.
-        case .destroySession(let id): if state.leaseView(id.lease) == nil { leasesChanged(.revoke(id.lease), outcome) }
+        case .destroySession(let id): if state.leaseTerms(id.lease) == nil { leasesChanged(.revoke(id.lease), outcome) }
         case .transaction, .register, .deregister, .maintain: break
         }
     }
@@ -109,8 +109,10 @@ extension Replica {
         guard tracksLeases, case .applied(let results) = outcome.verdict else { return }
         switch operation {
         case .grant:
-            guard let lease = state.etcdLease(results[0].number ?? 0), let view = state.leaseView(lease) else { return }
-            leaseExpiry.renew(lease, ttlMilliseconds: view.ttlMilliseconds)
+            guard let lease = state.etcdLease(results[0].number ?? 0), let terms = state.leaseTerms(lease) else {
+                return
+            }
+            leaseExpiry.renew(lease, ttlMilliseconds: terms.ttlMilliseconds)
         case .revoke: leaseExpiry.remove(LeaseID(UInt64(results[0].number ?? 0)))
         case .importing(let step): if step.finalRevision > 0 { leaseExpiry.trackAgain(from: .firstOfEtcd) }
         case .transaction, .compact, .access, .alarm: break
@@ -136,20 +138,20 @@ extension Replica {
     }
 
     private mutating func renew(_ lease: LeaseID, _ renews: Bool) -> LeaseRenewal {
-        guard let view = state.leaseView(lease) else {
+        guard let terms = state.leaseTerms(lease) else {
             return LeaseRenewal(lease: lease, status: lease.rawValue <= state.revision.rawValue ? .expired : .notFound)
         }
-        let remaining = leaseExpiry.remaining(lease) ?? view.ttlMilliseconds
+        let remaining = leaseExpiry.remaining(lease) ?? terms.ttlMilliseconds
         guard renews else {
             let status = LeaseRenewal.Status.renewed(
-                ttlMilliseconds: view.ttlMilliseconds, changeRevision: view.changeRevision)
+                ttlMilliseconds: terms.ttlMilliseconds, changeRevision: terms.changeRevision)
             return LeaseRenewal(lease: lease, status: status, remainingMilliseconds: remaining)
         }
-        guard view.isRenewable else { return LeaseRenewal(lease: lease, status: .expired) }
-        leaseExpiry.renew(lease, ttlMilliseconds: view.ttlMilliseconds)
+        guard terms.isRenewable else { return LeaseRenewal(lease: lease, status: .expired) }
+        leaseExpiry.renew(lease, ttlMilliseconds: terms.ttlMilliseconds)
         return LeaseRenewal(
             lease: lease,
-            status: .renewed(ttlMilliseconds: view.ttlMilliseconds, changeRevision: view.changeRevision),
+            status: .renewed(ttlMilliseconds: terms.ttlMilliseconds, changeRevision: terms.changeRevision),
             remainingMilliseconds: remaining)
     }
 
@@ -193,17 +195,17 @@ extension Replica {
         let renewed = reads.keptAliveLeases(among: Set(overdue)) { refusal(of: $0, for: $1) == nil }
         let due = leaseExpiry.putBack(overdue) { [state] lease in
             // Keep-alives of an evicted or restored lease are refused, so they must not postpone its expiry.
-            renewed.contains(lease) && state.leaseView(lease)?.isRenewable == true
+            renewed.contains(lease) && state.leaseTerms(lease)?.isRenewable == true
         }
         var changes = 0
         var leases: [LeaseID] = []
         for lease in due.prefix(ReplicaLimits.expiredChangesPerEntry) {
-            guard let view = state.leaseView(lease) else {
+            guard let terms = state.leaseTerms(lease) else {
                 leaseExpiry.remove(lease)
                 continue
             }
-            if !leases.isEmpty, changes + view.ownedCount + 1 > ReplicaLimits.expiredChangesPerEntry { break }
-            changes += view.ownedCount + 1
+            if !leases.isEmpty, changes + terms.ownedCount + 1 > ReplicaLimits.expiredChangesPerEntry { break }
+            changes += terms.ownedCount + 1
             leases.append(lease)
         }
         return leases

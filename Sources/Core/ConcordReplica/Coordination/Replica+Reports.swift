@@ -48,8 +48,8 @@ extension Replica {
     /// Gives the hidden leases that were granted in this turn their deadlines, and forgets those that ended.
     mutating func followHiddenLeases() {
         for lease in state.takeChangedHiddenLeases() where tracksLeases {
-            if let view = state.leaseView(lease) {
-                leaseExpiry.renew(lease, ttlMilliseconds: view.ttlMilliseconds)
+            if let terms = state.leaseTerms(lease) {
+                leaseExpiry.renew(lease, ttlMilliseconds: terms.ttlMilliseconds)
             } else {
                 leaseExpiry.remove(lease)
             }

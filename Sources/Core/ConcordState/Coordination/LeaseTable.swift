@@ -1,5 +1,5 @@
 import ConcordBytes
-import ConcordModel
+package import ConcordModel
 
 /// The replicated state of a lease.
 struct LeaseRecord: IndexedRecord {
@@ -28,6 +28,14 @@ struct LeaseRecord: IndexedRecord {
     var keyBytes: [UInt8] { key }
     var keyCount: Int { key.count }
     var id: LeaseID { LeaseID(recordKey: key[...]) }
+}
+
+/// The numbers that the leader needs to renew or expire a lease.
+package struct LeaseTerms: Sendable {
+    package var ttlMilliseconds: UInt64
+    package var isRenewable: Bool
+    package var changeRevision: Revision
+    package var ownedCount: Int
 }
 
 /// An index entry from a lease to a node or lock claim it owns. Derived, so neither hashed nor serialized.
@@ -61,6 +69,16 @@ struct LeaseTable: Sendable {
     var bytes: UInt64 { records.count * StateLimits.leaseBytes + processBytes }
 
     func record(_ lease: LeaseID) -> LeaseRecord? { records.record(lease.recordKey) }
+
+    /// Unlike `record`, this copies none of the record's arrays.
+    borrowing func terms(_ lease: LeaseID) -> LeaseTerms? {
+        guard let location = records.find(lease.recordKey) else { return nil }
+        return records.read(location) {
+            LeaseTerms(
+                ttlMilliseconds: $0.ttlMilliseconds, isRenewable: $0.isRenewable,
+                changeRevision: Revision($0.changeRevision), ownedCount: Int($0.ownedCount))
+        }
+    }
 
     func etcdLease(_ id: Int64) -> LeaseID? { id == 0 ? nil : etcdNames.record(EtcdLeaseName.key(id))?.lease }
 
@@ -248,7 +266,8 @@ extension LeaseID {
 extension UInt64 {
     /// Encodes a number as big-endian bytes, so that keys sort numerically.
     static func recordKey(_ number: UInt64) -> [UInt8] {
-        (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * UInt64($0))) }
+        func byte(_ shift: UInt64) -> UInt8 { UInt8(truncatingIfNeeded: number >> shift) }
+        return [byte(56), byte(48), byte(40), byte(32), byte(24), byte(16), byte(8), byte(0)]
     }
 }
 

@@ -157,6 +157,12 @@ void concord_release_free_memory(void) {
     else malloc_trim(0);
 }
 
+// A block above 1 KiB takes mimalloc's slow path, which does the collecting. `mi_collect` would also visit every page.
+void concord_collect_freed_memory(void) {
+    void *volatile block = malloc(2048);
+    free(block);
+}
+
 int concord_hmac_sha256(const uint8_t *key, size_t key_count, const uint8_t *bytes, size_t count, uint8_t *result) {
     unsigned int length = 0;
     if (key_count > INT32_MAX) return -EINVAL;

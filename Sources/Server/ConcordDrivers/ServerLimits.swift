@@ -37,6 +37,8 @@ package enum ServerLimits {
     package static let probeUnansweredMax = 4
     /// The maximum number of bytes read from one socket per turn, so that one sender cannot starve the others.
     package static let receiveBytesPerTurn = 1 << 20
+    /// How long a worker frees memory before it waits for the event loop to take that memory back.
+    package static let freeNanosecondsPerTurn: UInt64 = 1_000_000
 
     /// The time allowed from accepting a client connection to the end of its TLS handshake.
     static let clientHandshakeMilliseconds: UInt64 = 10_000

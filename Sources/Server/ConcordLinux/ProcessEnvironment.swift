@@ -58,6 +58,9 @@ package enum ProcessEnvironment {
     /// Returns the allocator's free pages to the system. It walks the whole heap, which can take milliseconds.
     package static func releaseFreeMemory() { concord_release_free_memory() }
 
+    /// Has the allocator take back the blocks of this thread that other threads have freed.
+    package static func collectFreedMemory() { concord_collect_freed_memory() }
+
     /// Exits immediately, without running exit handlers or flushing buffers.
     package static func exitNow(code: Int32) -> Never {
         concord_exit_now(code)

@@ -38,7 +38,7 @@ extension Replica {
     /// Replaces the state, which ends the claim of a running job to produce the next one.
     mutating func replaceState(with newState: StateMachine) {
         entryJob = nil
-        release(state)
+        if start.jobThreshold != nil { effects.jobs.append(ReplicaJob(.releaseState(state))) }
         state = newState
         noteStateChanged()
         noteLeaderURL()

@@ -9,6 +9,7 @@ package struct ReplicaJob: Sendable {
         case entry(id: UInt64, EntryWork)
         case read(id: UInt64, Query, StateMachine)
         case release(any Sendable)
+        case releaseState(StateMachine)
     }
 
     private let work: Handover<Work>
@@ -24,14 +25,24 @@ package struct ReplicaJob: Sendable {
     }
 
     /// Does the work and frees what the job held. Further calls do nothing.
+    /// - Parameter pause: called between the pieces in which a replaced state is freed.
     /// - Returns: the result for `ReplicaInput.jobFinished`, or `nil` if there is nothing to report.
-    package func run() -> ReplicaJobResult? {
+    package func run(pause: () -> Void = {}) -> ReplicaJobResult? {
+        var pieces: [any Sendable] = []
+        let result = perform(leaving: &pieces)
+        while pieces.popLast() != nil { pause() }
+        return result
+    }
+
+    @inline(never) private func perform(leaving pieces: inout [any Sendable]) -> ReplicaJobResult? {
         switch work.take() {
-        case .entry(let id, let work): ReplicaJobResult(id: id, .applied(work.run()))
+        case .entry(let id, let work): return ReplicaJobResult(id: id, .applied(work.run()))
         case .read(let id, let query, let state):
-            ReplicaJobResult(id: id, .answer(state.answer(query), state.revision, state.epoch))
-        case .release, nil: nil
+            return ReplicaJobResult(id: id, .answer(state.answer(query), state.revision, state.epoch))
+        case .releaseState(let state): pieces = state.pieces
+        case .release, nil: break
         }
+        return nil
     }
 }
 

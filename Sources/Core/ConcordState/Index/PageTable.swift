@@ -42,6 +42,9 @@ package struct PageTable<Element: Sendable>: Sendable {
         root[first][second][third].reserveCapacity(used)
     }
 
+    /// The pages, in groups of up to 256.
+    var groups: [[[Element]]] { root.flatMap { $0 } }
+
     /// Frees the page that ends at `slot`, along with any parent tables that end there too.
     package mutating func dropPage(endingAt slot: UInt32) {
         precondition(slot & 63 == 63, "only a whole page can be dropped")
@@ -77,6 +80,7 @@ package struct PagedArray<Element: Blankable>: Sendable {
 
     /// The number of occupied slots.
     package var count: Int { Int(slotsUsed - freeSlots.count) }
+    var pages: [[Element]] { table.groups.flatMap { $0 } }
 
     @inline(__always)
     package subscript(slot: UInt32) -> Element { table[slot] }
@@ -150,6 +154,8 @@ package struct PagedQueue<Element: Blankable>: Sendable {
 
     package var count: UInt64 { next - first }
     package var isEmpty: Bool { first == next }
+    /// See `StateMachine.pieces`.
+    var pieces: [any Sendable] { table.groups.filter { !$0.isEmpty } }
     /// The capacity is one page less than the ring, so that the tail never wraps around into the head's page.
     package static var countMax: UInt64 { (pagesCount - 1) * perPage }
     @inline(__always) private static var pagesCount: UInt64 {

@@ -114,6 +114,7 @@ int concord_thread_detach(uint64_t thread);
 void concord_lower_thread_priority(void);
 void concord_yield(void);
 void concord_release_free_memory(void);
+void concord_collect_freed_memory(void);
 
 // Signals and processes.
 void concord_ignore_sigpipe(void);

@@ -26,6 +26,7 @@ final class ServerLoop {
     let clientWorker: WorkerThread
     /// Applies entries that are too large for a turn. The log must not wait behind responses.
     private let stateWorker: WorkerThread
+    private let freePacer: FreePacer
     private let probes: MemberProbes
     private var checkChanges: CheckChangeLog
     let metrics = Metrics()
@@ -79,6 +80,7 @@ final class ServerLoop {
         gateway = ingress.gateway
         clientWorker = try WorkerThread(name: "responses", isUrgent: false, waking: poller.wakeup)
         stateWorker = try WorkerThread(name: "state", isUrgent: true, waking: poller.wakeup)
+        freePacer = try FreePacer(waking: poller.wakeup)
         peerListener = components.peerListener
         probes = components.probes
         checkChanges = CheckChangeLog(canProbe: components.probes.canProbe)
@@ -182,6 +184,7 @@ final class ServerLoop {
             replica.step(.snapshot(result))
         }
         for (id, result) in probes.takeResults() { replica.step(.probed(id, result)) }
+        freePacer.collect()
         stateWorker.finishJobs()
         clientWorker.finishJobs()
     }
@@ -287,7 +290,8 @@ final class ServerLoop {
 
     private func start(_ job: ReplicaJob) {
         let work = Job(
-            { job.run() }, then: { [unowned self] in if let result = $0 { replica.step(.jobFinished(result)) } })
+            { [freePacer] in freePacer.pace(job.run) },
+            then: { [unowned self] in if let result = $0 { replica.step(.jobFinished(result)) } })
         stateWorker.add([work])
     }
 

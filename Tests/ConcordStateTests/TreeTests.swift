@@ -3,6 +3,14 @@ import ConcordState
 import Testing
 
 @Suite struct TreeTests {
+    @Test func `a piece of the state holds a few thousand nodes`() {
+        var machine = StateMachine()
+        machine.put("/a")
+        let before = machine.pieces.count
+        for number in 0..<12_500 { machine.put("/a/\(number)") }
+        #expect((3...12).contains(machine.pieces.count - before))
+    }
+
     @Test func `an empty tree has a root and nothing else`() {
         let machine = StateMachine()
         #expect(machine.revision == .zero && machine.nodesCount == 0 && machine.epoch == .zero)

@@ -24,6 +24,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_003_100)).problems == [])
     }
 
+    @Test func `a replayed grant does not prolong an evicted lease`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_017_614)).problems == [])
+    }
+
     @Test func `a body that is withheld while the clock jumps times out without a route`() {
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_004_671)).problems == [])
     }

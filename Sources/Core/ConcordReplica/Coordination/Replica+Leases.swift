@@ -77,10 +77,12 @@ extension Replica {
     mutating func leasesChanged(_ operation: LeaseOperation, _ outcome: Outcome) {
         guard tracksLeases, case .applied = outcome.verdict else { return }
         switch operation {
-        case .grant(let ttlMilliseconds, _):
+        case .grant:
             let lease = LeaseID(outcome.revision.rawValue)
-            guard state.leaseTerms(lease) != nil else { return }
-            leaseExpiry.renew(lease, ttlMilliseconds: ttlMilliseconds)
+            guard let terms = state.leaseTerms(lease) else { return }
+            // A replayed grant must not prolong a lease that has been evicted since.
+            guard terms.isRenewable || leaseExpiry.remaining(lease) == nil else { return }
+            leaseExpiry.renew(lease, ttlMilliseconds: terms.ttlMilliseconds)
         case .revoke(let lease): leaseExpiry.remove(lease)
         case .evict(let lease, let ttlMilliseconds): leaseExpiry.shorten(lease, toMilliseconds: ttlMilliseconds)
         case .expire(let leases):

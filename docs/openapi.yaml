@@ -3637,7 +3637,7 @@ components:
         node: {$ref: "#/components/schemas/Node"}
         holder:
           $ref: "#/components/schemas/LockHolder"
-          description: With `lock_held`, the lock's current holder.
+          description: With `lock_held`, the holder at the time of the refusal. It may be omitted if that holder has since lost the lock.
         place: {type: integer, description: "With `lock_held`, the queue position; 1 is next in line."}
         values_omitted: {type: boolean, description: "The node is omitted because its revision is compacted or too old. This happens for a retry, or for a write that the member skipped by installing a snapshot."}
   responses:

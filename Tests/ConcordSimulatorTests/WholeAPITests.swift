@@ -28,6 +28,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_017_614)).problems == [])
     }
 
+    @Test func `a refusal that is recovered from a snapshot names no later holder`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_017_941)).problems == [])
+    }
+
     @Test func `a body that is withheld while the clock jumps times out without a route`() {
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_004_671)).problems == [])
     }

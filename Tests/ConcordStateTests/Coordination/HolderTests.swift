@@ -55,6 +55,19 @@ import Testing
         #expect(machine.stateBytes == before)
     }
 
+    @Test mutating func `a replayed refusal names the holder that caused it, and no later one`() {
+        let (first, second) = (machine.grant(), machine.grant())
+        let claim = Operation.lock(
+            .acquire(LockClaimRequest(lock: lock, lease: second, value: nil, waitMilliseconds: 0)))
+        machine.acquire("/x", first)
+        #expect(send(claim, retry: .key([1])).refusal?.holder?.lease == first)
+        #expect(send(claim, retry: .key([1])).refusal?.holder?.lease == first)
+        machine.release("/x", first)
+        machine.acquire("/x", second)
+        let replay = send(claim, retry: .key([1]))
+        #expect(replay.replayed && replay.code == .lockHeld && replay.refusal?.holder == nil)
+    }
+
     @Test mutating func `a grant that is retried across an upgrade is the same request`() {
         let first = send(.lease(.grant(ttlMilliseconds: 1000)), retry: .key([1]))
         raise()

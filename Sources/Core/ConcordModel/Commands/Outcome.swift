@@ -161,7 +161,7 @@ package struct Refusal: Equatable, Sendable {
     package var number: UInt64?
     /// The setting whose limit was exceeded.
     package var setting: Setting?
-    /// The current holder, if a lock request failed.
+    /// The holder that a lock request failed for. A replay omits it once it has lost the lock.
     package var holder: LockHolder?
     /// A lock that guards the path.
     package var lock: Key?

@@ -187,7 +187,12 @@ extension StateMachine {
             if code.showsNode, let key = refusal.key {
                 (refusal.node, outcome.valuesOmitted) = node(key, at: revision, withValue: true, &budget)
             }
-            if code == .lockHeld, let lock = refusal.key { refusal.holder = lockView(lock).holder }
+            // Locks have no history. A later holder, which may be the caller itself, did not cause the refusal.
+            if code == .lockHeld, let holder = refusal.key.flatMap({ lockView($0).holder }),
+                holder.token <= outcome.revision
+            {
+                refusal.holder = holder
+            }
             outcome.verdict = .refused(refusal)
         }
         return outcome

@@ -44,7 +44,7 @@ extension ReplyWriter {
         }
     }
 
-    /// Writes a `lock_held` error that includes the current holder and the caller's position in the queue.
+    /// Writes a `lock_held` error that includes the holder and the caller's position in the queue.
     func write(lockHeld refusal: Refusal, for pending: PendingReply, into writer: inout ByteWriter) {
         let problem = Problem(refusal, for: pending)
         let document = LockProblemDocument(

@@ -27,7 +27,7 @@ extension HistoryChecker {
         if let execution = call.execution {
             return execution.reply.isQueued
                 ? checkSettlement(response, of: call, since: execution.index) ?? checkDelay(of: call)
-                : checkDelay(of: call)
+                : checkHolder(in: response, of: call) ?? checkDelay(of: call)
         }
         var expected: [String] = []
         guard let index = window(of: call).first(where: { matches(response, to: call, at: $0, noting: &expected) })
@@ -120,6 +120,14 @@ extension HistoryChecker {
                 variant.query = [("from", "\(offset)")] + request.query
                 return variant
             }
+    }
+
+    /// A refusal omits the holder only if that one has lost the lock by the time of the response.
+    private func checkHolder(in response: APIResponse, of call: APICall) -> String? {
+        guard response.lacksHolder, let lock = versions[call.ended.index].locks.held[call.request.path] else {
+            return nil
+        }
+        return lock.token > response.revision ?? .max ? nil : "it must name the holder"
     }
 
     private func checkSettlement(_ response: APIResponse, of call: APICall, since first: Int) -> String? {

@@ -142,6 +142,9 @@ package struct HistoryChecker {
         guard let response = call.response, let answered = call.answered, response.status != 504 else { return 1 }
         guard answered.index >= versions.count else { return 2 }
         if reply.isQueued { return response.isFailure ? 2 : 1 }
+        // Whether the holder may be missing depends on later entries, so `checkHolder` decides that.
+        var reply = reply
+        if response.lacksHolder { reply.body = .document(.including(reply.document.without("holder").members)) }
         return reply.matches(response, isHead: false, floor: floor(at: answered.index)) ? 0 : 2
     }
 
@@ -181,6 +184,8 @@ extension APIResponse {
         [408, 503, 504].contains(status) || status == 429 && code != "limit_exceeded"
             || status == 507 && document?["retry_after_ms"] != nil
     }
+
+    var lacksHolder: Bool { code == "lock_held" && document?["holder"] == nil }
 }
 
 extension APICall: CustomStringConvertible {

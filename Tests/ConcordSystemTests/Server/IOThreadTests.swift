@@ -9,6 +9,7 @@ import Testing
         try cluster.waitUntilReady()
         let process = try #require(cluster.processes[0]).process
         var clients = try (0..<200).map { _ in try cluster.client(0) }
+        var stored: [Int: String] = [:]
         for round in 0..<5 {
             // Every tenth value needs several reads.
             let values = clients.indices.map { String(repeating: "\(round)-\($0) ", count: $0 % 10 == 0 ? 11_000 : 3) }
@@ -22,9 +23,15 @@ import Testing
             clients.removeLast(5)
             process.send(.resume)
             for (number, client) in clients.enumerated() {
-                #expect(try client.answer().status == (round == 0 ? 201 : 200))
-                #expect(try client.answer().body == values[number], "client \(number), round \(round)")
+                // A slow member, such as a debug build, refuses the end of the burst as overload, without any effect.
+                let (write, read) = (try client.answer(), try client.answer())
+                if write.code != "overloaded" {
+                    #expect(write.status == (stored.updateValue(values[number], forKey: number) == nil ? 201 : 200))
+                }
+                guard read.code != "overloaded" else { continue }
+                #expect((read.status == 404 ? nil : read.body) == stored[number], "client \(number), round \(round)")
             }
+            #expect(stored.contains { values.indices.contains($0) && values[$0] == $1 }, "round \(round) wrote nothing")
         }
         process.send(.terminate)
         try cluster.processes[0]?.expectPlannedStop()

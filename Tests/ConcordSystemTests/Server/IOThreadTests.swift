@@ -1,6 +1,13 @@
 import ConcordLinux
 import Testing
 
+/// A debug build is slow enough to refuse the end of a burst as overload. A release build must serve all of it.
+#if DEBUG
+    private let excusedCode: String? = "overloaded"
+#else
+    private let excusedCode: String? = nil
+#endif
+
 @Suite(.serialized) struct IOThreadTests {
     /// The member is paused while the requests are sent, so that one turn finds enough of them for every thread.
     @Test(arguments: [1, 3, 64])
@@ -23,12 +30,11 @@ import Testing
             clients.removeLast(5)
             process.send(.resume)
             for (number, client) in clients.enumerated() {
-                // A slow member, such as a debug build, refuses the end of the burst as overload, without any effect.
                 let (write, read) = (try client.answer(), try client.answer())
-                if write.code != "overloaded" {
+                if write.code != excusedCode {
                     #expect(write.status == (stored.updateValue(values[number], forKey: number) == nil ? 201 : 200))
                 }
-                guard read.code != "overloaded" else { continue }
+                guard read.code != excusedCode else { continue }
                 #expect((read.status == 404 ? nil : read.body) == stored[number], "client \(number), round \(round)")
             }
             #expect(stored.contains { values.indices.contains($0) && values[$0] == $1 }, "round \(round) wrote nothing")

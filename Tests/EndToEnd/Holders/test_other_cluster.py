@@ -181,8 +181,8 @@ class Restored(Linked):
         old = Job('old')
         holder = self.hold(kind, old, via=self.link.url)
         self.restore()
-        successor = Job('successor')
-        self.contend(kind, successor.command)
+        # An `elect` that has lost campaigns again, so the successor must have its place before the link heals.
+        successor = self.successor(kind)
         self.link.heal()
         self.assert_starts_alone(successor)
         self.assert_reports_loss(kind, holder)

@@ -79,12 +79,9 @@ int concord_accept(int listener) {
     return descriptor;
 }
 
-static int start_connecting(int descriptor, const uint8_t *address, int length, int writes_once) {
+static int start_connecting(int descriptor, const uint8_t *address, int length) {
     struct sockaddr_storage storage;
     memcpy(&storage, address, (size_t)length);
-    int zero = 0;
-    if (writes_once) setsockopt(descriptor, IPPROTO_TCP, TCP_QUICKACK, &zero, sizeof zero);
-    else set_no_delay(descriptor);
     int result = answer(connect(descriptor, (struct sockaddr *)&storage, (socklen_t)length));
     return result == -EINPROGRESS || result == -EINTR ? 0 : result;
 }
@@ -92,7 +89,12 @@ static int start_connecting(int descriptor, const uint8_t *address, int length, 
 int concord_connect(const uint8_t *address, int length, int writes_once) {
     int descriptor = stream_socket(address);
     if (descriptor < 0) return descriptor;
-    int result = start_connecting(descriptor, address, length, writes_once);
+    // On a socket that connects, this holds back the handshake's last acknowledgement. Unlike TCP_QUICKACK, it outlasts
+    // a disconnect.
+    int one = 1;
+    if (writes_once) setsockopt(descriptor, IPPROTO_TCP, TCP_DEFER_ACCEPT, &one, sizeof one);
+    else set_no_delay(descriptor);
+    int result = start_connecting(descriptor, address, length);
     return result < 0 ? close_with(descriptor, -result) : descriptor;
 }
 
@@ -102,7 +104,7 @@ int concord_disconnect(int descriptor) {
 }
 
 int concord_reconnect(int descriptor, const uint8_t *address, int length) {
-    return start_connecting(descriptor, address, length, 1);
+    return start_connecting(descriptor, address, length);
 }
 
 int concord_connect_result(int descriptor) {

@@ -36,12 +36,15 @@ package struct ReadyDescriptor: Equatable, Sendable {
     package let isWritable: Bool
     /// Whether both directions are closed or an error is pending.
     package let isClosed: Bool
+    /// Whether the other side has finished sending. Its last bytes may still be unread.
+    package let hasEnded: Bool
 
-    package init(token: UInt64, isReadable: Bool, isWritable: Bool, isClosed: Bool) {
+    package init(token: UInt64, isReadable: Bool, isWritable: Bool, isClosed: Bool, hasEnded: Bool = false) {
         self.token = token
         self.isReadable = isReadable
         self.isWritable = isWritable
         self.isClosed = isClosed
+        self.hasEnded = hasEnded
     }
 }
 
@@ -114,13 +117,13 @@ package struct EventLoop: ~Copyable {
                 continue
             }
             let closed = flags & concord_epoll_closed() != 0
+            let ended = flags & concord_epoll_peer_closed() != 0
             ready.append(
                 ReadyDescriptor(
                     token: token,
-                    isReadable: closed
-                        || flags & (concord_epoll_readable() | concord_epoll_peer_closed()) != 0,
+                    isReadable: closed || ended || flags & concord_epoll_readable() != 0,
                     isWritable: closed || flags & concord_epoll_writable() != 0,
-                    isClosed: closed))
+                    isClosed: closed, hasEnded: ended))
         }
         return count > 0
     }

@@ -74,7 +74,7 @@ package struct StreamSocket: ~Copyable, Sendable {
     /// - Returns: false if the kernel cannot do that.
     package func disconnect() -> Bool { concord_disconnect(descriptor.number) == 0 }
 
-    /// Starts connecting a disconnected socket to an address of its family, as `connect` does with `writesOnce`.
+    /// Starts connecting a disconnected socket to an address of its family, with the options that it had.
     /// - Returns: false if that failed at once.
     package func reconnect(to address: SocketAddress) -> Bool {
         // Safe: the buffer outlives the call and its length is passed with it.

@@ -125,12 +125,15 @@ final class ProbeAttempt {
 
     /// Handles an established connection. This and the following steps return the result once it is known.
     func begin() -> ProbeResult? {
-        // A socket connects to itself if the kernel happens to give it the port of a local target that is down.
-        if probe.port >= 1024, (try? socket?.localPort()) == probe.port { return .void }
+        // Plain HTTP saves this system call: it would read its own request, so it asks only if an answer is not HTTP.
+        if !isPlainHTTP, isConnectedToItself { return .void }
         guard probe.tls != nil else { return sendRequest() }
         stage = .handshaking
         return nil
     }
+
+    /// This happens if the kernel gives the socket the port of a local target that is down.
+    private var isConnectedToItself: Bool { probe.port >= 1024 && (try? socket?.localPort()) == probe.port }
 
     // MARK: Talking
 
@@ -187,7 +190,10 @@ final class ProbeAttempt {
             return exchange?.remainingBytes == 0 ? ProbeExchange.endless : nil
         }
         if stage == .handshaking, socket?.isHandshaking == false, let result = sendRequest() { return result }
-        if !input.isEmpty, let result = exchange?.receive(input.storage) { return result }
+        if !input.isEmpty, let result = exchange?.receive(input.storage) {
+            if case .unanswered = result, isPlainHTTP, isConnectedToItself { return .void }
+            return result
+        }
         // A TLS session may have ended behind the bytes of this read, with no further event to come.
         return socket?.tls?.stage == .ended ? exchange?.resultAtEnd : send()
     }

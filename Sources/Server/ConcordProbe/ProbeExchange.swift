@@ -43,27 +43,43 @@ package struct ProbeExchange {
     }
 
     private static func request(_ probe: Probe, isHead: Bool, _ target: String, _ headers: [Probe.Header]) -> [UInt8]? {
-        var text = ""
-        text.reserveCapacity(256)
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(256)
         var linesCount = 0
-        func addLine(_ first: String, _ second: String = "", _ third: String = "") {
-            text += first
-            text += second
-            text += third
-            text += "\r\n"
+        func add(_ text: String) { bytes.append(contentsOf: text.utf8) }
+        func endLine() {
+            bytes.append(0x0D)
+            bytes.append(0x0A)
             linesCount += 1
         }
-        func addDefault(_ name: String, _ value: String) {
-            if !headers.contains(where: { $0.name.lowercased() == name.lowercased() }) { addLine(name, ": ", value) }
+        func lacks(_ name: String) -> Bool { !headers.contains { $0.name.lowercased() == name } }
+        add(isHead ? "HEAD " : "GET ")
+        add(target)
+        add(" HTTP/1.1")
+        endLine()
+        if lacks("host") {
+            add("Host: ")
+            add(probe.host.utf8.contains(UInt8(ascii: ":")) ? "[\(probe.host)]" : probe.host)
+            if probe.port != (probe.tls == nil ? 80 : 443) {
+                add(":")
+                add(String(probe.port))
+            }
+            endLine()
         }
-        let host = probe.host.utf8.contains(UInt8(ascii: ":")) ? "[\(probe.host)]" : probe.host
-        addLine(isHead ? "HEAD " : "GET ", target, " HTTP/1.1")
-        addDefault("Host", probe.port == (probe.tls == nil ? 80 : 443) ? host : host + ":" + String(probe.port))
-        addDefault("User-Agent", userAgent)
-        addDefault("Connection", "close")
-        for header in headers { addLine(header.name, ": ", header.value) }
-        addLine("")
-        let bytes = Array(text.utf8)
+        if lacks("user-agent") {
+            add("User-Agent: ")
+            add(userAgent)
+            endLine()
+        }
+        if lacks("connection") {
+            add("Connection: close")
+            endLine()
+        }
+        for header in headers {
+            add("\(header.name): \(header.value)")
+            endLine()
+        }
+        endLine()
         // The ends of the lines must be the only control characters besides tabs.
         return bytes.count { $0 < 0x20 && $0 != 0x09 } == 2 * linesCount ? bytes : nil
     }
@@ -107,10 +123,14 @@ extension ProbeResult {
 /// `HTTPResponseParser` would keep the headers, and refuse heads that matter only to a reader of the body. Health
 /// endpoints are often small scripts that end their lines with a bare line feed.
 private struct HTTPAnswer {
-    /// The start of the current line, as long as `HTTP/1.1 200 `.
-    private var line: [UInt8] = []
     /// The status of the head that is being read.
     private var status: Int?
+    /// The bytes so far of the current line, without carriage returns.
+    private var column = 0
+    /// The digits so far of the status, and whether the line still begins like `HTTP/1.1 200 `.
+    private var digits = 0
+    private var isStatusLine = true
+    private static let protocolName = Array("HTTP/1.".utf8)
 
     var result: ProbeResult? {
         guard let status, status >= 200 || status == 101 else { return nil }
@@ -122,22 +142,30 @@ private struct HTTPAnswer {
         let notHTTP = ProbeResult.failed("the answer is not HTTP")
         for byte in bytes where byte != 0x0D {
             guard byte == 0x0A else {
-                if line.count < 13 { line.append(byte) }
-                if status == nil, line.count == 7, !line[...].equals("HTTP/1.") { return notHTTP }
+                if status == nil { readStatusLine(byte) }
+                column += 1
+                if column == 7, !isStatusLine { return notHTTP }
                 continue
             }
             if status == nil {
-                guard line.count == 12 || (line.count == 13 && line[12] == 0x20), line[8] == 0x20,
-                    line[9..<12].allSatisfy(\.isASCIIDigit), line[9] != 0x30
-                else { return notHTTP }
-                status = line[9..<12].reduce(0) { $0 * 10 + Int($1 - 0x30) }
-            } else if line.isEmpty {
+                guard isStatusLine, column >= 12, digits >= 100 else { return notHTTP }
+                status = digits
+            } else if column == 0 {
                 if let result { return result }
-                status = nil
+                (status, digits) = (nil, 0)
             }
-            line.removeAll(keepingCapacity: true)
+            column = 0
         }
         return nil
+    }
+
+    private mutating func readStatusLine(_ byte: UInt8) {
+        switch column {
+        case 0..<7: if byte != HTTPAnswer.protocolName[column] { isStatusLine = false }
+        case 8, 12: if byte != 0x20 { isStatusLine = false }
+        case 9..<12: if byte.isASCIIDigit { digits = digits * 10 + Int(byte - 0x30) } else { isStatusLine = false }
+        default: break
+        }
     }
 }
 

@@ -195,17 +195,19 @@ final class ProbeLoop: @unchecked Sendable {
         case .connecting:
             continueConnecting(attempt)
             // The target may have answered or hung up already, and no second edge would tell of that.
-            if attempt.isPlainHTTP, attempt.stage == .exchanging, event.isReadable { receive(attempt) }
+            if attempt.isPlainHTTP, attempt.stage == .exchanging, event.isReadable { receive(attempt, after: event) }
         case .handshaking: queueHandshake(attempt)
         case .exchanging, .draining:
-            if event.isReadable { receive(attempt) } else { proceed(attempt, attempt.send()) }
+            if event.isReadable { receive(attempt, after: event) } else { proceed(attempt, attempt.send()) }
         }
     }
 
-    private func receive(_ attempt: ProbeAttempt) {
+    private func receive(_ attempt: ProbeAttempt, after event: ReadyDescriptor) {
         while attempt.socket != nil {
             proceed(attempt, attempt.receive(scratch: scratch))
             guard attempt.isPlainHTTP, attempt.mayReadMore else { return }
+            // A target that has sent everything needs no more reading.
+            if event.hasEnded, attempt.stage == .draining, attempt.socket != nil { return finish(attempt, .void) }
         }
     }
 

@@ -1,4 +1,6 @@
 """Bad checks and hostile targets get a clear error or a failed check, and change nothing else."""
+import contextlib
+import functools
 import json
 import socket
 import time
@@ -6,7 +8,7 @@ from argparse import Namespace
 from collections.abc import Sequence
 from pathlib import Path
 
-from launcher import LOOPBACK, Member, check, until
+from launcher import LOOPBACK, Member, ask, check, until
 from support import (
     ALLOW_LOOPBACK,
     CALM,
@@ -70,6 +72,7 @@ def main(_: Namespace) -> None:
     endless_answers(Service(members[1], "endless"))
     traps.append(redirect(Service(members[1], "moved")))
     secrets(members)
+    connected_to_itself(Member("e", port=7440).launch(*ALLOW_LOOPBACK).ready(LEVEL))
     without_flag = Member("d", port=7430).launch().ready(LEVEL)
     refuse(Service(without_flag), bystander.registration(), "--probe-allow")
     restart_without_flag(without_flag)
@@ -214,3 +217,22 @@ def secrets(members: Sequence[Member]) -> None:
     shown += [text for member in members for text in (member.process.err, Path(f"{member.name}.audit").read_text())]
     equal([text for text in shown if SECRET in json.dumps(text, default=str)], [], "what shows the header or the query")
     print(f"a check's header and query reach the target, and none of {len(shown)} replies and logs")
+
+
+def connected_to_itself(member: Member) -> None:
+    """With the port of a local target that is down, a probe reaches its own socket. That says nothing of the target."""
+    ports = Path("/proc/sys/net/ipv4/ip_local_port_range")
+    usual = ports.read_text()
+    for kind, port, target in ("http", 20000, f"http://{LOOPBACK}:20000/"), ("tcp", 20001, f"{LOOPBACK}:20001"):
+        registration = permanent(LOOPBACK, port, {kind: target, "status": "warning"})
+        with contextlib.closing(member.connect()) as connection:
+            connection.connect()
+            ports.write_text(f"{port} {port}")
+            equal(ask(connection, "PUT", f"/v1/services/{kind}/one", registration).status, 201, "the registration")
+            time.sleep(3)
+            changes = member.events("check_changed", service=kind)
+            ports.write_text(usual)
+        equal(changes, [], "the results of a probe that was connected to itself")
+        until(functools.partial(member.events, "check_changed", service=kind, reason="the connection was refused"),
+              "the closed port is found")
+    print("a probe that is connected to itself has no result")

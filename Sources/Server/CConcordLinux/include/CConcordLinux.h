@@ -37,9 +37,9 @@ int concord_listen(const uint8_t *address, int length, int backlog);
 int concord_listen_local(int directory, const char *name);
 int concord_connect_local(int directory, const char *name);
 int concord_accept(int listener);
-// Starts to connect. `writes_once` delays acknowledgements instead of disabling Nagle's algorithm.
+// Starts to connect. `writes_once` delays the handshake's last packet instead of disabling Nagle's algorithm.
 int concord_connect(const uint8_t *address, int length, int writes_once);
-// Resets the connection and keeps the socket, which `concord_reconnect` can then connect as with `writes_once`.
+// Resets the connection and keeps the socket, which `concord_reconnect` can then connect with the same options.
 int concord_disconnect(int descriptor);
 int concord_reconnect(int descriptor, const uint8_t *address, int length);
 // Returns 0 if a pending connect has succeeded.

@@ -33,6 +33,10 @@ package final class EtcdFrontEnd: FrontEnd {
     private var runnable: ArraySlice<any EtcdConnection> = []
     private var workEnd: UInt64 = 0
     private var sweptAt: UInt64 = 0
+    /// The connections that the current sweep has yet to finish.
+    private var unswept: ArraySlice<any EtcdConnection> = []
+    /// How many more connections and calls this turn may sweep.
+    var sweepSteps = CallLimits.sweepStepsPerTurn
 
     /// A request that the gateway has yet to answer.
     struct Submission {
@@ -57,6 +61,7 @@ package final class EtcdFrontEnd: FrontEnd {
         if !runnable.isEmpty || watches.hasWork || reads.canStart || passwords.canStart || !renewals.isEmpty {
             return 0
         }
+        if !unswept.isEmpty { return 0 }
         return min(barriers.nextDeadline, connectionsCount == 0 ? .max : nextSweep)
     }
 
@@ -171,9 +176,10 @@ package final class EtcdFrontEnd: FrontEnd {
     }
 
     package func advance(_ state: StateMachine) {
+        sweepSteps = CallLimits.sweepStepsPerTurn
         guard !isIdle else { return leaderlessSince = nil }
         leaderlessSince = gateway.member.hasLeader ? nil : leaderlessSince ?? gateway.now
-        if gateway.now >= nextSweep || gateway.member.isDiverged && watches.count > 0 { sweep() }
+        sweep()
         watches.serve(state)
         beginStep()
         while barriers.serveNext(state), mayWork {}
@@ -198,8 +204,16 @@ package final class EtcdFrontEnd: FrontEnd {
     }
 
     private func sweep() {
-        sweptAt = gateway.now
-        for connection in connections.elements { connection.sweep() }
+        if unswept.isEmpty {
+            guard gateway.now >= nextSweep || gateway.member.isDiverged && watches.count > 0 else { return }
+            sweptAt = gateway.now
+            unswept = ArraySlice(connections.elements)
+        }
+        while sweepSteps > 0, unswept.first?.sweep() == true {
+            unswept.removeFirst()
+            sweepSteps -= 1
+        }
+        if unswept.isEmpty { unswept = [] }
     }
 
     package func writeMetrics(to page: inout MetricsText) {

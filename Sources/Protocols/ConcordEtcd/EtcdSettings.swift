@@ -58,6 +58,8 @@ enum CallLimits {
     static let sweepMilliseconds: UInt64 = 1000
     /// The interval while the memory for responses is used up.
     static let shortSweepMilliseconds: UInt64 = 100
+    /// The connections and calls that one turn sweeps. All of them may have to end at once.
+    static let sweepStepsPerTurn = 2000
 
     /// The input that a connection may process before the next one has its turn.
     static let inputBytesPerRun = 16 << 10

@@ -19,9 +19,11 @@ package struct GRPCStatus: Error, Equatable, Sendable {
     package static var ok: GRPCStatus { GRPCStatus(.ok) }
 
     var percentEncodedMessage: [UInt8] {
-        message.utf8.flatMap { byte in
-            (0x20...0x7E).contains(byte) && byte != UInt8(ascii: "%")
-                ? [byte] : Array(((byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)).utf8)
+        func isPlain(_ byte: UInt8) -> Bool { (0x20...0x7E).contains(byte) && byte != UInt8(ascii: "%") }
+        let bytes = Array(message.utf8)
+        guard !bytes.allSatisfy(isPlain) else { return bytes }
+        return bytes.flatMap { byte in
+            isPlain(byte) ? [byte] : Array(((byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)).utf8)
         }
     }
 }

@@ -116,6 +116,34 @@ import Testing
         #expect(connection.channel.stage == .closed && !etcd.ports[etcd.follower].gateway.isBusy)
     }
 
+    @Test(arguments: [false, true])
+    func `calls that are due to end together end over several turns`(isStopping: Bool) {
+        let etcd = EtcdHarness()
+        let (connection, port) = (etcd.dial(), etcd.ports[etcd.follower])
+        func endedCount() -> Int {
+            port.metrics.split(separator: "\n").filter { $0.hasPrefix("concord_etcd_requests_total") }
+                .compactMap { Int($0.split(separator: " ")[1]) }.reduce(0, +)
+        }
+        // The client learns from the first frames how many streams it may open.
+        _ = etcd.exchange(connection)
+        for _ in 0..<9000 { _ = connection.call(Self.watch, [], metadata: [("hasleader", "true")]) }
+        _ = etcd.exchange(connection)
+        #expect(port.metrics.contains("concord_etcd_calls 9000\n"))
+        if isStopping {
+            port.gateway.stop(.draining)
+        } else {
+            etcd.cluster.members.unreachable = [etcd.follower]
+            etcd.pass(2900)
+        }
+        var counts = [0, endedCount()]
+        while counts.last != 9000, counts.count < 3000 {
+            etcd.pass(1)
+            counts.append(endedCount())
+        }
+        #expect(counts.last == 9000)
+        #expect(zip(counts.dropFirst(), counts).map(-).max() ?? 0 <= 2000)
+    }
+
     @Test func `a watcher that reads nothing holds little, and misses nothing`() {
         var budgets = EtcdBudgets()
         (budgets.streamBytes, budgets.eventBytes) = (100_000, 100_000)

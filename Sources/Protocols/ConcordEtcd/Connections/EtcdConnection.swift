@@ -18,9 +18,9 @@ protocol EtcdConnection: AnyObject {
     /// The call may take further messages.
     func resume(_ call: EtcdCall)
     func didSend()
-    /// Enforces the timeouts.
-    func sweep()
-    /// Ends the calls that could last, and the connection after the others.
+    /// Enforces the timeouts, within the front end's `sweepSteps`. Returns false if a later turn must go on.
+    func sweep() -> Bool
+    /// Ends the calls that could last, and the connection after the others. The next sweep ends those beyond `sweepSteps`.
     func stop()
     /// The channel is gone, or belongs to another front end.
     func close()

@@ -17,6 +17,8 @@ final class GRPCConnection: EtcdConnection {
     private var heardAt: UInt64
     private var isPinged = false
     private var isGoingAway = false
+    /// The streams that the current sweep has yet to look at.
+    private var unswept: ArraySlice<GRPCStream> = []
 
     private static let metadataNames: [StaticString] = ["token", "authorization", "hasleader"]
 
@@ -158,24 +160,40 @@ final class GRPCConnection: EtcdConnection {
 
     // MARK: Timeouts
 
-    func sweep() {
-        guard channel.stage == .open else { return }
+    func sweep() -> Bool {
+        if channel.stage == .open, unswept.isEmpty {
+            checkSilence()
+            if channel.stage == .open { unswept = server.allStreams[...] }
+        }
+        while channel.stage == .open, let stream = unswept.first {
+            guard frontEnd.sweepSteps > 0 else { return false }
+            frontEnd.sweepSteps -= 1
+            unswept.removeFirst()
+            if !stream.isClosed, let call = call(on: stream) { sweep(call, on: stream) }
+        }
+        unswept = []
+        return true
+    }
+
+    private func checkSilence() {
         let silence = gateway.now - heardAt
-        guard silence < 2 * CallLimits.silenceMilliseconds else { return gateway.close(channel) }
-        if silence >= CallLimits.silenceMilliseconds, !isPinged {
+        if silence >= 2 * CallLimits.silenceMilliseconds {
+            frontEnd.sweepSteps -= ledger.callsCount
+            gateway.close(channel)
+        } else if silence >= CallLimits.silenceMilliseconds, !isPinged {
             isPinged = true
             server.ping()
             frontEnd.schedule(self)
         }
-        for stream in server.allStreams where !stream.isClosed {
-            guard let call = call(on: stream) else { continue }
-            call.sweep()
-            if call.isStalled {
-                gateway.metrics.countRefusal(.responseBytes)
-                abandon(call, on: stream)
-            } else if call.isOpen, !call.isOccupied, !call.hasOutput {
-                checkArrival(of: call, on: stream)
-            }
+    }
+
+    private func sweep(_ call: EtcdCall, on stream: GRPCStream) {
+        call.sweep()
+        if call.isStalled {
+            gateway.metrics.countRefusal(.responseBytes)
+            abandon(call, on: stream)
+        } else if call.isOpen, !call.isOccupied, !call.hasOutput {
+            checkArrival(of: call, on: stream)
         }
     }
 
@@ -191,7 +209,10 @@ final class GRPCConnection: EtcdConnection {
         guard !isGoingAway else { return }
         isGoingAway = true
         server.goAway()
-        for stream in server.allStreams { call(on: stream)?.sweep() }
+        for stream in frontEnd.sweepSteps > 0 ? server.allStreams.prefix(frontEnd.sweepSteps) : [] {
+            frontEnd.sweepSteps -= 1
+            call(on: stream)?.sweep()
+        }
         frontEnd.schedule(self)
     }
 

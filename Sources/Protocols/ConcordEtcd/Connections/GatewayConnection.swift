@@ -74,7 +74,11 @@ final class GatewayConnection: EtcdConnection {
         if hasRoom, call?.hasOutput == true { frontEnd.schedule(self) }
     }
 
-    func sweep() { call?.sweep() }
+    func sweep() -> Bool {
+        call?.sweep()
+        return true
+    }
+
     func stop() { call?.sweep() }
 
     func close() {

@@ -36,6 +36,10 @@ import Testing
         #expect(plan.hasHealthChecks && SeedResult.run(plan).problems == [])
     }
 
+    @Test func `requests to a paused leader do not hide the stall that spoils its probe`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 5108)).problems == [])
+    }
+
     @Test func `writes that a leader keeps refusing cause no storm of messages`() {
         #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
     }

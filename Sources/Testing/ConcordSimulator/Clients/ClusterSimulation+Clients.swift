@@ -100,8 +100,7 @@ extension ClusterSimulation {
             let member = members.first(where: { $0.waiting[request] == number })
         else { return }
         member.waiting[request] = nil
-        // A paused process would notice only after it resumes, when it no longer matters.
-        if !member.isPaused { step(member, .abandon(request)) }
+        step(member, .abandon(request))
         seen.tally(pending.kind, .abandoned)
         _ = clients[number].completeWithoutOutcome(happened: true, attemptsMax: 0)
         finish(number, .givenUp)
@@ -180,13 +179,12 @@ extension ClusterSimulation {
         }
     }
 
-    /// Submits a request to the member and records its deadline.
+    /// Submits a request to the member and records who waits for the answer.
     func submit(_ member: SimulatedMember, _ request: ReplicaRequest, by asker: Int) {
         var request = request
         if plan.hasTenants || plan.hasAPIClients, asker != ClusterSimulation.tenant { request.principal = .local }
         if case .write(let operation, _, _) = request.body { seen.asked.add(operation) }
         member.waiting[request.id] = asker
-        member.deadlines[request.id] = member.clock.milliseconds(now) + request.timeoutMilliseconds
         step(member, .request(request))
     }
 

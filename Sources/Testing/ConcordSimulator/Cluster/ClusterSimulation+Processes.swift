@@ -235,9 +235,9 @@ extension ClusterSimulation {
         traceEvent("\(member.name) resumes")
         member.isPaused = false
         member.disturbedAt = now
-        let deferredEvents = member.deferredEvents
-        member.deferredEvents = []
-        for event in deferredEvents { events.schedule(event, at: now) }
+        // Requests come first, while the member does not know yet what it has missed.
+        for input in exchange(&member.unreadInputs, with: []) { step(member, input) }
+        for event in exchange(&member.deferredEvents, with: []) { events.schedule(event, at: now) }
         rescheduleTick(of: member)
     }
 

@@ -276,12 +276,17 @@ package final class ClusterSimulation {
 
     func step(_ member: SimulatedMember, _ input: ReplicaInput) {
         guard member.isUp else { return }
+        guard !member.isPaused else { return member.unreadInputs.append(input) }
+        if case .request(let request) = input {
+            member.deadlines[request.id] = member.clock.milliseconds(now) + request.timeoutMilliseconds
+        }
         sendTime(to: member)
         member.running?.replica.step(input)
         scheduleTurn(of: member)
     }
 
     func sendTime(to member: SimulatedMember) {
+        precondition(!member.isPaused, "a paused process read its clock, which would hide the stall from it")
         member.heardClock.now = max(member.heardClock.now, member.clock.milliseconds(now))
         member.running?.replica.step(
             .tick(now: member.clock.milliseconds(now), wallMilliseconds: member.clock.wallMilliseconds(now)))

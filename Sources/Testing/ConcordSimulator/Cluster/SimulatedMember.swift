@@ -113,8 +113,9 @@ final class SimulatedMember {
     var highestAnnouncedLevel: UInt16 = 0
 
     // Fault state.
-    /// Whether the process is paused. Its events wait in `deferredEvents` until it resumes.
+    /// Whether the process is paused. Its inputs and events wait until it resumes.
     var isPaused = false
+    var unreadInputs: [ReplicaInput] = []
     var deferredEvents: [ClusterSimulation.Event] = []
     /// When the process last resumed from a pause or its clock last jumped.
     var disturbedAt: UInt64 = 0
@@ -208,6 +209,7 @@ final class SimulatedMember {
         grantablePreVotes = [:]
         handover = nil
         isPaused = false
+        unreadInputs = []
         deferredEvents = []
     }
 

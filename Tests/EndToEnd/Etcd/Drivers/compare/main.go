@@ -56,7 +56,9 @@ type run struct {
 	random       *rand.Rand
 	output       io.Writer
 	sent, events int
-	shapes       *shapes
+	// extraRequests may follow while chance has left out a shape.
+	extraRequests int
+	shapes        *shapes
 	// differences counts each kind of difference.
 	differences map[string]int
 }
@@ -64,7 +66,7 @@ type run struct {
 func main() {
 	var chosen options
 	flag.Int64Var(&chosen.seed, "seed", time.Now().UnixNano()%1_000_000, "the seed of the requests; by default a new one")
-	flag.IntVar(&chosen.requests, "requests", 100_000, "how many requests to send; below 50,000, shapes may be missing")
+	flag.IntVar(&chosen.requests, "requests", 100_000, "how many requests; up to three times as many while a shape is missing")
 	flag.BoolVar(&chosen.keepsGoing, "keep-going", false, "go on after differences, and show the first of each kind")
 	isControl := flag.Bool("against-etcd", false, "use a second etcd in place of Concord")
 	isSelfTest := flag.Bool("self-test", false, "plant faults in a second etcd, and check that each is found")
@@ -91,7 +93,8 @@ func newRun(chosen options, output io.Writer) *run {
 func (r *run) against(kind cluster.Kind) error {
 	began := time.Now()
 	fmt.Printf("seed %d\n", r.seed)
-	for rounds := 0; r.sent < r.requests && !r.hasFailed() && rounds < roundsMax; rounds++ {
+	r.extraRequests = 2 * r.requests
+	for rounds := 0; r.needsRequests() && !r.hasFailed() && rounds < roundsMax; rounds++ {
 		if rounds > 0 {
 			fmt.Printf("the states differ after request %d; starting with fresh clusters\n", r.sent)
 		}
@@ -130,6 +133,10 @@ func (r *run) playRound(kind cluster.Kind, planted fault) error {
 		return err
 	}
 	return subject.CheckRunning()
+}
+
+func (r *run) needsRequests() bool {
+	return r.sent < r.requests || r.sent < r.requests+r.extraRequests && r.shapes.missing() != nil
 }
 
 func (r *run) hasFailed() bool { return len(r.differences) > 0 && !r.keepsGoing }

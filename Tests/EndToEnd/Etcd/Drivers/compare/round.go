@@ -46,7 +46,7 @@ func (r *round) play() {
 	}
 }
 
-func (r *round) goesOn() bool { return r.sent < r.requests && !r.hasDiverged && !r.hasFailed() }
+func (r *round) goesOn() bool { return r.needsRequests() && !r.hasDiverged && !r.hasFailed() }
 
 func (r *round) step() {
 	switch choice := r.Intn(1000); {
@@ -199,6 +199,14 @@ func (r *round) manyKeys() {
 		r.send(read())
 	}
 	r.compact()
+	r.compactedWatch()
+}
+
+// compactedWatch starts before the last Compact through the gateway, which chance alone may never do.
+func (r *round) compactedWatch() {
+	if r.floor > 1 && r.goesOn() {
+		r.openStream(&pb.WatchCreateRequest{Key: []byte("m/"), StartRevision: r.floor - 1}, true).close()
+	}
 }
 
 // sendMalformed compares the gateway's answers to odd bodies. The text of a parser's error is not compared.

@@ -66,7 +66,7 @@ type run struct {
 func main() {
 	var chosen options
 	flag.Int64Var(&chosen.seed, "seed", time.Now().UnixNano()%1_000_000, "the seed of the requests; by default a new one")
-	flag.IntVar(&chosen.requests, "requests", 100_000, "how many requests; up to three times as many while a shape is missing")
+	flag.IntVar(&chosen.requests, "requests", 100_000, "how many requests; up to thrice that while a shape is missing")
 	flag.BoolVar(&chosen.keepsGoing, "keep-going", false, "go on after differences, and show the first of each kind")
 	isControl := flag.Bool("against-etcd", false, "use a second etcd in place of Concord")
 	isSelfTest := flag.Bool("self-test", false, "plant faults in a second etcd, and check that each is found")

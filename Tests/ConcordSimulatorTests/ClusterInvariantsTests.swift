@@ -165,6 +165,20 @@ import Testing
         #expect(recordPendingWrites(durable: 2) == nil)
     }
 
+    @Test func `a deposed leader may hand over to a member whose entries a later leader has replaced`() {
+        let order = Message(from: one, to: two, term: Term(1), body: .timeoutNow(.init(lastIndex: LogIndex(2))))
+        #expect(
+            broken {
+                for member in 0..<2 {
+                    $0.recordPendingWrites([write(1, entries([1, 1]), term: 1, votedFor: one)], by: member)
+                    $0.durable(WriteSequence(1), at: member)
+                }
+                $0.recordPendingWrites([write(2, entries([2], from: 2), term: 2)], by: 1)
+                $0.durable(WriteSequence(2), at: 1)
+                $0.checkMessage(order, from: 0, to: 1)
+            } == nil)
+    }
+
     @Test func `a campaign that falsely claims a leadership transfer is detected`() {
         let request = Message.VoteRequest(lastIndex: .zero, lastTerm: .zero, isByTransfer: true)
         func stands(inTerm term: UInt64) -> String? {

@@ -40,6 +40,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 5108)).problems == [])
     }
 
+    @Test func `a leader may stop as planned before it learns that it was deposed`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 8038)).problems == [])
+    }
+
     @Test func `writes that a leader keeps refusing cause no storm of messages`() {
         #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
     }

@@ -361,8 +361,8 @@ package struct ClusterInvariants {
         let (log, disk) = (shadowMembers[leader].memory, shadowMembers[target])
         let isInSnapshot = disk.snapshot.rawValue > UInt64(disk.durable.count)
         let other = isInSnapshot ? Array(committed.prefix(Int(disk.snapshot.rawValue))) : disk.durable
-        // A target that lost its log to a wipe or to bit rot is exempt.
-        guard disk.lost.isEmpty, !other.starts(with: log) else { return }
+        // A target may have lost acknowledged entries to a wipe, to bit rot, or to the leader of a later term.
+        guard disk.lost.isEmpty, disk.hardState.term <= term, !other.starts(with: log) else { return }
         note("the leader of term \(term.rawValue) hands over to member \(target + 1), which lacks some of its log")
     }
 

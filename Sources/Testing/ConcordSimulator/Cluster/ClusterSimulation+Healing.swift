@@ -69,6 +69,10 @@ extension ClusterSimulation {
             beginLastClaims()
             if plan.hasHealthChecks { beginHealthFinale() }
             events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
+        case .over where !strandedMembers.isEmpty:
+            // Clients can spend the whole stage waiting for such a member, which only an operator can stop.
+            for member in strandedMembers { markLost(member, "it cannot learn that it was removed") }
+            events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
         case .over:
             problem("not settled \(ClusterSimulation.lastStageMicroseconds) µs into the last stage: \(raftStatuses)")
         }

@@ -217,6 +217,15 @@ extension ClusterSimulation {
         }
     }
 
+    /// The former members that still run and cannot learn of their removal.
+    var strandedMembers: [SimulatedMember] {
+        guard let state = latestMembership else { return [] }
+        return members.filter { member in
+            guard member.isUp, let id = member.knownID, state.wasMember(id.rawValue) else { return false }
+            return healing?.quorum.contains(member.position) == true && !canLearnOfRemoval(member)
+        }
+    }
+
     /// Whether a removed member can learn of its removal. It must know the address of a remaining member, and it must
     /// have joined: a member whose addition was cancelled before any contact just keeps asking over HTTP.
     private func canLearnOfRemoval(_ member: SimulatedMember) -> Bool {

@@ -75,7 +75,7 @@ extension ClusterSimulation {
         case nil: pending.timeoutMilliseconds
         // A short timeout lets even a single client try every member several times.
         case .quorumHealed, .offered, .restCutOff, .failedTransfer, .targetHealed, .moved, .offeredMeanwhile: 150
-        case .served, .over: max(pending.timeoutMilliseconds, 3000)
+        case .served, .strandedStopped, .over: max(pending.timeoutMilliseconds, 3000)
         }
     }
 

@@ -25,6 +25,8 @@ enum HealingStage {
     case offeredMeanwhile
     /// Every request to a member of the quorum must be served.
     case served
+    /// An operator stops the former members that cannot learn of their removal, since clients keep waiting for them.
+    case strandedStopped
     /// The deadline by which the run must have settled. Reaching it is a failure.
     case over
 }
@@ -69,10 +71,9 @@ extension ClusterSimulation {
             beginLastClaims()
             if plan.hasHealthChecks { beginHealthFinale() }
             events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
-        case .over where !strandedMembers.isEmpty:
-            // Clients can spend the whole stage waiting for such a member, which only an operator can stop.
+            events.schedule(.stage(.strandedStopped), at: now + ClusterSimulation.lastStageMicroseconds / 2)
+        case .strandedStopped:
             for member in strandedMembers { markLost(member, "it cannot learn that it was removed") }
-            events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
         case .over:
             problem("not settled \(ClusterSimulation.lastStageMicroseconds) µs into the last stage: \(raftStatuses)")
         }

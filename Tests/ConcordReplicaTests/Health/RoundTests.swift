@@ -17,6 +17,12 @@ import Testing
         #expect(harness.rounds(results) == statuses)
     }
 
+    @Test func `a check that falls gives the latest reason among its worst results`() {
+        var harness = Harness.passingCheck(members: 1)
+        for result in [Harness.sick, .answered(.failing, reason: "500"), Harness.silent] { harness.round(result) }
+        #expect(harness.status == .failing && harness.health?.checks.first?.reason == "500")
+    }
+
     @Test func `a new check is probed promptly, and its first result counts at once`() {
         for result in [Harness.passing, Harness.sick] {
             var harness = Harness(members: 1)

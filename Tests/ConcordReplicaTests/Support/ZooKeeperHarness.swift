@@ -15,8 +15,8 @@ final class ZooKeeperHarness {
     private let queues = (0..<3).map { _ in ChannelQueues() }
     private var connectionsCount: UInt64 = 0
 
-    init(level: UInt16 = 3, saslUsers: SASLUsers = SASLUsers()) {
-        cluster = LeaseHarness(level: level)
+    init(level: UInt16 = 3, saslUsers: SASLUsers = SASLUsers(), snapshots: SnapshotSettings = SnapshotSettings()) {
+        cluster = LeaseHarness(level: level, snapshots: snapshots)
         var settings = ZooKeeperSettings()
         settings.saslUsers = saslUsers
         settings.sessionMilliseconds = 1000...40_000

@@ -68,6 +68,25 @@ import Testing
         #expect(watcher.takePackets().map(\.text) == (0..<20).map { "/\($0)" })
     }
 
+    @Test func `a snapshot that skips changes drops the member's clients, but not those that come next`() {
+        let harness = ZooKeeperHarness(snapshots: SnapshotSettings(logBytes: 2000))
+        let member = harness.follower
+        let watcher = harness.connect(at: member, timeout: 40_000)
+        for number in 0..<50_000 { watcher.send(.read(.exists, "/watched-\(number)", watches: true)) }
+        for _ in 0..<500 {
+            harness.pass(1)
+            _ = watcher.takeOutput()
+        }
+        harness.apply(.changeSettings([SettingValue(.historyBytesMax, 0)]))
+        harness.cluster.members.unreachable = [member]
+        for _ in 0..<100 { harness.apply(.put(PutOperation(key: Key(text: "/a"), value: Array(0..<200)))) }
+        harness.cluster.members.unreachable = []
+        for _ in 0..<2000 where watcher.isOpen { harness.pass(1) }
+        let next = harness.connect(at: member)
+        #expect(harness.frontEnds[member].watchesCount > 0, "the dropped client's watches are still being removed")
+        #expect(next.isOpen && harness.reports == ["this member's watches have fallen too far behind"])
+    }
+
     @Test func `a watcher is not told about a node that it may not read`() {
         let (watcher, owner) = (harness.connect(at: 0), harness.connect(at: 0))
         _ = harness.call(watcher, .path(.addWatch, "/", 1))

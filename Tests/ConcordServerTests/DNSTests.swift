@@ -1,5 +1,7 @@
+import ConcordBytes
 import ConcordDNS
 import ConcordEndpoints
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import Testing
@@ -161,6 +163,20 @@ import Testing
                 .listedAddress?.port
         }
         #expect(ports == [80, nil])
+    }
+
+    @Test func `a TCP client is not read from until it has taken its response`() throws {
+        let gateway = try ConnectionDriver(connectionsMax: 1).gateway
+        let frontEnd = DNSFrontEnd<Int>(zone: zone, gateway)
+        let channel = gateway.open(frontEnd, key: 1, from: .init(address: "10.1.2.3"), queues: ChannelQueues())
+        let query = message("concord", 6)
+        channel.input.append(wire(query.count) + query)
+        _ = frontEnd.wake(channel)
+        frontEnd.didSend(on: channel)
+        #expect(!channel.output.isEmpty && !channel.wantsInput)
+        channel.output.consume(channel.output.count)
+        frontEnd.didSend(on: channel)
+        #expect(channel.wantsInput)
     }
 
     private func wire(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xFF)] }

@@ -31,6 +31,15 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 1_000_019_747)).problems == [])
     }
 
+    @Test(arguments: [1_000_010_069, 1_000_013_704, 1_000_017_833] as [UInt64])
+    func `a token may expire while a job answers its read`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+
+    @Test func `access control may start while a write waits for the new leader`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 1_000_010_722)).problems == [])
+    }
+
     @Test func `the outcome of a report names the revision that it took`() {
         let plan = SimulationPlan(seed: 32)
         #expect(plan.hasHealthChecks && SeedResult.run(plan).problems == [])

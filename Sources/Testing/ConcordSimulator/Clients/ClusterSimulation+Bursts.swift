@@ -47,7 +47,8 @@ extension ClusterSimulation {
         healing == nil && faultRandom.chance(percent: 50) ? 5 + faultRandom.below(300) : 300 + faultRandom.below(3000)
     }
 
-    func handleBurstReply(_ reply: ReplicaReply) {
+    /// - Parameter mayFail: whether even a healed cluster need not serve the request.
+    func handleBurstReply(_ reply: ReplicaReply, mayFail: Bool) {
         guard let request = bursts.removeValue(forKey: reply.id) else { return }
         burstsEnded += 1
         switch reply.result {
@@ -74,7 +75,7 @@ extension ClusterSimulation {
         case .answer(let other): problem("a plain read was answered with \(other)")
         case .cluster, .leader, .backup, .leases, .watch: problem("a plain read was answered with the cluster")
         case .failed(let failure):
-            if let healthyTransfer, request.invokedAt >= healthyTransfer.since {
+            if !mayFail, let healthyTransfer, request.invokedAt >= healthyTransfer.since {
                 problem("while leadership moved in a healed cluster a plain request ended in \(failure)")
             }
             if failure == .outcomeUnknown { record(reply.id, request, .unknown, .null, nil) }

@@ -118,16 +118,18 @@ extension ClusterSimulation {
         member.deadlines[reply.id] = nil
         guard let number = member.waiting.removeValue(forKey: reply.id) else { return }
         var reply = reply
+        var mayFail = false
         // A write sent below feature level 3 carries no principal, so it fails if access control starts before it is
         // applied. `TenantModel` checks that denial in the log.
         if plan.hasTenants, case .outcome(let outcome) = reply.result, outcome.isDenied,
             number != ClusterSimulation.tenant
         {
             reply.result = .failed(.timeout)
+            mayFail = true
         }
         switch number {
         case ClusterSimulation.memberChanger: return handleMembershipReply(reply, at: member)
-        case ClusterSimulation.burst: return handleBurstReply(reply)
+        case ClusterSimulation.burst: return handleBurstReply(reply, mayFail: mayFail)
         case ClusterSimulation.transfer: return handleTransferReply(reply, by: member)
         case ClusterSimulation.backup: return handleBackupReply(reply, by: member)
         case ClusterSimulation.leaseHolder: return handleHolderReply(reply, by: member)
@@ -143,7 +145,8 @@ extension ClusterSimulation {
         else { return }
         mixIntoEventHash(reply.id.rawValue)
         traceEvent("\(member.name) answers client \(number): \(reply.result) at \(reply.revision.rawValue)")
-        if case .failed(let failure) = reply.result, let mustServeSince, pending.requestedAt >= mustServeSince {
+        if case .failed(let failure) = reply.result, !mayFail, let mustServeSince, pending.requestedAt >= mustServeSince
+        {
             unserved.append(
                 (member.position, "\(pending.kind) at \(member.name) of a healed cluster ended in \(failure)"))
             if !plan.classes.contains(.membership) { problem(unserved[unserved.count - 1].what) }

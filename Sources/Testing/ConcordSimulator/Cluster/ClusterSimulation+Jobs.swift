@@ -57,6 +57,7 @@ extension ClusterSimulation {
         }
         guard let result = job.run() else { return }
         coverage.count(.jobs)
+        noteJobEnd(at: member)
         step(member, .jobFinished(result))
     }
 

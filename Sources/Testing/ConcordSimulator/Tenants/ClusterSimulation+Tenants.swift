@@ -39,6 +39,7 @@ extension ClusterSimulation {
         lastRequest += 1
         let id = RequestID(lastRequest)
         pending.attempt = (id, member.position, clusterClock(of: member))
+        pending.hasJobEnded = false
         tenants.all[number].pending = pending
         // A very short timeout leaves the outcome unknown, so that the retry is answered by a replay.
         let isHasty = healing == nil && !pending.body.waitsForChange && tenants.requests.random.chance(percent: 15)
@@ -83,6 +84,12 @@ extension ClusterSimulation {
         return least...max(least, clusterClock(of: member).upperBound)
     }
 
+    func noteJobEnd(at member: SimulatedMember) {
+        for number in tenants.all.indices where tenants.all[number].pending?.attempt?.member == member.position {
+            tenants.all[number].pending?.hasJobEnded = true
+        }
+    }
+
     func loseTenantRequest(_ id: RequestID) {
         guard let number = tenants.all.firstIndex(where: { $0.pending?.attempt?.id == id }) else { return }
         tenants.all[number].pending?.attempt = nil
@@ -118,7 +125,8 @@ extension ClusterSimulation {
         case (.failed, _): return loseTenantRequest(reply.id)
         case (.answer(let result), _):
             observation.answer = .result(result)
-            observation.clock = presentClock(of: member)
+            // A read that a job answers is authorized when it joins the job, and its token may expire before the reply.
+            if !pending.hasJobEnded { observation.clock = presentClock(of: member) }
             if case .read(_, .local, _) = pending.body { observation.revisionMin = .zero }
         case (.watch(let starts), .watch(let watches)):
             tenants.all[number].stream = Tenant.Stream(

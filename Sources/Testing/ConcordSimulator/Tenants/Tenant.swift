@@ -10,6 +10,8 @@ struct Tenant {
         var invoked: Int
         var revisionMin: Revision
         var attempt: (id: RequestID, member: Int, clock: ClosedRange<UInt64>)?
+        /// Whether a job has ended at the member during this attempt.
+        var hasJobEnded = false
     }
 
     struct Stream {

@@ -39,7 +39,7 @@ extension ClusterSimulation {
         lastRequest += 1
         let id = RequestID(lastRequest)
         pending.attempt = (id, member.position, clusterClock(of: member))
-        pending.hasJobEnded = false
+        pending.mayBeAnsweredByJob = false
         tenants.all[number].pending = pending
         // A very short timeout leaves the outcome unknown, so that the retry is answered by a replay.
         let isHasty = healing == nil && !pending.body.waitsForChange && tenants.requests.random.chance(percent: 15)
@@ -86,7 +86,8 @@ extension ClusterSimulation {
 
     func noteJobEnd(at member: SimulatedMember) {
         for number in tenants.all.indices where tenants.all[number].pending?.attempt?.member == member.position {
-            tenants.all[number].pending?.hasJobEnded = true
+            guard case .read = tenants.all[number].pending?.body else { continue }
+            tenants.all[number].pending?.mayBeAnsweredByJob = true
         }
     }
 
@@ -126,7 +127,7 @@ extension ClusterSimulation {
         case (.answer(let result), _):
             observation.answer = .result(result)
             // A read that a job answers is authorized when it joins the job, and its token may expire before the reply.
-            if !pending.hasJobEnded { observation.clock = presentClock(of: member) }
+            if !pending.mayBeAnsweredByJob { observation.clock = presentClock(of: member) }
             if case .read(_, .local, _) = pending.body { observation.revisionMin = .zero }
         case (.watch(let starts), .watch(let watches)):
             tenants.all[number].stream = Tenant.Stream(

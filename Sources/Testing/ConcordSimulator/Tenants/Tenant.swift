@@ -10,8 +10,8 @@ struct Tenant {
         var invoked: Int
         var revisionMin: Revision
         var attempt: (id: RequestID, member: Int, clock: ClosedRange<UInt64>)?
-        /// Whether a job has ended at the member during this attempt.
-        var hasJobEnded = false
+        /// Whether this is a plain read, and a job has ended at the member during its attempt.
+        var mayBeAnsweredByJob = false
     }
 
     struct Stream {

@@ -2080,7 +2080,7 @@ paths:
                     leader: true
                     peer_address: 127.0.0.1:7401
                     client_url: http://127.0.0.1:7400
-                    build: 0.3.0
+                    build: 0.4.0
                     feature_level: 4
                     match_index: 91
                     lag: 0
@@ -2333,7 +2333,7 @@ paths:
                 agreement: agreed
                 applied_index: 91
                 boot: 3
-                build: 0.3.0
+                build: 0.4.0
                 cluster_clock_ms: 81234
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 commit_index: 91
@@ -2354,7 +2354,7 @@ paths:
                 state_hash: 9d5ed678fe57bcca610140957afab571
                 state_nodes_max: 10000000
                 term: 4
-                version: 0.3.0
+                version: 0.4.0
                 waiting_requests: 0
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -2373,7 +2373,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
-              example: {version: 0.3.0, build: 0.3.0, api: [v1], feature_level: 4, cluster_feature_level: 4}
+              example: {version: 0.4.0, build: 0.4.0, api: [v1], feature_level: 4, cluster_feature_level: 4}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}

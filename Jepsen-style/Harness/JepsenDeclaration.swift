@@ -28,7 +28,7 @@ package enum JepsenDeclaration {
             Exit codes: 0 valid; 1 a guarantee was violated; 2 unknown: the search gave up, the history cannot be \
             read, or the command line is wrong.
             """,
-        version: "0.3.0",
+        version: Release.version,
         subcommands: [
             check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, ServeCommand.declaration,
             TrialDeclaration.command,

@@ -1,5 +1,6 @@
-internal import ConcordConsul
 package import ConcordAPI
+internal import ConcordCommandLine
+internal import ConcordConsul
 internal import ConcordDNS
 package import ConcordDrivers
 internal import ConcordEndpoints
@@ -91,7 +92,7 @@ package struct ServerConfiguration: Sendable {
         self.minimumLogLevel = minimumLogLevel
     }
 
-    static let version = "0.3.0"
+    static let version = Release.version
 
     /// The version, followed by the commit if the executable is stamped with one.
     package static let build = ProcessEnvironment.commit.isEmpty ? version : "\(version)+\(ProcessEnvironment.commit)"

@@ -91,7 +91,7 @@ package enum BenchDeclaration {
             Performance results include disk and loopback latency probes from the same run. Only compare numbers \
             measured in the same run. Exit codes: 0 success; 1 failure or a violated guarantee; 2 usage error.
             """,
-        version: "0.3.0", flags: [json, server, directory],
+        version: Release.version, flags: [json, server, directory],
         examples: [
             .init("put", "Measure writes with 1, 64 and 256 clients on a temporary cluster"),
             .init("failover --rounds 200", "Measure how long writes stall when the leader crashes"),

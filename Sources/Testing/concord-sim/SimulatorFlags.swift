@@ -33,7 +33,7 @@ enum SimulatorFlags {
             0 success; 1 a seed failed, or coverage was too low; 2 invalid command line. \
             Classes of faults: \(FaultClass.allCases.map(\.rawValue).joined(separator: ", ")).
             """,
-        version: "0.3.0",
+        version: Release.version,
         flags: [seed, seeds, trace, history, faults, without, clients, faulty, jobs, append, shapes, stop],
         examples: [
             .init("--seeds 2000", "The first two thousand seeds"),

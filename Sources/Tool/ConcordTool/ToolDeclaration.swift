@@ -76,7 +76,7 @@ package enum ToolDeclaration {
             skipped items listed on standard error; 4 cluster unavailable; 5 cluster out of space; 6 output \
             cannot be written. Automatic retries do not apply a write twice.
             """,
-        version: "0.3.0",
+        version: Release.version,
         flags: [endpoints, timeout, json, caFile, certificateFile, keyFile, AccessDeclaration.tokenFile],
         examples: [
             .init("put /greeting hello", "Write a value"),

@@ -1,4 +1,4 @@
-"""A rolling upgrade refuses the new registrations until it ends, and the last release's tool then lists them."""
+"""An upgrade from 0.2.0 refuses checked and permanent instances until it ends, and the old tool then lists them."""
 import functools
 import json
 from argparse import Namespace
@@ -11,17 +11,17 @@ HOST = "127.0.0.2"
 
 
 @functools.cache
-def last_release() -> Path:
-    return Path(run(ROOT / "Tests/EndToEnd/build-release").strip())
+def release_without_checks() -> Path:
+    return Path(run(ROOT / "Tests/EndToEnd/build-release", "641190f").strip())
 
 
 def prepare(options: Namespace) -> None:
     if not options.old:
-        last_release()
+        release_without_checks()
 
 
 def main(options: Namespace) -> None:
-    old = options.old or last_release()
+    old = options.old or release_without_checks()
     members = founders(*CALM)
     for member in members:
         member.programs = old
@@ -74,4 +74,4 @@ def main(options: Namespace) -> None:
     becomes(lambda: [one["id"] for line in watch.out.split("\n")[-2:-1] for one in json.loads(line)],
             ["leased", "reported"], "the last list of its watch")
     becomes(lambda: len({status(member, "state_hash") for member in members}), 1, "the number of state hashes")
-    print("the last release's tool lists and watches permanent and checked instances")
+    print("the old tool lists and watches permanent and checked instances")

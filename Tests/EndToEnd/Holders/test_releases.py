@@ -1,4 +1,4 @@
-"""The programs of release 0.2.0 and of this build work together."""
+"""The programs of an earlier release and of this build work together."""
 import itertools
 import signal
 import time
@@ -9,7 +9,7 @@ from launcher import PROGRAMS, start_all, until, urls
 from processes import Job, throughout
 from support import EXCLUSIVE, PATH, TTL, Case, each
 
-needs_old_programs = unittest.skipUnless(OLD, 'CONCORD_OLD_BIN does not name the programs of release 0.2.0')
+needs_old_programs = unittest.skipUnless(OLD, 'CONCORD_OLD_BIN does not name the programs of a release')
 
 
 class Everyday:
@@ -123,8 +123,13 @@ class OldCluster(Everyday, Case):
         job.ended()
         self.assert_reports_loss(kind, holder, 'deleted' if kind == 'semaphore' else 'released')
 
-    def test_an_eviction_is_refused_with_the_reason(self):
+    def test_an_eviction_works_from_level_4_and_is_refused_with_the_reason_below_it(self):
         lease = self.member.take(PATH)
+        if self.member.get('/v1/version')['feature_level'] >= 4:
+            self.member.ready(level=4)
+            self.concord('locks', 'evict', PATH)
+            self.assertEqual(self.claims('lock'), [])
+            return
         for words in ['locks', 'evict', PATH], ['lease', 'evict', lease]:
             self.assertRegex(self.concord(*words, code=1).err, r'feature level|0\.3\.0|[Uu]pgrade')
         self.member.call('POST', f'/v1/leases/{lease}/keepalive')

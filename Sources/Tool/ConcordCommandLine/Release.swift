@@ -1,0 +1,4 @@
+/// The release that all programs of this build belong to.
+package enum Release {
+    package static let version = "0.4.0"
+}

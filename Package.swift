@@ -2,6 +2,7 @@
 import PackageDescription
 
 let isCI = Context.environment["CI"] == "true"
+let isForDebugger = Context.environment["CONCORD_DEBUGGER"] != nil
 /// Warnings are errors only on Linux: Xcode suppresses those of a dependency, and the compiler refuses both at once.
 let strict: [SwiftSetting] =
     [
@@ -9,12 +10,19 @@ let strict: [SwiftSetting] =
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
+        .define("SocketTransport", .when(traits: ["AllTransports"])),
+        .define("URLSessionTransport", .when(traits: ["AllTransports"])),
     ] + (isCI ? [.treatAllWarnings(as: .error, .when(platforms: [.linux]))] : [])
 
 // Compiler flags are set here and never on a command line, so that every command reuses the modules of the others.
 
-/// Backtraces and profiles need only line numbers. Debug builds keep all debug information.
-let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))
+/// Backtraces and profiles need only line numbers. Set `CONCORD_DEBUGGER` to see variables in a debugger.
+let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])
+/// A debug build compiles a module in one process, as a release build does, instead of reading it again for every few
+/// files. `-num-threads` still gives each file its own object. Only a release build verifies the compiler's output.
+let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-num-threads", "2", "-no-emit-module-separately-wmo"]
+let skippedWork = ["-index-ignore-system-modules", "-Xfrontend", "-disable-llvm-verify"]
+let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + skippedWork, .when(configuration: .debug))
 /// This saves three fifths of the compile time, for code that is not part of `concordd` or `concord`.
 let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])
 /// A failed `#expect` names its own line, and emitting a test module separately would expand every macro twice.
@@ -50,7 +58,8 @@ let folders = [
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
     "Testing": [
-        "ConcordSimulator", "ConcordReference", "ConcordScenarios", "ConcordLoad", "ConcordBench", "concord-sim",
+        "ConcordScripted", "ConcordSimulator", "ConcordReference", "ConcordScenarios", "ConcordLoad", "ConcordBench",
+        "concord-sim",
         "concord-bench", "concord-work",
     ],
 ]
@@ -69,13 +78,15 @@ func cModule(_ name: String, libraries: [String] = []) -> Target {
 let unoptimizedModules = ["ConcordBench", "ConcordHarness", "ConcordTrials", "ConcordReference", "ConcordScenarios"]
 
 func settings(_ name: String) -> [SwiftSetting] {
-    let common = strict + [lineTables] + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
+    let common =
+        strict + [wholeModules] + (isForDebugger ? [] : [lineTables])
+        + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
     // An optimized model halves the time of a seed, which pays before thousands of them.
     if name == "ConcordReference", Context.environment["CONCORD_MANY_SEEDS"] != nil { return common }
     return common + (unoptimizedModules.contains(name) ? [unoptimized] : [])
 }
 
-/// A module of the product. `ImportTests` checks its dependencies.
+/// A module of the product. `ImportTests` checks that it imports only its dependencies.
 func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, path: path(name), swiftSettings: settings(name))
 }
@@ -102,16 +113,16 @@ func example(_ name: String) -> Target {
 /// Tests are compiled without optimization, against the optimized product: optimizing the code that `#expect` expands
 /// to takes longer than running it.
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags, unoptimized])
+    .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [wholeModules, testFlags, unoptimized])
 }
 
 /// Tests whose own generators and models compute so much in a full sweep that optimizing them pays off then.
 func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     guard Context.environment["TEST_SWEEPS"] == "full" else { return tests(name, dependencies) }
-    return .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [testFlags])
+    return .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [wholeModules, testFlags])
 }
 
-let socketsOnly: TargetDependencyCondition? = .when(platforms: [.linux], traits: ["SocketTransport"])
+let socketsOnly: TargetDependencyCondition? = .when(platforms: [.linux], traits: ["SocketTransport", "AllTransports"])
 
 let package = Package(
     name: "concord",
@@ -133,7 +144,9 @@ let package = Package(
         .trait(
             name: "URLSessionTransport",
             description: "The client library has a URLSession transport, too; Linux links libcurl for it."),
-        .default(enabledTraits: ["SocketTransport", "URLSessionTransport"]),
+        // SwiftPM passes several traits to the compiler in random order, and recompiles whenever that order changes.
+        .trait(name: "AllTransports", description: "Both of the above."),
+        .default(enabledTraits: ["AllTransports"]),
     ],
     targets: [
         cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
@@ -155,7 +168,12 @@ let package = Package(
         module(
             "ConcordBackup",
             ["ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
-        module("ConcordGateway", ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"]),
+        module(
+            "ConcordGateway",
+            [
+                "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel",
+                "ConcordBytes",
+            ]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
         module(
@@ -179,7 +197,7 @@ let package = Package(
         module(
             "ConcordConsul",
             [
-                "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState",
+                "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState",
                 "ConcordRaft", "ConcordModel", "ConcordBytes",
             ]),
         module("ConcordConsole"),
@@ -236,8 +254,15 @@ let package = Package(
             "ConcordBench",
             ["ConcordLoad", "ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"]),
         module(
+            "ConcordScripted",
+            [
+                "ConcordGateway", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
+                "ConcordBytes",
+            ]),
+        module(
             "ConcordSimulator",
             [
+                "ConcordScripted",
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
                 "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
@@ -246,6 +271,7 @@ let package = Package(
         module(
             "ConcordScenarios",
             [
+                "ConcordScripted",
                 "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState",
                 "ConcordRaft",
                 "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
@@ -296,6 +322,7 @@ let package = Package(
         tests(
             "ConcordReplicaTests",
             [
+                "ConcordScripted",
                 "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
                 "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI", "ConcordGateway", "ConcordEtcd",
             ]),
@@ -308,6 +335,7 @@ let package = Package(
         tests(
             "ConcordServerTests",
             [
+                "ConcordScripted",
                 "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux",
                 "ConcordBytes",
                 "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP", "ConcordGateway",
@@ -316,6 +344,7 @@ let package = Package(
         tests(
             "ConcordSimulatorTests",
             [
+                "ConcordScenarios",
                 "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
                 "ConcordModel", "ConcordBytes", "ConcordChecker",
             ]),
@@ -328,8 +357,14 @@ let package = Package(
             ]),
         optimizedTests("ConcordCheckerTests", ["ConcordChecker"]),
         tests("ConcordHarnessTests", ["ConcordHarness", "ConcordChecker", "ConcordCommandLine"]),
-        tests("ConcordClientTests", ["ConcordClient", "ConcordTestKit", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
+        tests(
+            "ConcordClientTests",
+            [
+                "ConcordClient", "ConcordTestKit", "ConcordAPI", "ConcordHTTP", "ConcordScripted", "ConcordEndpoints",
+                "ConcordGateway", "ConcordReplica", "ConcordRaft", "ConcordModel", "ConcordBytes",
+            ]),
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
+        tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(
             "ConcordBenchTests",
@@ -339,14 +374,21 @@ let package = Package(
             [
                 "ConcordClient", "ConcordTool", "ConcordCommandLine", "ConcordAPI", "ConcordModel", "ConcordHTTP",
                 "ConcordLinux", "ConcordBytes", "ConcordHarness", "ConcordTrials", "ConcordChecker", "ConcordZooKeeper",
+                "ConcordScripted", "ConcordEndpoints", "ConcordGateway", "ConcordReplica", "ConcordRaft",
             ]),
     ],
     swiftLanguageModes: [.v6]
 )
 
-// `.ci/test` sets this variable to build only some test targets, and none of the programs that no test runs.
+/// These tests wait for real sockets and processes, and some measure them, so they run only through `.ci/test`.
+let realTimeTests = ["ConcordLinuxTests", "ConcordBenchTests", "ConcordSystemTests"]
+
+// `.ci/test` sets this variable to `all` or to the test targets to build. The programs that no test runs are then left out.
 if let names = Context.environment["CONCORD_TEST_TARGET"]?.split(separator: ",").map(String.init) {
     package.targets.removeAll {
-        $0.isTest ? !names.contains($0.name) : $0.name.hasPrefix("example-") || $0.name == "concord-work"
+        $0.isTest
+            ? names != ["all"] && !names.contains($0.name) : $0.name.hasPrefix("example-") || $0.name == "concord-work"
     }
+} else {
+    package.targets.removeAll { realTimeTests.contains($0.name) }
 }

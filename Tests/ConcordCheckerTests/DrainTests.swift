@@ -63,7 +63,7 @@ import Testing
     private static let manyDrains = 40_000
 
     /// Guards against quadratic time: checking one drain must not scan all the others.
-    @Test(.timeLimit(.minutes(5)), arguments: [true, false]) func `many drains are checked quickly`(
+    @Test(.optimized, .timeLimit(.minutes(5)), arguments: [true, false]) func `many drains are checked quickly`(
         hasLostDequeue: Bool
     ) {
         var history = Recorder()
@@ -99,7 +99,7 @@ import Testing
     @Test func `patterns and search agree on drains`() {
         var dice = Dice(seed: 23)
         var (violations, valid) = (0, 0)
-        for round in 0..<6_000 {
+        for round in 0..<Sweep.scaled(6_000) {
             let operations = DrainTests.history(&dice, unknown: round % 3 == 0 ? 6 : 0)
             let byPatterns = Checker.check(operations, model: .queue)
             let bySearch = Verdict.bySearch(ofQueue: operations)
@@ -109,7 +109,7 @@ import Testing
                 #expect(Checker.check(found.counterExample, model: .queue).isViolation, "\(found)")
             }
         }
-        #expect(violations > 500 && valid > 500, "\(violations) violations, \(valid) valid")
+        #expect(min(violations, valid) > Sweep.scaled(500), "\(violations) violations, \(valid) valid")
     }
 
     /// Generates a history of three clients in which drains are atomic and some results are wrong.

@@ -132,7 +132,7 @@ import Testing
 
     @Test func `the checker agrees with brute force on small histories`() {
         var counts = [0, 0]
-        for seed in 0..<10_000 {
+        for seed in 0..<Sweep.scaled(10_000) {
             let history = SmallStore(seed: seed).history
             let possible = EveryOrder.explains(history)
             let verdict = ListAppendChecker.check(history)
@@ -142,10 +142,10 @@ import Testing
             let alone = ListAppendChecker.check(violation.operations)
             #expect(alone.violation != nil, "seed \(seed): the counter-example alone is valid")
         }
-        #expect(counts[0] > 1_000 && counts[1] > 1_000, "\(counts)")
+        #expect(min(counts[0], counts[1]) > Sweep.scaled(1_000), "\(counts)")
     }
 
-    @Test func `a history of 100,000 transactions is checked correctly`() {
+    @Test(.optimized) func `a history of 100,000 transactions is checked correctly`() {
         var store = LargeStore(seed: 1, transactions: 100_000)
         #expect(ListAppendChecker.check(store.operations) == .valid)
         store.hideAnAcknowledgedAppend()

@@ -146,7 +146,7 @@ import Testing
     @Test func `patterns and search agree`() {
         var dice = Dice(seed: 11)
         var violations = 0
-        for round in 0..<6_000 {
+        for round in 0..<Sweep.scaled(6_000) {
             var operations = Simulated.queue(
                 &dice, operations: 3 + dice.roll(8), clients: 3, isUnique: true, unknown: round % 3 == 0 ? 5 : 0)
             for _ in 0..<dice.roll(3) {
@@ -166,6 +166,6 @@ import Testing
                 #expect(Checker.check(found.counterExample, model: .queue).isViolation, "\(found)")
             }
         }
-        #expect(violations > 500 && violations < 5_500)
+        #expect(violations > Sweep.scaled(500) && violations < Sweep.scaled(5_500))
     }
 }

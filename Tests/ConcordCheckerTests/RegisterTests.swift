@@ -118,7 +118,7 @@ import Testing
     @Test func `the counterexample contains the altered read`() {
         var dice = Dice(seed: 7)
         var found = 0
-        for _ in 0..<800 {
+        for _ in 0..<Sweep.scaled(800) {
             var operations = Simulated.register(&dice, operations: 60, clients: 5, values: 4, unknown: 8)
             #expect(Checker.check(operations, model: .casRegister, initial: .int(0)) == .valid)
             let reads = operations.indices.filter { operations[$0].function == "read" && operations[$0].outcome == .ok }
@@ -130,10 +130,10 @@ import Testing
             #expect(verdict.counterExample.contains(operations[lie]), "the rest is valid")
             #expect(Checker.check(verdict.counterExample, model: .casRegister, initial: .int(0)).isViolation)
         }
-        #expect(found > 100)
+        #expect(found > Sweep.scaled(100))
     }
 
-    @Test func `2,000 operations by 20 clients need at most a million configurations`() {
+    @Test(.optimized) func `2,000 operations by 20 clients need at most a million configurations`() {
         var dice = Dice(seed: 3)
         let limits = CheckLimits(configurationsMax: 1_000_000)
         for values in [5, 1_000_000] {

@@ -58,7 +58,7 @@ import Testing
     @Test func `the search finds an order if and only if one exists`() {
         var dice = Dice(seed: 1)
         var valid = 0
-        for _ in 0..<30_000 {
+        for _ in 0..<Sweep.scaled(30_000) {
             let calls = Self.randomCalls(&dice)
             let expected = Self.hasOrder(calls, state: 0)
             let outcome = Search(Cell(), initial: 0, calls: calls).run()
@@ -69,7 +69,7 @@ import Testing
                 #expect(!Self.hasOrder(before, state: 0), "not a contradiction by itself: \(before)")
             }
         }
-        #expect(valid > 5_000 && valid < 25_000, "both kinds must be tried")
+        #expect(valid > Sweep.scaled(5_000) && valid < Sweep.scaled(25_000), "both kinds must be tried")
     }
 
     @Test func `a search that exceeds its configuration limit returns unknown`() {
@@ -122,7 +122,7 @@ import Testing
         #expect(Search(Cell(), initial: 0, calls: calls, limits: limits).run() == .unknown("out of time"))
     }
 
-    @Test func `pending candidates count towards the memory limit`() {
+    @Test(.optimized) func `pending candidates count towards the memory limit`() {
         let calls = (0..<4_000).map { Search.Call(.write($0), invoked: $0, returned: 10_000 + $0) }
         var limits = CheckLimits()
         limits.bytesMax = 16 << 20

@@ -3,16 +3,17 @@ import Synchronization
 import Testing
 
 @Suite struct FencingTests {
-    let cluster = FakeCluster(ManualClock())
+    let clock = ManualClock()
+    let cluster = MemberTransport()
 
     private func tokens(_ line: String) -> [String?] {
-        cluster.state.withLock { $0.requests }.filter { $0.line == line }.map { request in
-            request.headers.first { $0.name == "Concord-Fencing-Token" }?.value
+        cluster.requests.filter { $0.line == line }.map { request in
+            request.sent.headers.first { $0.name == "Concord-Fencing-Token" }?.value
         }
     }
 
     @Test func `writes inside a lock carry its fencing token automatically`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         var shown: [String?] = [nil]
         try await client.put("/a", "x")
         try await client.withLock("/x y") { outer in
@@ -32,7 +33,7 @@ import Testing
     }
 
     @Test func `a fencing token is not sent to another cluster`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let elsewhere = ScriptedTransport([.success(.node())])
         let other = try ConcordClient(endpoints: ["http://other:1"], transport: elsewhere)
         try await client.withLock("/x") { _ in
@@ -42,7 +43,7 @@ import Testing
     }
 
     @Test func `the lock holder can set, read and remove a guard`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         #expect(try await client.guardRule(of: "/a") == nil)
         try await client.withLock("/x") { lock in
             let rule = try await client.guardPath("/a", by: "/x")

@@ -6,14 +6,14 @@ import Testing
 /// Tests that need the real renewal thread.
 @Suite struct KeeperThreadTests {
     let clock = ManualClock()
-    let cluster: FakeCluster
+    let cluster: MemberTransport
 
     init() {
-        cluster = FakeCluster(clock)
+        cluster = clock.member()
     }
 
     @Test func `a slow cancellation handler does not delay the renewal of other leases`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let (isCalled, mayReturn) = (Latch(), DispatchSemaphore(value: 0))
         defer { mayReturn.signal() }
         let slow = Task {
@@ -30,28 +30,26 @@ import Testing
             }
         }
         try await client.withLease(ttl: .seconds(10)) { lease in
-            while !isCalled.isOpen { await cluster.pass(.milliseconds(250)) }
-            await cluster.pass(.seconds(30))
+            while !isCalled.isOpen { await clock.pass(.milliseconds(250)) }
+            await clock.pass(.seconds(30))
             try lease.requireValid()
         }
         cluster.setFault(nil)
         mayReturn.signal()
-        #expect(code(await cluster.pass(until: slow)) == .leaseExpired)
+        #expect(code(await clock.pass(until: slow)) == .leaseExpired)
     }
 
     @Test func `a program that blocks every thread of the pool keeps its lease`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         try await client.withLease(ttl: .seconds(10)) { lease in
-            let deadline = ContinuousClock.now + .seconds(20)
             await withTaskGroup(of: Void.self) { group in
                 for index in 0..<64 {
                     group.addTask {
                         // These tasks never suspend, so no other task gets a thread.
+                        let deadline = ContinuousClock.now + .seconds(20)
                         while cluster.count("POST /v1/leases/") < 6, ContinuousClock.now < deadline {
-                            let answered = cluster.state.withLock { $0.leases[lease.id]?.renewed }
-                            if index == 0, let answered, clock.now - answered < .seconds(4) {
-                                clock.advance(.milliseconds(250))
-                            }
+                            // Time waits for a renewal that is due.
+                            if index == 0, lease.remaining > .seconds(5) { clock.advance(.milliseconds(250)) }
                         }
                     }
                 }
@@ -66,12 +64,12 @@ import Testing
         let client = try ConcordClient(
             endpoints: three, transport: cluster, options: ConcordClient.Options(), environment: reader.environment)
         let idle = try await client.withLock("/x") { $0.lease.id }
-        await cluster.pass(.seconds(59), step: .seconds(1))
+        await clock.pass(.seconds(59), step: .seconds(1))
         try await reader.reading(before: .seconds(2)) {
             try await client.withLock("/x") { lock in
                 reader.stop()
                 #expect(lock.lease.id != idle)
-                await cluster.pass(.seconds(20))
+                await clock.pass(.seconds(20))
                 try lock.lease.requireValid()
             }
         }

@@ -21,16 +21,16 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
 
 @Suite(OneThread()) struct LeaseTests {
     let clock = ManualClock()
-    let cluster: FakeCluster
+    let cluster: MemberTransport
 
     init() {
-        cluster = FakeCluster(clock)
+        cluster = clock.member()
     }
 
     @Test func `a lease is renewed about three times per TTL until its scope ends`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let escaped = try await client.withLease(ttl: .seconds(10)) { lease in
-            await cluster.pass(.seconds(60))
+            await clock.pass(.seconds(60))
             #expect(lease.remaining > .seconds(6))
             try lease.requireValid(for: .seconds(5))
             let error = try await failure { () throws(ConcordError) in try lease.requireValid(for: .seconds(11)) }
@@ -44,7 +44,7 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
     }
 
     @Test func `when renewals fail the body is cancelled with a fifth of the TTL left`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         cluster.setFault { $0.line.hasSuffix("keepalive") ? .lost : nil }
         let begun = clock.now
         let ended = Mutex(Duration.zero)
@@ -54,35 +54,35 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
                 try await workUntilCancelled()
             }
         }
-        let result = await cluster.pass(until: scope)
+        let result = await clock.pass(until: scope)
         #expect(code(result) == .leaseExpired)
         #expect((Duration.seconds(8)..<Duration.seconds(9)).contains(ended.withLock(\.self) - begun))
     }
 
     @Test func `an unanswered keep-alive is also sent to the next member`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         cluster.setFault { $0.line.hasSuffix("keepalive") && $0.port == 1 ? .lost : nil }
         try await client.withLease(ttl: .seconds(10)) { lease in
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             try lease.requireValid()
         }
-        let ports = cluster.state.withLock { $0.requests }.filter { $0.line.hasSuffix("keepalive") }.map(\.port)
+        let ports = cluster.requests.filter { $0.line.hasSuffix("keepalive") }.map(\.port)
         #expect(ports.starts(with: [1, 2]))
         #expect(ports.count { $0 == 1 } == 1, "the member that answers is asked first from then on")
     }
 
     /// Waiting for the attempt timeout of 3 s would lose this lease, unlike one of 10 s.
     @Test func `a lease of 5 s survives a frozen member`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         cluster.setFault { $0.line.hasSuffix("keepalive") && $0.port == 1 ? .lost : nil }
         try await client.withLease(ttl: .seconds(5)) { lease in
-            await cluster.pass(.seconds(6), step: .milliseconds(125))
+            await clock.pass(.seconds(6), step: .milliseconds(125))
             try lease.requireValid()
         }
     }
 
     @Test func `the body is cancelled as soon as the cluster reports its lease expired`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let begun = clock.now
         let scope = Task {
             try await client.withLease(ttl: .seconds(10)) { _ in
@@ -92,12 +92,12 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
                 try await workUntilCancelled()
             }
         }
-        #expect(code(await cluster.pass(until: scope)) == .leaseExpired)
+        #expect(code(await clock.pass(until: scope)) == .leaseExpired)
         #expect(clock.now - begun < .seconds(5))
     }
 
     @Test func `after a pause that loses the lease every call fails with leaseExpired`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let scope = Task {
             try await client.withLease(ttl: .seconds(10)) { lease in
                 clock.advance(.seconds(9))
@@ -110,13 +110,13 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
                 #expect(throws: ConcordError.self) { try lease.requireValid() }
             }
         }
-        #expect(code(await cluster.pass(until: scope)) == .leaseExpired)
+        #expect(code(await clock.pass(until: scope)) == .leaseExpired)
     }
 
     @Test func `an unstructured task does not retry a write after the lease was lost`() async throws {
         var options = ConcordClient.Options()
         options.timeout = .seconds(60)
-        let client = try leaseClient(cluster, options: options)
+        let client = try clock.client(of: cluster, options: options)
         cluster.setFault { [clock] request in
             guard request.method == "PUT" else { return nil }
             clock.advance(.seconds(9))
@@ -129,12 +129,12 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
                 #expect(error.code == .leaseExpired && error.outcomeUnknown, "\(error)")
             }
         }
-        #expect(code(await cluster.pass(until: scope)) == .leaseExpired)
+        #expect(code(await clock.pass(until: scope)) == .leaseExpired)
         #expect(cluster.count("PUT") == 1)
     }
 
     @Test func `a write acknowledged after its lease was lost has an unknown outcome`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         cluster.setFault { [clock] request in
             if request.method == "PUT" { clock.advance(.seconds(9)) }
             return nil
@@ -145,12 +145,12 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
                 #expect(error.code == .leaseExpired && error.outcomeUnknown, "\(error)")
             }
         }
-        #expect(code(await cluster.pass(until: scope)) == .leaseExpired)
+        #expect(code(await clock.pass(until: scope)) == .leaseExpired)
         try await client.put("/a", "x")
     }
 
     @Test func `the error for a lost lease reports how the body ended`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         for (fails, expected) in [(false, "returned"), (true, "threw(ConcordClientTests.DiskFull())")] {
             do {
                 _ = try await client.withLease(ttl: .seconds(10)) { _ in
@@ -167,7 +167,7 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
     }
 
     @Test func `cancelling the caller cancels the body and revokes the lease`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let begun = Latch()
         let scope = Task {
             try await client.withLease { _ in
@@ -179,23 +179,23 @@ func code(_ result: Result<some Any, any Error>) -> ConcordError.Code? {
         scope.cancel()
         let result = await scope.result
         #expect(throws: CancellationError.self) { try result.get() }
-        #expect(cluster.state.withLock { $0.leases.isEmpty })
+        #expect(cluster.leases.isEmpty)
     }
 
     @Test func `ephemeral nodes are written under the lease`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let id = try await client.withLease { lease in
             try await lease.put("/a", "x", if: .absent)
-            try await lease.createSequential(in: "/q", prefix: "n-", "x")
+            try await lease.createSequential(in: "/", prefix: "n-", "x")
             return lease.id
         }
-        let writes = cluster.state.withLock { $0.requests }.filter { $0.path.hasPrefix("/v1/kv") }
+        let writes = cluster.requests.filter { $0.path.hasPrefix("/v1/kv") }
         #expect(writes.map(\.method) == ["PUT", "POST"])
-        #expect(writes.allSatisfy { $0.query["lease"] == id })
+        #expect(writes.allSatisfy { $0.sent.target.contains("lease=\(id)") })
     }
 
     @Test func `a TTL out of bounds is refused`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         for ttl in [Duration.milliseconds(999), .seconds(86_401)] {
             await #expect(throws: ConcordError.self) { try await client.withLease(ttl: ttl) { _ in } }
         }

@@ -5,15 +5,15 @@ import Testing
 
 @Suite(OneThread()) struct RegistrationTests {
     let clock = ManualClock()
-    let cluster: FakeCluster
+    let cluster: MemberTransport
     let instance = ServiceInstance(address: "10.0.0.7", port: 8080)
 
     init() {
-        cluster = FakeCluster(clock)
+        cluster = clock.member()
     }
 
     private var registered: [String] {
-        cluster.state.withLock { state in state.instances.values.filter { !$0.draining }.map(\.id).sorted() }
+        cluster.instances.filter { !$0.draining }.map(\.id)
     }
 
     @Test func `the default instance id is the address and port, with IPv6 in brackets`() {
@@ -25,17 +25,17 @@ import Testing
 
     @Test func `an instance is registered once it listens and removed when its body exits`() async throws {
         let listens = Mutex(false)
-        let client = try leaseClient(cluster) { host, port in
+        let client = try clock.client(of: cluster) { host, port in
             #expect(host == "10.0.0.7" && port == 8080)
             return listens.withLock(\.self)
         }
         let result = try await client.withRegistration(of: instance, as: "web") {
-            await cluster.pass(.seconds(20))
+            await clock.pass(.seconds(20))
             #expect(registered.isEmpty)
             listens.withLock { $0 = true }
-            await cluster.pass(.seconds(1))
+            await clock.pass(.seconds(1))
             #expect(registered == ["10.0.0.7:8080"])
-            await cluster.pass(.seconds(60))
+            await clock.pass(.seconds(60))
             #expect(registered == ["10.0.0.7:8080"])
             return 17
         }
@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test func `a cancelled registration drains first and cancels its body after 7 s`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         let stopped = Mutex(Duration.zero)
         let service = Task {
             try await client.withRegistration(of: instance, as: "web") {
@@ -57,15 +57,15 @@ import Testing
         let begun = clock.now
         service.cancel()
         await eventually { registered.isEmpty }
-        #expect(cluster.state.withLock { $0.instances.count } == 1, "a draining instance stays registered")
-        let result = await cluster.pass(until: service)
+        #expect(cluster.instances.count == 1, "a draining instance stays registered")
+        let result = await clock.pass(until: service)
         #expect(throws: CancellationError.self) { try result.get() }
         #expect((Duration.seconds(7)..<Duration.seconds(8)).contains(stopped.withLock(\.self) - begun))
-        #expect(cluster.state.withLock { $0.instances.isEmpty })
+        #expect(cluster.instances.isEmpty)
     }
 
     @Test func `an instance cancelled while registering does not stay registered`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         cluster.setFault { $0.method == "PUT" ? .lost : nil }
         let latch = Latch()
         let service = Task {
@@ -74,7 +74,7 @@ import Testing
         await eventually { cluster.count("PUT /v1/services/web") == 1 }
         service.cancel()
         cluster.setFault(nil)
-        await cluster.pass(.seconds(10))
+        await clock.pass(.seconds(10))
         #expect(cluster.count("PUT /v1/services/web") == 2)
         #expect(registered.isEmpty)
         latch.open()
@@ -82,31 +82,31 @@ import Testing
     }
 
     @Test func `an instance is re-registered after a lost lease while its body keeps running`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         try await client.withRegistration(of: instance, as: "web") {
             await eventually { registered.count == 1 }
             cluster.setFault { _ in .lost }
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             #expect(registered.isEmpty)
             cluster.setFault(nil)
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             #expect(registered == ["10.0.0.7:8080"])
         }
     }
 
     @Test func `after an outage an instance is re-registered only if its address accepts connections`() async throws {
         let listens = Mutex(true)
-        let client = try leaseClient(cluster) { _, _ in listens.withLock(\.self) }
+        let client = try clock.client(of: cluster) { _, _ in listens.withLock(\.self) }
         try await client.withRegistration(of: instance, as: "web") {
             await eventually { registered.count == 1 }
             cluster.setFault { _ in .lost }
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             listens.withLock { $0 = false }
             cluster.setFault(nil)
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             #expect(registered.isEmpty)
             listens.withLock { $0 = true }
-            await cluster.pass(.seconds(5))
+            await clock.pass(.seconds(5))
             #expect(registered == ["10.0.0.7:8080"])
         }
     }
@@ -114,9 +114,9 @@ import Testing
     @Test func `a port that stays closed and an outage are each told once, and so is their end`() async throws {
         let listens = Mutex(false)
         let notices = Mutex<[String]>([])
-        let client = try leaseClient(cluster) { _, _ in listens.withLock(\.self) }
+        let client = try clock.client(of: cluster) { _, _ in listens.withLock(\.self) }
         func pass(_ seconds: Int) async {
-            await cluster.pass(.seconds(seconds))
+            await clock.pass(.seconds(seconds))
             notices.withLock { $0.append("\(seconds) s") }
         }
         try await client.withRegistration(
@@ -140,8 +140,8 @@ import Testing
     }
 
     @Test func `a process that takes over an instance keeps it`() async throws {
-        let client = try leaseClient(cluster)
-        let successor = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
+        let successor = try clock.client(of: cluster)
         let first = Task {
             try await client.withRegistration(of: instance, as: "web") { try await workUntilCancelled() }
         }
@@ -155,67 +155,57 @@ import Testing
             }
         }
         await begun.wait()
-        #expect(code(await cluster.pass(until: first)) == .conflict)
+        #expect(code(await clock.pass(until: first)) == .conflict)
         #expect(registered.count == 1)
         latch.open()
         try await second.value
     }
 
     @Test func `a process that was disconnected does not displace its successor`() async throws {
-        let client = try leaseClient(cluster)
-        let successor = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
+        let successor = try clock.client(of: cluster)
         let first = Task {
             try await client.withRegistration(of: instance, as: "web") { try await workUntilCancelled() }
         }
         await eventually { registered.count == 1 }
-        let lease = try #require(cluster.state.withLock { $0.instances.values.first?.lease })
+        let lease = try #require(cluster.instances.first?.lease)
         cluster.setFault { $0.path.contains(lease) ? .lost : nil }
-        cluster.clock.advance(.seconds(16))
+        clock.advance(.seconds(16))
         let latch = Latch()
         let second = Task {
             try await successor.withRegistration(of: instance, as: "web") { await latch.wait() }
         }
-        #expect(code(await cluster.pass(until: first)) == .conflict)
+        #expect(code(await clock.pass(until: first)) == .conflict)
         latch.open()
         try await second.value
     }
 
     @Test func `a registration whose reply was lost is not mistaken for a successor's`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         try await client.withRegistration(of: instance, as: "web") {
             await eventually { registered.count == 1 }
             cluster.setFault { _ in .lost }
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             #expect(registered.isEmpty)
-            cluster.setFault { [cluster, instance] request in
-                if request.method == "DELETE" { return .lost }
-                guard request.method == "PUT" else { return nil }
-                let registration = try? JSONDocument.decodeRequest(RegistrationRequest.self, from: request.body)
-                cluster.state.withLock { state in
-                    state.instances[instance.id] = InstanceDocument(
-                        id: instance.id, address: instance.address, port: 8080, lease: registration?.lease ?? "",
-                        revision: state.revision)
-                }
-                return .lost
-            }
-            await cluster.pass(.seconds(60))
+            cluster.setFault { $0.method == "DELETE" ? .lost : $0.method == "PUT" ? .answerLost : nil }
+            await clock.pass(.seconds(60))
             cluster.setFault(nil)
-            await cluster.pass(.seconds(40))
+            await clock.pass(.seconds(40))
             #expect(registered == ["10.0.0.7:8080"])
         }
     }
 
     @Test func `a process whose registration was never acknowledged does not displace its successor`() async throws {
-        let client = try leaseClient(cluster)
-        let successor = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
+        let successor = try clock.client(of: cluster)
         cluster.setFault { $0.method == "PUT" ? .lost : nil }
         let first = Task {
             try await client.withRegistration(of: instance, as: "web") { try await workUntilCancelled() }
         }
         await eventually { cluster.count("PUT /v1/services/web") == 1 }
-        let lease = try #require(cluster.state.withLock { $0.leases.keys.first })
+        let lease = try #require(cluster.leases.first)
         cluster.setFault { request in
-            let isFirst = String(decoding: request.body, as: UTF8.self).contains(lease)
+            let isFirst = String(decoding: request.sent.body ?? [], as: UTF8.self).contains(lease)
             return isFirst && request.method == "PUT" ? .lost : nil
         }
         let latch = Latch()
@@ -223,13 +213,13 @@ import Testing
             try await successor.withRegistration(of: instance, as: "web") { await latch.wait() }
         }
         await eventually { registered.count == 1 }
-        #expect(code(await cluster.pass(until: first)) == .conflict)
+        #expect(code(await clock.pass(until: first)) == .conflict)
         latch.open()
         try await second.value
     }
 
     @Test func `an invalid instance is rejected before the body runs`() async throws {
-        let client = try leaseClient(cluster)
+        let client = try clock.client(of: cluster)
         for wrong in [("", 80), ("a", 0), ("[fd00::7]", 80)].map({ ServiceInstance(address: $0.0, port: $0.1) }) {
             await #expect(throws: ConcordError.self) {
                 try await client.withRegistration(of: wrong, as: "web") { Issue.record("the body ran") }

@@ -206,8 +206,9 @@ import Testing
     }
 
     @Test(OneThread()) func `the holders sequence reports each new lock holder`() async throws {
-        let cluster = FakeCluster(ManualClock())
-        let client = try leaseClient(cluster)
+        let clock = ManualClock()
+        let cluster = clock.member()
+        let client = try clock.client(of: cluster)
         let watcher = Task { () async throws -> [FencingToken?] in
             var tokens: [FencingToken?] = []
             for try await holder in client.holders(of: "/x") {
@@ -218,9 +219,9 @@ import Testing
         }
         await eventually { cluster.count("GET /v1/locks/x") == 2 }
         let token = try await client.withLock("/x") { lock in
-            await cluster.pass(.seconds(3))
+            await clock.pass(.seconds(3))
             return lock.token
         }
-        #expect(try await cluster.pass(until: watcher).get() == [nil, token, nil])
+        #expect(try await clock.pass(until: watcher).get() == [nil, token, nil])
     }
 }

@@ -27,7 +27,7 @@ import Testing
 
     @Test func `a mutated request gets exactly one well-formed response`() {
         var decided = 0
-        for seed in UInt64(1)...15_000 {
+        for seed in 1...Sweep.scaled(UInt64(15_000)) {
             var random = SeededRandom(seed: seed)
             func pick(_ from: [String]) -> String { from[Int(random.below(UInt64(from.count)))] }
             var headers: [String] = []
@@ -46,7 +46,7 @@ import Testing
             }
             decided += answers(bytes, seed: seed)
         }
-        #expect(decided > 5000, "too few mutations left a complete request")
+        #expect(decided > Sweep.scaled(5000), "too few mutations left a complete request")
     }
 
     private func answers(_ bytes: [UInt8], seed: UInt64) -> Int {

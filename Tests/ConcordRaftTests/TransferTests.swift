@@ -282,7 +282,7 @@ struct TransferTests {
     }
 
     /// A new leader's commit index may be stale until its first entry commits (docs/bug-catalogue.md, row 32).
-    @Test(arguments: 0..<20)
+    @Test(arguments: 0..<Sweep.scaled(UInt64(20)))
     func `reads during repeated transfers see all previously committed entries`(seed: UInt64) {
         let cluster = SimulatedCluster(3, seed: seed)
         cluster.conditions.diskDelay = 0...20

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordStorage
 import Testing
 
@@ -44,7 +45,7 @@ import Testing
         cluster.pass(1100)
         var record = cluster.members.replicas[0].record
         record.boot += 1
-        let disk = cluster.members.disks[0]
+        let disk = cluster.members[0].log
         var restarted = Replica(
             ReplicaStart(
                 record: record, hardState: disk.hardState, entries: disk.entries, listed: [], clientURL: "http://m1",

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 import Testing
@@ -91,7 +92,7 @@ import Testing
             let reply = try #require(harness.reply(to: id))
             let source = try #require(backup(harness, id))
             for number in 1...5 { #expect(value(source, "/n\(number)") == "\(number)") }
-            #expect(source.header.base.position.index == harness.disks[last].lastIndex)
+            #expect(source.header.base.position.index == harness[last].log.lastIndex)
             #expect(reply.revision == source.state.revision && source.state.revision == Revision(5))
             #expect(source.state.recomputedHash() == source.state.stateHash)
         }

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 import Testing
@@ -80,7 +81,7 @@ import Testing
     @Test func `a diverged member requests a snapshot that reaches the start of its log`() {
         var (harness, leader) = cluster()
         let wrong = (leader + 1) % 3
-        let released = harness.disks[wrong].released.index
+        let released = harness[wrong].log.released.index
         #expect(released > LogIndex(1))
         harness.markStateDiverged(wrong, upTo: LogIndex(1))
         harness.restart(wrong)
@@ -124,7 +125,7 @@ import Testing
         let (behind, away) = ((leader + 1) % 3, (leader + 2) % 3)
         harness.unreachable = [behind]
         write(200, to: &harness, at: leader)
-        #expect(harness.disks[leader].released.index > harness.replicas[behind].status.lastIndex)
+        #expect(harness[leader].log.released.index > harness.replicas[behind].status.lastIndex)
         harness.unreachable = [away]
         harness.restart(leader)
         #expect(harness.elect() == leader)

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import Testing
 
@@ -23,7 +24,7 @@ import Testing
     @Test func `a keep-alive at any member restores the full TTL without a log entry`() {
         var cluster = LeaseHarness()
         let lease = cluster.grant()
-        let lastIndex = cluster.members.disks[cluster.leader].lastIndex
+        let lastIndex = cluster.members[cluster.leader].log.lastIndex
         for round in 0..<12 {
             cluster.pass(900)
             let request = cluster.keepAlive(lease, at: round % 3)
@@ -31,7 +32,7 @@ import Testing
             #expect(cluster.renewal(request)?.status.isRenewed == true, "round \(round)")
         }
         let renewedAt = cluster.members.now - 2
-        #expect(cluster.members.disks[cluster.leader].lastIndex == lastIndex)
+        #expect(cluster.members[cluster.leader].log.lastIndex == lastIndex)
         cluster.pass(until: renewedAt + patience - 1)
         #expect(cluster.isAlive(lease))
         cluster.pass(slack)
@@ -203,11 +204,11 @@ import Testing
         cluster.pass(20)
         #expect(others.allSatisfy { cluster.outcome($0)?.revision != nil })
         let revision = cluster.state.revision.rawValue
-        let lastIndex = cluster.members.disks[0].lastIndex.rawValue
+        let lastIndex = cluster.members[0].log.lastIndex.rawValue
         cluster.pass(patience + slack)
         #expect(!cluster.isAlive(first))
         #expect(cluster.state.revision.rawValue == revision + 1101)
-        #expect((3...20).contains(cluster.members.disks[0].lastIndex.rawValue - lastIndex))
+        #expect((3...20).contains(cluster.members[0].log.lastIndex.rawValue - lastIndex))
     }
 }
 

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 import Testing
@@ -22,14 +23,14 @@ import Testing
         let leader = harness.elect()
         let follower = (leader + 1) % 3
         write(5, to: &harness, at: leader)
-        #expect(harness.logReadsCount == 0, "members that keep up need no reads")
+        #expect(harness.finished(\.logReads) == 0, "members that keep up need no reads")
         harness.unreachable = [follower]
         write(30, to: &harness, at: leader)
         harness.unreachable = []
         for _ in 0..<2 {
-            let before = harness.logReadsCount
+            let before = harness.finished(\.logReads)
             harness.pass(milliseconds: 200)
-            #expect(harness.replicas[follower].state.nodesCount == 35 && harness.logReadsCount >= before + 10)
+            #expect(harness.replicas[follower].state.nodesCount == 35 && harness.finished(\.logReads) >= before + 10)
             #expect(harness.replicas[follower].state.stateHash == harness.replicas[leader].state.stateHash)
             harness.restart(follower, isEvicted: true)
         }
@@ -54,7 +55,8 @@ import Testing
         var harness = harness
         let leader = harness.elect()
         write(10, to: &harness, at: leader)
-        (harness.unreachable, harness.logReads) = ([leader], .hang)
+        harness.unreachable = [leader]
+        harness[leader].held = [.logReads]
         harness.restart(leader, isEvicted: true)
         harness.request(1, at: leader, timeout: 7000, .backup(.local, minimum: .zero))
         harness.pass(milliseconds: 7100)
@@ -65,13 +67,14 @@ import Testing
         var harness = harness
         let leader = harness.elect()
         let follower = (leader + 1) % 3
-        (harness.unreachable, harness.logReads) = ([follower], .fail)
+        harness.unreachable = [follower]
+        for member in harness.cluster.members { member.isLogUnreadable = true }
         write(10, to: &harness, at: leader)
         harness.unreachable = []
         harness.pass(milliseconds: 3000)
         #expect(harness.replicas[follower].state.nodesCount == 10 && harness.replicas[leader].isLeader)
-        #expect(harness.logReadsCount == 1 && harness.halts.isEmpty)
-        #expect(harness.disks[leader].released == .start, "one snapshot does not justify deleting the log")
+        #expect(harness.finished(\.logReads) == 1 && harness.halts.isEmpty)
+        #expect(harness[leader].log.released == .start, "one snapshot does not justify deleting the log")
         let other = (leader + 2) % 3
         harness.restart(other, isEvicted: true)
         harness.pass(milliseconds: 200)

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import Testing
 
@@ -67,7 +68,6 @@ import Testing
         harness.pass(milliseconds: 500)
         #expect(harness.halts[0] == .corruptState)
         #expect(harness.reply(to: 5)?.failure == .diverged)
-        harness.halts = [:]
         harness.unreachable = []
         harness.restart(0)
         _ = harness.elect()

@@ -159,10 +159,10 @@ import Testing
         var turns = 0
         while cluster.replies.count < 31, turns < 100 {
             let before = cluster.replies.count
-            cluster.settle()
+            cluster.step()
             turns += 1
-            #expect(cluster.replies.count - before <= 5, "settle() runs a few turns with one answer each")
-            if turns == 2 { #expect(cluster.reply(to: 200_000)?.isApplied == true, "a write waited for all reads") }
+            #expect(cluster.replies.count - before <= 2, "a turn answers one read, and perhaps the write")
+            if turns == 3 { #expect(cluster.reply(to: 200_000)?.isApplied == true, "a write waited for all reads") }
             if cluster.replies.count < 31 { #expect(cluster.replicas[leader].nextDeadline <= cluster.now) }
         }
         #expect(cluster.replies.count { $0.value == "x" } == 30)

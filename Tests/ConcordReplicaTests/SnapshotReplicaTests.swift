@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 import Testing
@@ -44,8 +45,8 @@ import Testing
         write(150, to: &harness, at: 0)
         let kept = harness.snapshotIndices(of: 0)
         #expect(kept.count == 2)
-        #expect(harness.disks[0].released.index.rawValue == kept.last)
-        #expect(harness.replicas[0].status.lastIndex == harness.disks[0].lastIndex)
+        #expect(harness[0].log.released.index.rawValue == kept.last)
+        #expect(harness.replicas[0].status.lastIndex == harness[0].log.lastIndex)
     }
 
     @Test func `a member restarted from its snapshot still deduplicates retries`() {
@@ -69,7 +70,7 @@ import Testing
 
     @Test func `a member that needs compacted entries catches up from a snapshot`() {
         var (harness, leader, behind) = clusterWithOneBehind()
-        #expect(harness.disks[leader].released.index > harness.replicas[behind].status.lastIndex)
+        #expect(harness[leader].log.released.index > harness.replicas[behind].status.lastIndex)
         harness.unreachable = []
         harness.pass(milliseconds: 2000)
         var allAgree = agree(harness)
@@ -137,7 +138,7 @@ import Testing
     }
 
     @Test func `a snapshot chunk from a non-leader is ignored`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
+        let (harness, leader, behind) = clusterWithOneBehind()
         let other = 3 - leader - behind
         let before = harness.replicas[behind].appliedIndex
         let identity = SnapshotIdentity(index: LogIndex(100_000), term: Term(1), bytes: 10, checksum: 1)

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 import Testing
@@ -123,13 +124,13 @@ import Testing
         #expect(installed(harness) == 1)
         write(snapshots: 1, to: &harness, at: leader)
         harness.pass(milliseconds: 300)
-        #expect(harness.disks[leader].released.index <= harness.replicas[behind].appliedIndex)
+        #expect(harness[leader].log.released.index <= harness.replicas[behind].appliedIndex)
         losesEntries = false
         harness.pass(milliseconds: 500)
         let allAgree = agree(harness)
         #expect(allAgree && identities.count == 1)
         write(snapshots: 1, to: &harness, at: leader)
-        #expect(harness.disks[leader].released.index.rawValue == harness.snapshotIndices(of: leader).last)
+        #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
     }
 
     @Test func `the log retained for a stalled transfer is bounded`() {
@@ -143,10 +144,10 @@ import Testing
         harness.pass(milliseconds: 1500)
         let sent = harness.snapshotIndices(of: leader).first ?? 0
         writeNothing(40, to: &harness, at: leader)
-        #expect(harness.disks[leader].released.index.rawValue == sent)
+        #expect(harness[leader].log.released.index.rawValue == sent)
         #expect(sent < harness.snapshotIndices(of: leader).first ?? 0, "newer snapshots were taken")
         writeNothing(100, to: &harness, at: leader)
-        #expect(harness.disks[leader].released.index.rawValue > sent)
+        #expect(harness[leader].log.released.index.rawValue > sent)
         harness.intercept = { $2 }
         harness.pass(milliseconds: 4000)
         let allAgree = agree(harness)
@@ -191,7 +192,7 @@ import Testing
         let (harness, _, _, _) = interrupted { harness, leader in
             write(snapshots: 3, to: &harness, at: leader)
             held = harness.snapshotIndices(of: leader).count
-            #expect(harness.disks[leader].released.index.rawValue == harness.snapshotIndices(of: leader).last)
+            #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
         }
         #expect(held == 2)
         let allAgree = agree(harness)
@@ -241,17 +242,18 @@ import Testing
 
     @Test func `a receiver with a hung disk queues at most one window of chunks`() {
         var (harness, _, behind) = clusterWithOneBehind()
-        harness.hungSnapshotDisks = [behind]
+        harness[behind].held = [.snapshots]
+        harness[behind].snapshotJobs = []
         harness.unreachable = []
         var most = 0
         for _ in 0..<10 {
             harness.pass(milliseconds: 1000)
             var queued = 0
-            for case .receive(_, _, let bytes) in harness.waitingJobs[behind] ?? [] { queued += bytes.count }
+            for case .receive(_, _, let bytes) in harness[behind].snapshotJobs { queued += bytes.count }
             most = max(most, queued)
         }
         #expect(most == settings.windowBytes)
-        harness.hungSnapshotDisks = []
+        harness[behind].held = []
         harness.pass(milliseconds: 3000)
         let allAgree = agree(harness)
         #expect(allAgree)
@@ -262,9 +264,10 @@ import Testing
         var (harness, leader, behind) = clusterWithOneBehind()
         harness.unreachable = []
         harness.pass(milliseconds: 2000)
-        harness.hungSnapshotDisks = [behind]
+        harness[behind].held = [.snapshots]
+        harness[behind].snapshotJobs = []
         func made() -> Int {
-            (harness.waitingJobs[behind] ?? []).count { if case .write = $0 { true } else { false } }
+            harness[behind].snapshotJobs.count { if case .write = $0 { true } else { false } }
         }
         for _ in 0..<40 where made() == 0 { write(20, to: &harness, at: leader) }
         #expect(made() == 1)
@@ -278,7 +281,7 @@ import Testing
         harness.pass(milliseconds: 100)
         #expect(made() == 1)
         let before = harness.snapshotIndices(of: behind)
-        harness.hungSnapshotDisks = []
+        harness[behind].held = []
         harness.pass(milliseconds: 100)
         #expect(harness.snapshotIndices(of: behind) != before)
         let allAgree = agree(harness)

@@ -129,7 +129,7 @@ import Testing
         ] {
             try cluster.arrange(request.replacing("LEASE", with: leaseID))
         }
-        cluster.pass(milliseconds: 100)
+        try cluster.pass(milliseconds: 100)
     }
 
     @Test func `every route serves exactly the callers that have its right`() throws {
@@ -207,7 +207,7 @@ import Testing
             #"POST /v1/locks/a {"lease":"\#(other)","wait":"1m","value":"LATER"}"#,
         ].map { try cluster.start($0, as: token) }
         try cluster.arrange(change)
-        cluster.pass(milliseconds: 100)
+        try cluster.pass(milliseconds: 100)
         for request in ["PUT /v1/kv/a LATER", "POST /v1/topics/a LATER", "DELETE /v1/leases/\(leaseID)"] {
             try cluster.arrange(request)
         }

@@ -57,11 +57,11 @@ import Testing
         let token = try cluster.token("short", ttl: "1s")
         let request = "GET /v1/kv?consistency=local&timeout=50ms"
         cluster.lagging = cluster.follower
-        cluster.pass(milliseconds: 900)
+        try cluster.pass(milliseconds: 900)
         let early = try cluster.ask(request, as: token)
-        cluster.pass(milliseconds: 200)
+        try cluster.pass(milliseconds: 200)
         let late = try cluster.start(request, as: token)
-        cluster.pass(milliseconds: 100)
+        try cluster.pass(milliseconds: 100)
         let record = try cluster.ask("GET /v1/auth/tokens/short", as: cluster.admin, at: cluster.leader)
         #expect([early.status, try cluster.read(late).status, record.status] == [200, 503, 404])
     }
@@ -70,7 +70,7 @@ import Testing
         let cluster = try SecuredCluster()
         _ = try cluster.token("long", ttl: "1h")
         let before = cluster.replicas[0].status
-        cluster.pass(milliseconds: 61_000)
+        try cluster.pass(milliseconds: 61_000)
         let after = cluster.replicas[0].status
         #expect(after.lastIndex == before.lastIndex.next && after.revision == before.revision)
     }
@@ -87,7 +87,7 @@ import Testing
         for _ in 0..<3 {
             let batch = #"POST /v1/leases/keepalive {"leases":["\#(lease)","\#(own)"]}"#
             codes.append(try cluster.arrange(batch, as: other).field("code"))
-            cluster.pass(milliseconds: 700)
+            try cluster.pass(milliseconds: 700)
         }
         #expect(codes == ["forbidden", "forbidden", "lease_expired"])
     }
@@ -154,7 +154,7 @@ import Testing
         let cluster = try SecuredCluster()
         _ = try cluster.ask("GET /v1/kv", as: cluster.admin)
         cluster.lagging = cluster.follower
-        cluster.pass(milliseconds: 5000)
+        try cluster.pass(milliseconds: 5000)
         let forged = String(cluster.admin.dropLast(64)) + String(repeating: "0", count: 64)
         let waiting = try (0..<2).map { _ in
             try cluster.start("GET /v1/snapshot?consistency=local&min_revision=999&timeout=60s", as: cluster.admin)
@@ -170,7 +170,7 @@ import Testing
         let path = FileManager.default.temporaryDirectory.path + "/concord-audit-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         let (cluster, audit) = (try SecuredCluster(), try AuditLog(path, log: try Logger(minimum: .error)))
-        cluster.followerDriver.gateway.isAuditing = true
+        cluster.followerGateway.isAuditing = true
         let token = try cluster.token("gone")
         let (holder, waiter) = (try cluster.lease(as: cluster.admin), try cluster.lease(as: token))
         try cluster.arrange(#"POST /v1/locks/l {"lease":"\#(holder)"}"#)
@@ -181,7 +181,7 @@ import Testing
         _ = try cluster.read(watch, until: "forbidden")
         try cluster.arrange("DELETE /v1/leases/\(holder)")
         _ = try cluster.read(claim)
-        for case .audit(let entry) in cluster.followerDriver.gateway.notices { audit.append(entry) }
+        for case .audit(let entry) in cluster.followerGateway.notices { audit.append(entry) }
         audit.flush(milliseconds: 10_000)
         let results = try String(contentsOfFile: path, encoding: .utf8).components(separatedBy: #""result":""#)
         #expect(

@@ -9,11 +9,11 @@ import Testing
         let path = FileManager.default.temporaryDirectory.path + "/concord-audit-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         let (cluster, audit) = (try SecuredCluster(), try AuditLog(path, log: try Logger(minimum: .error)))
-        cluster.followerDriver.gateway.isAuditing = true
+        cluster.followerGateway.isAuditing = true
         let check = #"{"name":"c","http":"http://h/up?key=SECRET","headers":{"Authorization":"SECRET"}}"#
         let body = #"{"lease":"none","address":"h","port":1,"checks":[\#(check)]}"#
         _ = try cluster.ask("PUT /v1/services/a/a " + body, as: cluster.admin, at: cluster.follower)
-        for case .audit(let entry) in cluster.followerDriver.gateway.notices { audit.append(entry) }
+        for case .audit(let entry) in cluster.followerGateway.notices { audit.append(entry) }
         audit.flush(milliseconds: 10_000)
         let text = try String(contentsOfFile: path, encoding: .utf8)
         #expect(text.contains("check c http://h:80/up") && !text.contains("SECRET"), "\(text)")

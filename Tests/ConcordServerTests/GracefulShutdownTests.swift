@@ -1,4 +1,4 @@
-import ConcordServer
+import ConcordGateway
 import Testing
 
 @Suite struct GracefulShutdownTests {

@@ -5,13 +5,13 @@ import Testing
 @Suite struct MetricsTests {
     @Test func `requests are counted by route and status, and streams have no latency`() throws {
         let member = try WatchDriver()
-        member.put("/a", "1")
-        let watcher = try member.watch("/a")
+        try member.put("/a", "1")
+        _ = try member.watch("/a")
         for line in ["GET /livez", "HEAD /livez", "GET /livez?x", "GET /nowhere", "not HTTP"] {
-            _ = try member.driver.request(line)
+            _ = try member.send("\(line) HTTP/1.1\r\nHost: localhost\r\n\r\n")
         }
         var page = MetricsText()
-        member.driver.frontEnd.writeMetrics(to: &page)
+        member.frontEnd.writeMetrics(to: &page)
         let lines = page.text.split(separator: "\n")
         let expected: [Substring] = [
             #"concord_http_requests_total{method="GET",endpoint="/livez",code="200"} 2"#,
@@ -23,6 +23,5 @@ import Testing
         ]
         #expect(expected.filter { !lines.contains($0) } == [])
         #expect(lines.count { $0.contains("/v1/watch") } == 1)
-        withExtendedLifetime(watcher) {}
     }
 }

@@ -8,31 +8,31 @@ import Testing
     @Test(arguments: [(1, [true, true, false]), (1000, [true, true, true])])
     func `a member keeps 256 MiB of compacted revisions for stalled streams`(free: Int, expected: [Bool]) throws {
         let member = try WatchDriver()
-        member.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]))
+        try member.write(.changeSettings([SettingValue(.historyRevisionsMax, 1)]))
         let clients = try ["/a", "/a", "/b"].map { try member.watch($0) }
-        for path in ["/a", "/b"] { member.put(path, WatchDriver.padding) }
+        for path in ["/a", "/b"] { try member.put(path, WatchDriver.padding) }
         let taken = 256 << 20 - free
-        member.driver.frontEnd.watches.captureBudget.usedBytes += taken
+        member.frontEnd.watches.captureBudget.usedBytes += taken
         // The watchers of /a share one copy, so the second needs no budget.
-        for path in ["/a", "/b", "/c", "/c", "/c", "/c"] { member.put(path, "kept") }
+        for path in ["/a", "/b", "/c", "/c", "/c", "/c"] { try member.put(path, "kept") }
         let received = try clients.map { try member.read($0, until: "compacted").contains("kept") }
         #expect(received == expected)
         #expect(
-            member.driver.frontEnd.watches.captureBudget.usedBytes == taken, "sending a revision releases its memory")
+            member.frontEnd.watches.captureBudget.usedBytes == taken, "sending a revision releases its memory")
     }
 
     @Test func `a watch with a backlog does not starve the others on its stream`() throws {
         let member = try WatchDriver()
-        member.put("/quiet", "early")
-        for value in [WatchDriver.padding, WatchDriver.padding, "newest"] { member.put("/busy", value) }
+        try member.put("/quiet", "early")
+        for value in [WatchDriver.padding, WatchDriver.padding, "newest"] { try member.put("/busy", value) }
         let text = try member.read(try member.watch("/busy", "/quiet"), until: "newest")
         #expect(text.contains("early"))
     }
 
     @Test func `the watches of a stream do not wait a turn each`() throws {
         let member = try WatchDriver()
-        for name in "abcdefgh" { member.put("/\(name)", "changed") }
+        for name in "abcdefgh" { try member.put("/\(name)", "changed") }
         let client = try member.watch("/a", "/b", "/c", "/d", "/e", "/f", "/g", "/h")
-        #expect(try member.driver.response(on: client).ranges(of: "changed").count == 8)
+        #expect(member.response(on: client).ranges(of: "changed").count == 8)
     }
 }

@@ -14,15 +14,15 @@ import Testing
     init() throws { member = try WatchDriver() }
 
     @Test func `one job serves all filters of a service, and a change during it is sent afterwards`() throws {
-        let lease = grantLease()
-        register("first", zone: "a", lease)
+        let lease = try grantLease()
+        try register("first", zone: "a", lease)
         member.holdsJobs = true
         let clients = try ["a", "b", "c"].map { try member.get("/v1/services/web?watch&zone=\($0)") }
-        register("second", zone: "b", lease)
+        try register("second", zone: "b", lease)
         // The first watcher's job is under way, and the others wait for the same next one.
         #expect(member.gateway.jobs.count == 1)
         member.holdsJobs = false
-        register("last", zone: "a", lease)
+        try register("last", zone: "a", lease)
         let lists = try member.read(clients[0], until: #""id":"last""#)
         #expect(lists.contains(#""id":"first""#) && !lists.contains("second"))
         #expect(try member.read(clients[1], until: #""id":"second""#).contains("first") == false)
@@ -30,13 +30,13 @@ import Testing
     }
 
     @Test func `a service is not sent again for changes elsewhere`() throws {
-        let lease = grantLease()
+        let lease = try grantLease()
         member.holdsJobs = true
         let client = try member.get("/v1/services/web?watch")
-        member.put("/elsewhere", "")
+        try member.put("/elsewhere", "")
         member.holdsJobs = false
-        member.put("/elsewhere", "")
-        register("last", zone: "a", lease)
+        try member.put("/elsewhere", "")
+        try register("last", zone: "a", lease)
         #expect(try member.read(client, until: "last").ranges(of: #"{"instances""#).count == 2)
     }
 
@@ -45,15 +45,15 @@ import Testing
             let puts = (start..<start + 1000).map {
                 PutOperation(key: Key(text: "/d/\($0)"), value: nil, createsParents: true)
             }
-            member.write(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
+            try member.write(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
         }
         let clients = try ["/d&scope=children", "/d/7", "/other"].map { try member.get("/v1/watch?path=\($0)") }
-        member.write(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
+        try member.write(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
         member.holdsJobs = true
-        member.write(.delete(DeleteOperation(key: Key(text: "/d"), recursive: true)))
+        try member.write(.delete(DeleteOperation(key: Key(text: "/d"), recursive: true)))
         #expect(member.gateway.jobs.count == 1, "one scan serves all subjects")
         for path in ["/x", "/other", "/d/7"] {
-            member.write(.put(PutOperation(key: Key(text: path), value: Array("after".utf8), createsParents: true)))
+            try member.write(.put(PutOperation(key: Key(text: path), value: Array("after".utf8), createsParents: true)))
         }
         member.holdsJobs = false
         let deletions = try clients.map { try member.read($0, until: "after").ranges(of: #""type":"delete""#).count }
@@ -65,50 +65,47 @@ import Testing
             let puts = (start..<start + 1000).map {
                 PutOperation(key: Key(text: "/d/\($0)"), value: nil, createsParents: true)
             }
-            member.write(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
+            try member.write(.transaction(Transaction(success: puts.map { .write(.put($0)) })))
         }
-        member.write(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
+        try member.write(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
         let client = try member.get("/v1/watch?path=/d&scope=children")
-        member.put("/d/0", WatchDriver.padding)
+        try member.put("/d/0", WatchDriver.padding)
         let other = Operation.put(PutOperation(key: Key(text: "/other"), value: nil))
-        member.write(other, .delete(DeleteOperation(key: Key(text: "/d"), recursive: true)), other)
-        for _ in 0..<4 { member.write(other) }
+        try member.write(other, .delete(DeleteOperation(key: Key(text: "/d"), recursive: true)), other)
+        for _ in 0..<4 { try member.write(other) }
         #expect(try member.read(client, until: #""type":"end""#).ranges(of: #""type":"delete""#).count == 3000)
     }
 
     @Test func `a large response holds back the next request of its connection, but no other`() throws {
         let value = String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1)
-        member.put("/large", value)
-        member.put("/small", "short")
+        try member.put("/large", value)
+        try member.put("/small", "short")
         member.holdsJobs = true
         let client = try member.send(
             ["large", "small"].map { "GET /v1/kv/\($0) HTTP/1.1\r\nHost: localhost\r\n\r\n" }.joined())
-        #expect(try member.driver.response(on: try member.get("/v1/kv/small")).contains("short"))
+        #expect(member.response(on: try member.get("/v1/kv/small")).contains("short"))
         #expect(member.gateway.jobs.count == 1 && member.gateway.buffered.responses > value.utf8.count)
         member.holdsJobs = false
         #expect(try member.read(client, until: "short").count { $0 == "v" } > value.utf8.count)
     }
 
     @Test func `a client that leaves while the worker has its response frees its memory`() throws {
-        member.put("/large", String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1))
+        try member.put("/large", String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1))
         member.holdsJobs = true
-        _ = try member.get("/v1/kv/large")
+        member.gateway.close(try member.get("/v1/kv/large"))
         member.holdsJobs = false
-        try member.driver.run {
-            member.settle()
-            return member.driver.port.count == 0
-        }
+        try member.settle()
         #expect(member.gateway.buffered.responses == 0)
     }
 
-    private func grantLease() -> LeaseID {
-        member.write(.lease(.grant(ttlMilliseconds: 60_000)))
+    private func grantLease() throws -> LeaseID {
+        try member.write(.lease(.grant(ttlMilliseconds: 60_000)))
         return LeaseID(member.replica.revision.rawValue)
     }
 
-    private func register(_ id: String, zone: String, _ lease: LeaseID) {
+    private func register(_ id: String, zone: String, _ lease: LeaseID) throws {
         let document = Array(#"{"address":"a","port":1,"zone":"\#(zone)"}"#.utf8)
         let key = ServiceInstanceKey(service: Array("web".utf8), id: Array(id.utf8))
-        member.write(.service(.register(key, lease, document: document)))
+        try member.write(.service(.register(key, lease, document: document)))
     }
 }

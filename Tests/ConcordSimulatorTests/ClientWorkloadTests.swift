@@ -3,7 +3,7 @@ import ConcordChecker
 import ConcordSimulator
 import Testing
 
-@Suite struct ClientWorkloadTests {
+@Suite(.optimized) struct ClientWorkloadTests {
     @Test func `a batch reports responses that are missing from all its runs, and impossible ones`() {
         var result = SeedResult.run(SimulationPlan(seed: 20_001))
         #expect(result.responses.gaps.count < ResponseCoverage().gaps.count)

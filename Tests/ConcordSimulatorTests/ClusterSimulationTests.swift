@@ -1,7 +1,7 @@
 import ConcordSimulator
 import Testing
 
-@Suite struct ClusterSimulationTests {
+@Suite(.optimized) struct ClusterSimulationTests {
     /// Runs clusters of one to seven members under random faults. Histories must be linearizable, invariants must hold,
     /// and the healed quorum must serve requests. `concord-sim` runs many more seeds.
     @Test(arguments: 0..<6)

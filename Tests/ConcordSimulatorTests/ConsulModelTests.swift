@@ -5,7 +5,7 @@ import ConcordState
 import Testing
 
 @Suite struct ConsulModelTests {
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(arguments: 1...Sweep.scaled(UInt64(20)))
     func `keys and sessions agree with the model, also after they were loaded from an image`(seed: UInt64) throws {
         var state = StateMachine()
         _ = state.apply(Command(operation: .raiseFeatureLevel(ConsulLimits.featureLevel)))
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    @Test(.optimized, arguments: 1...6 as ClosedRange<UInt64>)
     func `a run with Consul's clients is clean, and repeats exactly`(offset: UInt64) {
         let runs = (0..<2).map { _ in ClusterSimulation(seed: SimulationPlan.consulSeeds.lowerBound + offset) }
         for run in runs { run.run() }
@@ -51,7 +51,7 @@ import Testing
         #expect(runs[0].eventHash == runs[1].eventHash)
     }
 
-    @Test func `a run ends although a missing member holds the feature level back`() {
+    @Test(.optimized) func `a run ends although a missing member holds the feature level back`() {
         #expect(SeedResult.run(SimulationPlan(seed: 3_000_000_996)).problems == [])
     }
 }

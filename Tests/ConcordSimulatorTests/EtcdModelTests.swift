@@ -4,7 +4,7 @@ import ConcordState
 import Testing
 
 @Suite struct EtcdModelTests {
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(arguments: 1...Sweep.scaled(UInt64(20)))
     func `the state agrees with the model, also after it was loaded from its image`(seed: UInt64) throws {
         var state = StateMachine(settings: [SettingValue(.historyRevisionsMax, seed % 2 == 0 ? 5 : 1000)])
         _ = state.apply(Command(operation: .raiseFeatureLevel(EtcdLimits.featureLevel)))
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    @Test(.optimized, arguments: 1...6 as ClosedRange<UInt64>)
     func `a run with etcd's clients is clean, and repeats exactly`(offset: UInt64) {
         let runs = (0..<2).map { _ in ClusterSimulation(seed: SimulationPlan.etcdSeeds.lowerBound + offset) }
         for run in runs { run.run() }

@@ -3,7 +3,7 @@ import ConcordSimulator
 import Testing
 
 /// Runs the explorer with limits small enough for a unit test.
-@Suite struct ExplorerTests {
+@Suite(.optimized) struct ExplorerTests {
     static func settings(_ change: (inout ExplorerSettings) -> Void = { _ in }) -> ExplorerSettings {
         var settings = ExplorerSettings()
         settings.replayEvery = 1000

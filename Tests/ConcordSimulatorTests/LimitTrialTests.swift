@@ -2,7 +2,7 @@ import ConcordModel
 import ConcordSimulator
 import Testing
 
-@Suite struct LimitTrialTests {
+@Suite(.optimized) struct LimitTrialTests {
     @Test func `a change is refused exactly when it would grow the state beyond a limit`() {
         var problems: [String] = []
         var reached: Set<Setting> = []

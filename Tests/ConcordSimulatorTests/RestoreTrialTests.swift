@@ -1,7 +1,7 @@
 import ConcordSimulator
 import Testing
 
-@Suite struct RestoreTrialTests {
+@Suite(.optimized) struct RestoreTrialTests {
     @Test func `after a restore there is one cluster, or a refusal that says which two met`() {
         var reached: Set<Sometimes> = []
         for number: UInt64 in 1...30 {

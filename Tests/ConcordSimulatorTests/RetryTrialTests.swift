@@ -26,7 +26,7 @@ import Testing
     }
 
     /// A trial without late duplicates, full tables or expired records would prove nothing.
-    @Test func `trials cover replays, every refusal and every full table`() {
+    @Test(.optimized) func `trials cover replays, every refusal and every full table`() {
         var (replays, refusals, fullTables): (Int, Set<RefusalCode>, Set<Setting>) = (0, [], [])
         for seed in 1...20 as ClosedRange<UInt64> {
             var trial = RetryTrial(seed: seed)

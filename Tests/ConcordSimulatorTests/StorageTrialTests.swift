@@ -1,7 +1,7 @@
 import ConcordSimulator
 import Testing
 
-@Suite struct StorageTrialTests {
+@Suite(.optimized) struct StorageTrialTests {
     @Test func `recovery neither loses durable data nor invents data`() {
         for seed: UInt64 in 40_001...40_000 + Sweep.size(200, short: 20) {
             var trial = StorageTrial(seed: seed)

@@ -2,7 +2,7 @@ import ConcordSimulator
 import Testing
 
 /// Runs whose clients speak the HTTP API and ZooKeeper's protocol.
-@Suite struct WholeAPITests {
+@Suite(.optimized) struct WholeAPITests {
     @Test(arguments: 1...4 as ClosedRange<UInt64>) func `a run is clean, and repeats exactly`(offset: UInt64) {
         let runs = (0..<2).map { _ in ClusterSimulation(seed: SimulationPlan.apiSeeds.lowerBound + offset) }
         for run in runs { run.run() }
@@ -39,6 +39,10 @@ import Testing
     @Test(arguments: [4_000_005_273, 4_000_005_362, 4_000_006_063, 4_000_010_075] as [UInt64])
     func `a ZooKeeper write that was refused outside the log is not taken for a later one`(seed: UInt64) {
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+
+    @Test func `a write that admission refuses is not taken for its twin that found a table full`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_050)).problems == [])
     }
 
     @Test func `a batch names the routes and outcomes that it has missed`() {

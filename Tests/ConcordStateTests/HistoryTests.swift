@@ -87,7 +87,7 @@ import Testing
         #expect(machine.events(after: .zero, limit: 1).first?.revision == Revision(2))
     }
 
-    @Test func `a lowered history limit is enforced gradually over several commands`() {
+    @Test(.optimized) func `a lowered history limit is enforced gradually over several commands`() {
         var machine = StateMachine()
         for number in 0..<100_000 { machine.put("/n\(number % 100)") }
         machine.set(.historyRevisionsMax, 10)
@@ -122,7 +122,7 @@ import Testing
     }
 
     /// This test would take hours if listings scanned deleted children.
-    @Test func `listing a directory stays fast after 50,000 children were created and deleted`() {
+    @Test(.optimized) func `listing a directory stays fast after 50,000 children were created and deleted`() {
         var machine = StateMachine()
         machine.put("/q")
         for _ in 0..<50_000 {

@@ -12,7 +12,9 @@ import Testing
         try run.go()
     }
 
-    @Test(arguments: 1000..<1004) func `a larger tree matches the reference model`(seed: UInt64) throws {
+    @Test(arguments: 1000..<1000 + Sweep.scaled(UInt64(4))) func `a larger tree matches the reference model`(
+        seed: UInt64
+    ) throws {
         var run = ModelRun(seed: seed, commands: 1500)
         run.names = (0..<40).map { "n\($0)" }
         run.checksEvery = 50

@@ -39,7 +39,7 @@ private struct Entry: IndexedRecord, Equatable {
         #expect(index.count == 0 && index.record(at: index.start) == nil)
     }
 
-    @Test(arguments: 0..<Sweep.size(UInt64(4), short: 2))
+    @Test(.optimized, arguments: 0..<Sweep.size(UInt64(4), short: 2))
     func `appending and removing ranges match a sorted array`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let inOrder = seed % 2 == 0

@@ -101,7 +101,9 @@ import Testing
     }
 
     /// Under random retries, two state machines must agree and the incremental hash must match the recomputed one.
-    @Test(arguments: 0..<40) func `deduplication is deterministic under random retries`(seed: UInt64) throws {
+    @Test(arguments: 0..<Sweep.scaled(UInt64(40))) func `deduplication is deterministic under random retries`(
+        seed: UInt64
+    ) throws {
         var random = SeededRandom(seed: seed)
         let settings = [
             SettingValue(.clientsMax, 3), SettingValue(.idempotencyKeysMax, 6), SettingValue(.clientOpenMax, 3),

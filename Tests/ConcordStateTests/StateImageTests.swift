@@ -142,7 +142,8 @@ import Testing
 
     /// Mutates an image randomly and patches its hash. Any state that still loads must handle further commands without
     /// trapping.
-    @Test(arguments: 0..<40) func `a forged image is either refused or safe to use`(seed: UInt64) {
+    @Test(arguments: 0..<Sweep.scaled(UInt64(40))) func `a forged image is either refused or safe to use`(seed: UInt64)
+    {
         var random = SeededRandom(seed: seed)
         let records = StateImageTests.scenario.image(pieceBytes: 1)
         var taken = 0

@@ -90,7 +90,7 @@ import Testing
         }
     }
 
-    @Test func `beyond the size of all topics, the largest loses its oldest message`() {
+    @Test(.optimized) func `beyond the size of all topics, the largest loses its oldest message`() {
         var machine = StateMachine.withLeases
         machine.retain(RetentionPolicy(bytes: ModelLimits.topicBytesMax))
         let value = [UInt8](repeating: 0, count: (1 << 20) - 2 - Int(StateLimits.messageBytes))

@@ -20,7 +20,8 @@ import Testing
                     bytesMax: 4 << 20)))
     }
 
-    @Test func `a historical read is refused exactly when the node's later changes exceed the step budget`() {
+    @Test(.optimized) func `a historical read is refused exactly when the node's later changes exceed the step budget`()
+    {
         var machine = StateMachine()
         machine.put("/n", "first")
         // The read costs one step per later change, plus one for the event at the revision itself.
@@ -32,7 +33,7 @@ import Testing
         #expect(machine.node("/n")?.version == stepsMax + 1)
     }
 
-    @Test func `a historical listing is refused after too many later creates and deletes`() {
+    @Test(.optimized) func `a historical listing is refused after too many later creates and deletes`() {
         var machine = StateMachine()
         machine.put("/d")
         for _ in 0..<stepsMax / 2 {
@@ -47,7 +48,7 @@ import Testing
         #expect(machine.page("/d")?.nodes.isEmpty == true)
     }
 
-    @Test func `a page ends when the budget runs out, and the remaining pages complete the listing`() {
+    @Test(.optimized) func `a page ends when the budget runs out, and the remaining pages complete the listing`() {
         var machine = StateMachine()
         machine.put("/d")
         for child in 10..<30 { machine.put("/d/\(child)") }
@@ -75,7 +76,7 @@ import Testing
     }
 
     /// Later creates and deletes cost few steps, so a long listing can finish under heavy churn.
-    @Test func `a large directory can be listed at a past revision after 30,000 creates and deletes`() {
+    @Test(.optimized) func `a large directory can be listed at a past revision after 30,000 creates and deletes`() {
         var machine = StateMachine()
         machine.put("/d")
         for child in 10_000..<12_000 { machine.put("/d/\(child)") }
@@ -92,7 +93,7 @@ import Testing
         #expect(names == (10_000..<12_000).map { "/d/\($0)" })
     }
 
-    @Test func `a replayed outcome omits its node if reading it would exceed the step budget`() {
+    @Test(.optimized) func `a replayed outcome omits its node if reading it would exceed the step budget`() {
         var machine = StateMachine()
         let write = Command(
             operation: .put(PutOperation(key: Key(text: "/n"), value: [1])),

@@ -56,7 +56,8 @@ private struct Member {
         let member = try Member()
         for (number, group) in Member.groups.enumerated() {
             let isLast = number == 3
-            for offset in group.blocks.lowerBound * block..<group.blocks.upperBound * block {
+            let (first, end) = (group.blocks.lowerBound * block, group.blocks.upperBound * block)
+            for offset in stride(from: first, to: end, by: Sweep.stride(short: 1)) {
                 member.flip(byte: offset)
                 let recovered = try member.open()
                 if recovered.entries != member.entries {

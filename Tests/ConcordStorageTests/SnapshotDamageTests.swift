@@ -84,7 +84,7 @@ private struct ReleasedDirectory {
 }
 
 @Suite struct SnapshotDamageTests {
-    @Test(arguments: [true, false])
+    @Test(.optimized, arguments: [true, false])
     func `any corrupt byte leads to correct data, the older snapshot or an error`(hasBase: Bool) throws {
         let directory = try ReleasedDirectory(hasBase: hasBase)
         var seen: [ReleasedDirectory.Outcome: Int] = [:]
@@ -110,7 +110,7 @@ private struct ReleasedDirectory {
         #expect((seen[.olderSnapshot, default: 0] > 500) == !hasBase)
     }
 
-    @Test(arguments: [true, false])
+    @Test(.optimized, arguments: [true, false])
     func `any truncated file leads to correct data, the older snapshot or an error`(hasBase: Bool) throws {
         let directory = try ReleasedDirectory(hasBase: hasBase)
         for (file, bytes) in directory.contents.sorted(by: { $0.key < $1.key }) {

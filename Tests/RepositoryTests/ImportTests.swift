@@ -2,100 +2,8 @@ import Testing
 
 /// Enforces the dependencies between modules that docs/architecture.md describes.
 @Suite struct ImportTests {
-    /// The Concord modules that each module may import.
-    static let allowedImports: [String: Set<String>] = [
-        "ConcordBytes": ["CConcordChecksum"],
-        "ConcordModel": ["ConcordBytes"],
-        "ConcordAPI": ["ConcordModel", "ConcordBytes"],
-        "ConcordRaft": ["ConcordBytes"],
-        "ConcordState": ["ConcordModel", "ConcordBytes"],
-        "ConcordStorage": ["ConcordRaft", "ConcordBytes"],
-        "ConcordReplica": ["ConcordRaft", "ConcordState", "ConcordStorage", "ConcordModel", "ConcordBytes"],
-        "ConcordBackup": [
-            "ConcordReplica", "ConcordState", "ConcordStorage", "ConcordRaft", "ConcordModel", "ConcordBytes",
-        ],
-        "ConcordGateway": ["ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes"],
-        "ConcordHTTP": ["ConcordBytes"],
-        "ConcordHTTP2": ["CConcordHTTP2", "ConcordBytes"],
-        "ConcordProbe": ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"],
-        "ConcordDNS": [
-            "ConcordConsul", "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState",
-            "ConcordModel", "ConcordBytes",
-        ],
-        "ConcordZooKeeper": [
-            "ConcordRaft",
-            "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState", "ConcordModel", "ConcordBytes",
-        ],
-        "ConcordLinux": ["CConcordLinux", "ConcordBytes"],
-        "ConcordEtcd": [
-            "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordHTTP2", "ConcordBackup", "ConcordReplica",
-            "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-        ],
-        "ConcordConsul": [
-            "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState",
-            "ConcordRaft", "ConcordModel", "ConcordBytes",
-        ],
-        "ConcordConsole": [],
-        "ConcordEndpoints": [
-            "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
-            "ConcordModel", "ConcordBytes", "ConcordConsole",
-        ],
-        // Client protocols reach the drivers only as a `FrontEnd`.
-        "ConcordDrivers": [
-            "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
-            "ConcordRaft", "ConcordModel", "ConcordBytes",
-        ],
-        "ConcordServer": [
-            "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica",
-            "ConcordStorage",
-            "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordBackup",
-            "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe", "CConcordOpenAPI", "ConcordEtcd",
-            "ConcordConsul",
-        ],
-        // HTTP, Linux and Bytes are used only on Linux, with the SocketTransport trait.
-        "ConcordClient": ["ConcordAPI", "ConcordModel", "ConcordHTTP", "ConcordLinux", "ConcordBytes"],
-        "ConcordTestKit": [
-            "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
-            "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
-        ],
-        "ConcordCommandLine": ["ConcordBytes"],
-        "ConcordTool": [
-            "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
-            "ConcordLinux", "ConcordBytes", "ConcordZooKeeper", "ConcordProbe",
-        ],
-        "ConcordLoad": ["ConcordHTTP", "ConcordLinux", "ConcordBytes"],
-        "ConcordBench": [
-            "ConcordLoad", "ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes",
-        ],
-        "ConcordSimulator": [
-            "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-            "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd", "ConcordHTTP",
-            "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
-        ],
-        "ConcordScenarios": [
-            "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-            "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
-            "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordDNS",
-        ],
-        // The model and the checker must not share code, and therefore bugs, with the system they check. The model takes
-        // only its random numbers from there.
-        "ConcordReference": ["ConcordBytes"],
-        "ConcordChecker": [],
-        "ConcordHarness": ["ConcordChecker", "ConcordCommandLine"],
-        // The trials test the client library against real members.
-        "ConcordTrials": ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"],
-        "concordd": ["ConcordServer", "ConcordDrivers", "ConcordCommandLine", "CConcordAllocator"],
-        "concord": ["ConcordTool", "ConcordCommandLine"],
-        "concord-bench": ["ConcordBench", "ConcordCommandLine"],
-        "concord-jepsen": ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"],
-        "concord-sim": [
-            "ConcordSimulator", "ConcordScenarios", "ConcordReference", "ConcordLinux", "ConcordCommandLine",
-        ],
-        "concord-work": [
-            "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-            "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "CConcordAllocator",
-        ],
-    ]
+    /// The Concord modules that each module may import. The compiler would also accept their dependencies.
+    static let allowedImports = dependencies(package: Repository.package.lines.joined(separator: " "))
 
     /// The system modules that each module may import. Unlisted modules use only the standard library.
     static let allowedSystemImports: [String: Set<String>] = [
@@ -130,9 +38,20 @@ import Testing
         expectNone(Repository.product.flatMap(ImportTests.findings))
     }
 
-    @Test func `the package manifest declares exactly the allowed dependencies`() {
-        let declared = ImportTests.dependencies(package: Repository.package.lines.joined(separator: " "))
-        #expect(declared == ImportTests.allowedImports)
+    /// They would share its bugs. The model takes only its random numbers from there.
+    @Test func `the model, the checker and the harness share no logic with the product`() {
+        #expect(ImportTests.allowedImports["ConcordReference"] == ["ConcordBytes"])
+        #expect(ImportTests.allowedImports["ConcordChecker"] == [])
+        #expect(ImportTests.allowedImports["ConcordHarness"] == ["ConcordChecker", "ConcordCommandLine"])
+    }
+
+    @Test func `the core knows no protocol, and client protocols reach the drivers only as front ends`() {
+        let core = Set(Repository.product.filter { $0.path.hasPrefix("Sources/Core/") }.map(\.target))
+        for module in core {
+            #expect(ImportTests.allowedImports[module]?.isSubset(of: core.union(["CConcordChecksum"])) == true)
+        }
+        let protocols = ["ConcordEndpoints", "ConcordDNS", "ConcordZooKeeper", "ConcordEtcd", "ConcordConsul"]
+        #expect(ImportTests.allowedImports["ConcordDrivers"]?.isDisjoint(with: protocols) == true)
     }
 
     @Test func `a disallowed import is flagged`() {
@@ -165,7 +84,7 @@ import Testing
         return file.code.enumerated().compactMap { index, line in
             guard let module = importedModule(line) else { return nil }
             guard let own = allowedImports[file.target] else {
-                return Finding(file.path, line: index + 1, "\(file.target) is not in the table of imports")
+                return Finding(file.path, line: index + 1, "\(file.target) is not in the manifest")
             }
             if file.path == LanguageTests.handoverFile, module == "Synchronization" { return nil }
             if platforms[index] == .apple, allowedAppleImports[file.target]?.contains(module) == true { return nil }

@@ -6,7 +6,7 @@ import Testing
     static let pure: Set = [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
         "ConcordBackup", "ConcordHTTP", "ConcordEndpoints", "ConcordAPI", "ConcordSimulator", "ConcordChecker",
-        "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2",
+        "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2", "ConcordScripted",
     ]
 
     /// Constructs that use clocks, randomness, I/O, the environment, threads or the per-process hash seed.
@@ -41,8 +41,6 @@ import Testing
         // The system's calls for the host name and for certificates return their results through pointers.
         "Sources/Client/ConcordClient/Leases/ProcessDocument+Current.swift",
         "Sources/Client/ConcordClient/Transport/PrivateAuthorities+Trust.swift",
-        // Restarts the test program before `main`.
-        "Tests/ConcordSystemTests/Support/SerialByDefault.swift",
         // Receives a raw input buffer from libFuzzer.
         "Tests/Fuzz/Shared/EntryPoint.swift",
     ]
@@ -50,7 +48,10 @@ import Testing
     static let reasonLinesMax = 24
     /// The only lines of the manifest that may set compiler flags. Each shortens the build or the path of a request.
     static let approvedFlags = [
-        #"let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))"#,
+        #"let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])"#,
+        #"let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-num-threads", "2", "-no-emit-module-separately-wmo"]"#,
+        #"let skippedWork = ["-index-ignore-system-modules", "-Xfrontend", "-disable-llvm-verify"]"#,
+        #"let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + skippedWork, .when(configuration: .debug))"#,
         #"let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])"#,
         #"let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])"#,
         #"let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))"#,

@@ -89,7 +89,7 @@ import Testing
             let text = file.lines.joined(separator: "\n")
             pieces += CaseDescriptions.advice(in: text)
         }
-        let view = Repository.text(of: "Sources/Protocols/ConcordGateway/MemberView.swift")
+        let view = Repository.text(of: "Sources/Protocols/ConcordGateway/Member/MemberView.swift")
         let unreadyReasons = view.matches(of: /return "([^"\\]+)"/).map { String($0.output.1) }
         pieces += unreadyReasons
         #expect(pieces.count >= 20 && unreadyReasons.count == 4)

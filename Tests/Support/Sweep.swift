@@ -1,4 +1,5 @@
 import Foundation
+import Testing
 
 /// Sizes the tests that repeat one check for many seeds or byte offsets.
 ///
@@ -7,5 +8,23 @@ import Foundation
 enum Sweep {
     static let isShort = ProcessInfo.processInfo.environment["TEST_SWEEPS"] != "full"
 
-    static func size<Number: BinaryInteger>(_ full: Number, short: Number) -> Number { isShort ? short : full }
+    /// Whether the product is a debug build, which is about twenty times as slow.
+    #if DEBUG
+        static let isSlow = isShort
+    #else
+        static let isSlow = false
+    #endif
+
+    static func size<Number: BinaryInteger>(_ full: Number, short: Number) -> Number { isShort ? scaled(short) : full }
+
+    /// A debug build runs a fifth of the cases.
+    static func scaled<Number: BinaryInteger>(_ count: Number) -> Number { isSlow ? (count + 4) / 5 : count }
+
+    /// The distance between the places that a sweep tries. A full sweep tries them all.
+    static func stride(short: Int) -> Int { isSlow ? 97 : isShort ? short : 1 }
+}
+
+extension Trait where Self == ConditionTrait {
+    /// For a test whose size is its point, such as a limit of the product or a whole simulated run.
+    static var optimized: Self { .enabled(if: !Sweep.isSlow, "too large for a debug build; .ci/test runs it") }
 }

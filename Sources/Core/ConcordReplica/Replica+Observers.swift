@@ -1,6 +1,7 @@
 package import ConcordModel
 package import ConcordRaft
 package import ConcordState
+import ConcordStorage
 
 // Accessors for observing a replica, cheap enough to call after every turn.
 
@@ -40,6 +41,14 @@ extension Replica {
 
     /// The feature level this member advertises to its peers.
     package var advertisedFeatureLevel: UInt16 { start.advertisedFeatureLevel }
+
+    /// What this member presents in a handshake. That includes the cluster's id only once it is durable.
+    package var identity: PeerIdentity {
+        PeerIdentity(
+            id: record.id, name: record.name, boot: record.boot, peerAddress: start.peerAddress ?? "",
+            clientURL: start.clientURL, featureLevel: start.advertisedFeatureLevel, build: start.build,
+            clusterID: isFormed ? record.clusterID : nil)
+    }
 
     /// Whether a job is applying the next entry.
     package var appliesEntryInJob: Bool { entryJob != nil }

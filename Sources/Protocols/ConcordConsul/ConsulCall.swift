@@ -1,6 +1,5 @@
 import ConcordAPI
 import ConcordBytes
-import ConcordEndpoints
 import ConcordGateway
 import ConcordHTTP
 import ConcordModel

@@ -1,5 +1,4 @@
 package import ConcordAPI
-package import ConcordEndpoints
 package import ConcordGateway
 package import ConcordHTTP
 package import ConcordReplica

@@ -1,4 +1,3 @@
-import ConcordEndpoints
 import ConcordGateway
 import ConcordModel
 import ConcordState

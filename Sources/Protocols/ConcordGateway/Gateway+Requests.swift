@@ -63,6 +63,9 @@ extension Gateway {
         abandoned.append(ticket.id)
     }
 
+    package func awaits(_ request: RequestID) -> Bool { tickets.contains(Ticket(id: request)) }
+
+    /// Ignores the reply to a request that was abandoned, or that did not come from here.
     package func deliver(_ reply: ReplicaReply) {
         guard let entry = tickets.remove(Ticket(id: reply.id)) else { return }
         if let cost = entry.cost { admission.release(cost) }

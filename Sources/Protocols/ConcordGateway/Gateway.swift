@@ -6,8 +6,7 @@ package import ConcordState
 /// The only way from a client to the replica. It owns what all protocols share: admission, read barriers, the memory
 /// budgets, rate limits and the audit log. See docs/decisions/0046.
 ///
-/// Its driver calls `beginTurn`, passes input to the channels, and calls `serveQueue` and `feed`. After the
-/// replica's turn it calls `observe`, `deliver` and `advance`, sends the output, and takes `jobs` and `notices`.
+/// `Member` makes the calls of a turn.
 package final class Gateway {
     /// The two facts that cannot be passed in once a turn. A test or a simulation makes them up.
     package struct Environment {
@@ -17,6 +16,11 @@ package final class Gateway {
         package init(nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8]) {
             self.nanoseconds = nanoseconds
             self.randomBytes = randomBytes
+        }
+
+        /// No time passes within a turn, and all random bytes are equal.
+        package static var fixed: Environment {
+            Environment(nanoseconds: { 0 }, randomBytes: { [UInt8](repeating: 7, count: $0) })
         }
     }
 
@@ -102,8 +106,9 @@ package final class Gateway {
     }
 
     /// Calls `prepare`, and gives the replica the requests of this turn.
-    package func feed(_ replica: inout Replica) {
+    package func feed(_ replica: inout Replica, intercept: (inout [ReplicaRequest]) -> Void = { _ in }) {
         if !areFrontEndsIdle { prepare(replica.state) }
+        if !requests.isEmpty { intercept(&requests) }
         abandoned.drain { replica.step(.abandon($0)) }
         requests.drain { replica.submit($0) }
     }
@@ -134,6 +139,16 @@ package final class Gateway {
         _ work: @escaping @Sendable () -> Result, then finish: @escaping (Result) -> Void
     ) {
         jobs.append(Job(work, then: finish))
+    }
+
+    /// Stands in for the worker, where there is none.
+    /// - Returns: false if there was no job.
+    @discardableResult package func runOldestJob() -> Bool {
+        guard !jobs.isEmpty else { return false }
+        let job = jobs.removeFirst()
+        job.run()
+        job.finish()
+        return true
     }
 
     /// Frees a value on the worker. A copy of the state may be the last owner of very many nodes.

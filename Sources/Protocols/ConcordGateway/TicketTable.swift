@@ -5,7 +5,8 @@ import ConcordReplica
 package struct Ticket: Hashable, Sendable {
     fileprivate static let slotBits: UInt64 = 20
 
-    /// A serial number followed by the slot, so that a late reply cannot reach the slot's next request.
+    /// A serial number followed by the slot, so that a late reply cannot reach the slot's next request. Serial
+    /// numbers start at 1, so a member's owner may use the ids below 2²⁰ for requests of its own.
     let id: RequestID
 
     /// A small number that no other current ticket has, for a `SlotTable`.

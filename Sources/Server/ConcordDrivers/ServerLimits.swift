@@ -64,8 +64,6 @@ package enum ServerLimits {
     /// How many changes of checks are logged in a second. An outage can change thousands, which are then only counted.
     package static let checkChangeLinesPerSecond = 100
 
-    /// The time limit for a graceful shutdown.
-    package static let stopMilliseconds: UInt64 = 4500
     /// A second signal within this interval is ignored as a duplicate. A later one forces an immediate exit.
     package static let duplicateSignalMilliseconds: UInt64 = 500
     /// The maximum of `--io-threads`. A batch of 512 ready connections has no work for more.

@@ -141,7 +141,7 @@ final class Ingress {
 
     var streamPorts: [StreamPort] { ports.compactMap { $0 as? StreamPort } }
 
-    var nextDeadline: UInt64 { ports.reduce(gateway.nextDeadline) { min($0, $1.nextDeadline) } }
+    var nextDeadline: UInt64 { ports.reduce(.max) { min($0, $1.nextDeadline) } }
 
     func renderMetrics(with render: @escaping () -> [UInt8]) { http.renderMetrics = render }
 

@@ -133,21 +133,17 @@ extension Server {
         began: UInt64, log: Logger
     ) throws(StartFailure) -> RestoredSnapshot? {
         guard let newest = directory.snapshot else { return nil }
-        let older = directory.snapshots.kept.first { $0.identity.index < newest.identity.index }
-        // A diverged state is never served and may not even decode, so do not load it.
-        guard directory.snapshots.stateDivergence == nil else {
-            return RestoredSnapshot(snapshot: newest, state: StateMachine(), older: older)
-        }
         let disk = try openDisk(configuration.dataDirectory)
         do throws(RestoreError) {
-            let state = if let loaded { loaded } else { try StateMachine.restored(from: newest, on: disk) }
+            let restored = try RestoredSnapshot.newest(in: directory.snapshots, on: disk, loaded: loaded)
+            guard directory.snapshots.stateDivergence == nil else { return restored }
             log.info(
                 "snapshot_restored",
                 [
                     ("index", .number(newest.identity.index.rawValue)), ("bytes", .number(newest.identity.bytes)),
                     ("milliseconds", .number(SystemClock.monotonicMilliseconds() - began)),
                 ])
-            return RestoredSnapshot(snapshot: newest, state: state, older: older)
+            return restored
         } catch {
             if case .image(.newerFeatureLevel(let level)) = error {
                 throw StartFailure(

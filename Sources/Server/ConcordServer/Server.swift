@@ -33,12 +33,13 @@ package enum Server {
     ) -> ServerExit {
         do throws(StartFailure) {
             let descriptorLimit = ProcessEnvironment.raiseDescriptorLimit()
+            warnIfUnoptimized(log: log)
             checkSecrets(configuration, log: log)
             checkIgnoredSettings(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
-            var components = try makeComponents(configuration, lock: lock, log: log)
+            let components = try makeComponents(configuration, lock: lock, log: log)
             checkDescriptorLimit(descriptorLimit, for: components, log: log)
-            return try run(&components, signals: signals)
+            return try run(components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
             return error.exit
@@ -46,10 +47,10 @@ package enum Server {
     }
 
     private static func run(
-        _ components: inout ServerLoop.Components, signals: StopSignals
+        _ components: ServerLoop.Components, signals: StopSignals
     ) throws(StartFailure) -> ServerExit {
         do throws(SystemError) {
-            let loop = try ServerLoop(&components, signals: signals, now: SystemClock.monotonicMilliseconds())
+            let loop = try ServerLoop(components, signals: signals, now: SystemClock.monotonicMilliseconds())
             return try loop.run()
         } catch {
             throw StartFailure(
@@ -68,6 +69,12 @@ package enum Server {
                     ("advice", "raise the limit of open files (ulimit -n, LimitNOFILE=) to serve more connections"),
                 ])
         }
+    }
+
+    private static func warnIfUnoptimized(log: Logger) {
+        #if DEBUG
+            log.warning("debug_build", [("advice", .text(ServerConfiguration.debugAdvice))])
+        #endif
     }
 
     private static func checkIgnoredSettings(_ configuration: ServerConfiguration, log: Logger) {
@@ -129,23 +136,14 @@ package enum Server {
         let tls = try loadTLS(configuration, name: record.name, waking: poller.wakeup, log: log)
 
         var start = ReplicaStart(
-            record: record, hardState: directory.recovered.hardState, released: directory.recovered.released,
-            entries: directory.recovered.entries, snapshot: snapshot,
-            snapshots: configuration.snapshots, stateDivergence: directory.snapshots.stateDivergence,
-            listed: listed, joins: joins, clusterID: configuration.clusterID, peerAddress: addresses.peer,
-            clientURL: addresses.clientURL,
-            build: ServerConfiguration.build, featureLevelMax: configuration.featureLevelMax,
-            raft: configuration.raft, seed: SystemRandom.uint64(), now: now)
-        start.jobThreshold = ReplicaLimits.jobThreshold
-        let replica = Replica(start)
-        let identity = PeerIdentity(
-            id: record.id, name: record.name, boot: record.boot, peerAddress: addresses.peer,
-            clientURL: addresses.clientURL, featureLevel: configuration.advertisedFeatureLevel,
-            build: ServerConfiguration.build, clusterID: record.clusterID)
+            directory, snapshot: snapshot, listed: listed, peerAddress: addresses.peer, clientURL: addresses.clientURL,
+            build: ServerConfiguration.build, seed: SystemRandom.uint64(), now: now)
+        start.joins = joins
+        let member = member(start, configuration)
+        let identity = member.withReplica { $0.identity }
         logListening(record, addresses, directory: configuration.dataDirectory, log: log)
         let ingress = try Ingress(
-            configuration, gateway(configuration, replica, now: now),
-            endpoints: endpoints(configuration, addresses, tls),
+            configuration, member.gateway, endpoints: endpoints(configuration, addresses, tls),
             on: clientListener, peerAddress: addresses.peer, tls: tls.clients, log: log)
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
@@ -166,15 +164,21 @@ package enum Server {
                 probes: MemberProbes(
                     configuration.probeAllowList, ownPorts: ingress.portNumbers + [peerListener.port],
                     waking: poller.wakeup),
-                join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log), replica: replica)
+                join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log), member: member)
         }
     }
 
-    private static func gateway(_ configuration: ServerConfiguration, _ replica: Replica, now: UInt64) -> Gateway {
-        Gateway(
-            member: MemberView(status: replica.status, requiresTokens: configuration.requiresTokens),
-            environment: .init(nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes), now: now
-        )
+    private static func member(_ start: ReplicaStart, _ configuration: ServerConfiguration) -> Member {
+        var start = start
+        start.clusterID = configuration.clusterID
+        start.snapshots = configuration.snapshots
+        start.raft = configuration.raft
+        start.advertisedFeatureLevel = configuration.advertisedFeatureLevel
+        start.jobThreshold = ReplicaLimits.jobThreshold
+        return Member(
+            Replica(start),
+            environment: .init(nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes),
+            requiresTokens: configuration.requiresTokens, now: start.now)
     }
 
     private static func endpoints(_ configuration: ServerConfiguration, _ addresses: Addresses, _ tls: ServerTLS)

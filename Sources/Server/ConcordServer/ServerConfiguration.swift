@@ -97,6 +97,8 @@ package struct ServerConfiguration: Sendable {
     /// The version, followed by the commit if the executable is stamped with one.
     package static let build = ProcessEnvironment.commit.isEmpty ? version : "\(version)+\(ProcessEnvironment.commit)"
 
+    static let debugAdvice = "this build is not optimized: to measure or deploy Concord, use 'make install'"
+
     /// The feature level that this member advertises to its peers.
     var advertisedFeatureLevel: UInt16 { min(ModelLimits.featureLevel, featureLevelMax ?? .max) }
 

@@ -1,3 +1,4 @@
+import ConcordScripted
 package import ConcordSimulator
 
 /// A seeded run of production code without races, in which every answer is predicted.
@@ -21,13 +22,6 @@ extension Scenario {
     func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
         if !condition { throw Violation(wrong()) }
     }
-}
-
-/// Something that the product has done wrong.
-struct Violation: Error, CustomStringConvertible {
-    let description: String
-
-    init(_ description: String) { self.description = description }
 }
 
 extension SeedResult {

@@ -19,16 +19,19 @@ final class MemoryCluster {
     init() throws(WorkFailure) {
         let members = (0..<3).map { MemoryMember(number: $0, of: 3) }
         for member in members {
-            for peer in members where peer !== member { member.replica.step(.peerConnected(peer.identity)) }
+            member.members = members
+            for peer in members where peer !== member { member.meet(peer) }
         }
         var now: UInt64 = 0
-        while !members.allSatisfy({ $0.replica.status.featureLevel == ModelLimits.featureLevel }) {
+        while !members.allSatisfy({ $0.member.replica.status.featureLevel == ModelLimits.featureLevel }) {
             now += 10
             guard now < MemoryCluster.electionMillisecondsMax else { throw WorkFailure("the cluster did not form") }
             for member in members { member.isDue = true }
             try MemoryCluster.settle(members, now: now)
         }
-        guard let leader = members.first(where: \.replica.isLeader) else { throw WorkFailure("there is no leader") }
+        guard let leader = members.first(where: \.member.replica.isLeader) else {
+            throw WorkFailure("there is no leader")
+        }
         self.members = members
         self.leader = leader
         self.now = now
@@ -56,7 +59,8 @@ final class MemoryCluster {
 
     /// Checks that the followers have done their share of the work.
     func checkAgreement() throws(WorkFailure) {
-        guard members.allSatisfy({ $0.replica.status.stateHash == leader.replica.status.stateHash }) else {
+        guard members.allSatisfy({ $0.member.replica.status.stateHash == leader.member.replica.status.stateHash })
+        else {
             throw WorkFailure("a follower has not reached the leader's state")
         }
     }
@@ -67,7 +71,7 @@ final class MemoryCluster {
         while hasRun {
             hasRun = false
             for member in members where member.isDue {
-                try member.turn(now: now, among: members)
+                try member.turn(now: now)
                 hasRun = true
             }
         }

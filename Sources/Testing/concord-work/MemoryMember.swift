@@ -6,14 +6,16 @@ import ConcordRaft
 import ConcordReplica
 import ConcordStorage
 
-/// A production replica, gateway and HTTP front end. Its peer connections are byte queues, and its writes are durable by
-/// its next turn.
-final class MemoryMember {
+/// A production member with the HTTP front end. Its peer connections are byte queues, and its writes are durable by its
+/// next turn.
+final class MemoryMember: MemberOwner {
     /// The wall clock stands at 2030-01-01T00:00:00Z.
     private static let wallMilliseconds: UInt64 = 1_893_456_000_000
 
-    var replica: Replica
+    let member: Member
     let identity: PeerIdentity
+    /// All members, this one included.
+    var members: [MemoryMember] = []
     /// Whether this member has input or unfinished work.
     var isDue = true
     /// The clients' connections that have new input.
@@ -26,25 +28,19 @@ final class MemoryMember {
     private let queues = ChannelQueues()
     /// Each message follows its sender's id and its length.
     private var inbox = ByteQueue()
-    private var effects = ReplicaEffects()
     private var completions: [ReplicaInput] = []
+    private var failure: WorkFailure?
 
     init(number: Int, of count: Int) {
-        let listed = (0..<count).map { ListedMember(name: "member-\($0)", peerAddress: "member-\($0):7401") }
-        let own = listed[number]
-        identity = PeerIdentity(
-            id: MemberID(UInt128(number + 1)), name: own.name, boot: 1, peerAddress: own.peerAddress,
-            clientURL: "http://\(own.name):7400", featureLevel: ModelLimits.featureLevel, build: "work", clusterID: nil)
+        let names = (0..<count).map { "member-\($0)" }
         var start = ReplicaStart(
-            record: MemberRecord(id: identity.id, name: own.name, boot: identity.boot),
-            hardState: HardState(term: .zero, votedFor: nil), entries: [],
-            // There is no disk to write a snapshot to, so none may become due.
-            snapshots: SnapshotSettings(logBytes: 1 << 40), listed: listed, peerAddress: own.peerAddress,
-            clientURL: identity.clientURL, build: identity.build, raft: RaftSettings(), seed: UInt64(number), now: 0)
+            inMemory: names[number], id: MemberID(UInt128(number + 1)), listed: names, seed: UInt64(number), now: 0)
+        // There is no disk to write a snapshot to, so none may become due.
+        start.snapshots = SnapshotSettings(logBytes: 1 << 40)
         start.jobThreshold = ReplicaLimits.jobThreshold
-        replica = Replica(start)
-        let environment = Gateway.Environment(nanoseconds: { 0 }, randomBytes: { [UInt8](repeating: 0, count: $0) })
-        gateway = Gateway(member: MemberView(status: replica.status), environment: environment, now: 0)
+        member = Member(Replica(start), environment: .fixed, now: 0)
+        identity = member.replica.identity
+        gateway = member.gateway
         frontEnd = HTTPFrontEnd(Endpoints(settings: EndpointSettings(version: "work", build: "work")), gateway)
         gateway.add(frontEnd)
     }
@@ -53,35 +49,24 @@ final class MemoryMember {
         gateway.open(frontEnd, key: UInt64(key), from: Channel.Origin(address: "127.0.0.1"), queues: queues)
     }
 
-    /// Makes the calls of one turn of the server's event loop.
-    func turn(now: UInt64, among members: [MemoryMember]) throws(WorkFailure) {
-        replica.trackChanges(gateway.isWatching)
-        replica.step(.tick(now: now, wallMilliseconds: MemoryMember.wallMilliseconds))
-        gateway.beginTurn(now: now, wallMilliseconds: MemoryMember.wallMilliseconds)
-        completions.drain { replica.step($0) }
+    func meet(_ peer: MemoryMember) { completions.append(.peerConnected(peer.identity)) }
+
+    func turn(now: UInt64) throws(WorkFailure) {
+        member.beginTurn(now: now, wallMilliseconds: MemoryMember.wallMilliseconds)
+        completions.drain { member.step($0) }
+        while gateway.runOldestJob() {}
         readable.drain { channel in
             _ = frontEnd.wake(channel)
             gateway.didReceive(on: channel)
         }
-        gateway.serveQueue()
         try receiveFromPeers()
-        gateway.feed(&replica)
-        replica.step(.pollCompleted)
-        replica.takeEffects(replacing: &effects)
-        let replicaDeadline = effects.nextDeadline
-        try perform(&effects, among: members)
-        gateway.advance(&replica)
-        while let channel = queues.takeDirty() { try flush(channel) }
-        let deadline = min(replicaDeadline, gateway.nextDeadline)
-        isDue = !completions.isEmpty || !gateway.jobs.isEmpty || deadline <= now
-        while let job = gateway.jobs.popLast() {
-            job.run()
-            job.finish()
-        }
+        member.endTurn(self)
+        if let failure { throw failure }
+        isDue = !completions.isEmpty || !gateway.jobs.isEmpty || member.nextDeadline <= now
     }
 
-    private func perform(_ effects: inout ReplicaEffects, among members: [MemoryMember]) throws(WorkFailure) {
-        if let reason = effects.halt { throw WorkFailure("\(identity.name) halted: \(reason)") }
+    func perform(_ effects: inout ReplicaEffects) {
+        if let reason = effects.halt { failure = WorkFailure("\(identity.name) halted: \(reason)") }
         if !effects.memberRecords.isEmpty { completions.append(.memberRecordDurable) }
         if let last = effects.logWrites.last { completions.append(.logDurable(last.sequence)) }
         for job in effects.jobs {
@@ -100,9 +85,10 @@ final class MemoryMember {
             }
             peer.isDue = true
         }
-        gateway.observe(&replica, effects.changes)
-        effects.replies.drain { gateway.deliver($0) }
-        effects.removeAll()
+    }
+
+    func flushPorts() {
+        while let channel = queues.takeDirty() { flush(channel) }
     }
 
     private func receiveFromPeers() throws(WorkFailure) {
@@ -112,7 +98,7 @@ final class MemoryMember {
             while reader.remaining > 0 {
                 let sender = MemberID(UInt128(try reader.readUInt8()))
                 var frame = ByteReader(inbox.storage, in: try reader.skipBytes(limit: .max))
-                replica.receive(try PeerMessage(decoding: &frame), from: sender)
+                member.receive(try PeerMessage(decoding: &frame), from: sender)
             }
         } catch {
             throw WorkFailure("a peer message cannot be decoded: \(error)")
@@ -120,11 +106,12 @@ final class MemoryMember {
         inbox.consume(inbox.count)
     }
 
-    private func flush(_ channel: Channel) throws(WorkFailure) {
+    private func flush(_ channel: Channel) {
         if !channel.output.isEmpty {
             let offset = "HTTP/1.1 ".utf8.count
-            guard channel.output.storage.matches(responses.status, in: offset..<offset + 3) else {
-                throw WorkFailure("unexpected response:\n" + String(decoding: channel.output.storage, as: UTF8.self))
+            if !channel.output.storage.matches(responses.status, in: offset..<offset + 3) {
+                let response = String(decoding: channel.output.storage, as: UTF8.self)
+                failure = WorkFailure("unexpected response:\n" + response)
             }
             responses.count += 1
             channel.output.consume(channel.output.count)

@@ -10,7 +10,8 @@ final class ManualClock: Sendable {
         var readWaiters: [(readsCount: Int, latch: Latch)] = []
         var sleepers: [UInt64: (end: Duration, continuation: CheckedContinuation<Void, Never>)] = [:]
         var nextSleeper: UInt64 = 0
-        var onAdvance: [@Sendable () -> Void] = []
+        var lastRandom: UInt64 = 6
+        var onAdvance: [@Sendable (Duration) -> Void] = []
     }
 
     private let state = Mutex(State())
@@ -19,7 +20,7 @@ final class ManualClock: Sendable {
     /// The number of times the client has read the clock.
     var readsCount: Int { state.withLock { $0.readsCount } }
 
-    func onAdvance(_ handler: @escaping @Sendable () -> Void) {
+    func onAdvance(_ handler: @escaping @Sendable (Duration) -> Void) {
         state.withLock { $0.onAdvance.append(handler) }
     }
 
@@ -30,8 +31,8 @@ final class ManualClock: Sendable {
             for id in due.keys { state.sleepers[id] = nil }
             return (due.values.sorted { $0.end < $1.end }, state.onAdvance)
         }
+        for handler in handlers { handler(duration) }
         for sleeper in sleepers { sleeper.continuation.resume() }
-        for handler in handlers { handler() }
     }
 
     /// Waits until the clock has advanced by `duration` or the task is cancelled.
@@ -65,6 +66,11 @@ final class ManualClock: Sendable {
     func environment(
         accepts: @escaping @Sendable (String, UInt16) async -> Bool = { _, _ in true }
     ) -> ClientEnvironment {
+        // Each client has one random number of its own, from which it makes its id.
+        let random = state.withLock { state in
+            state.lastRandom += 1
+            return state.lastRandom
+        }
         var environment = ClientEnvironment(
             now: {
                 self.state.withLock { state in
@@ -75,7 +81,7 @@ final class ManualClock: Sendable {
                     return state.now
                 }
             },
-            sleep: { await self.wait($0) }, random: { 7 }, accepts: accepts, keeperPauseMax: .milliseconds(1))
+            sleep: { await self.wait($0) }, random: { random }, accepts: accepts, keeperPauseMax: .milliseconds(1))
         environment.usesThreads = OneThread.executor == nil
         return environment
     }

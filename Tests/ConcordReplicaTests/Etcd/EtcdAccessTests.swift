@@ -1,8 +1,9 @@
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
-import ConcordState
+import ConcordScripted
 import ConcordSimulator
+import ConcordState
 import Testing
 
 // In Base64, YQ== is a, Yg== is b, and Yw== is c.

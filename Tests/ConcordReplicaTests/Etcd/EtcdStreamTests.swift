@@ -1,7 +1,10 @@
+import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
 import ConcordSimulator
+import ConcordState
 import Testing
 
 @Suite struct EtcdStreamTests {
@@ -70,7 +73,7 @@ import Testing
         #expect(etcd.documents(on: watchers[1]).last?.contains("DELETE") == true)
     }
 
-    @Test func `a transaction that scans the keys again and again is refused before it writes`() {
+    @Test(.optimized) func `a transaction that scans the keys again and again is refused before it writes`() {
         let etcd = EtcdHarness()
         let connection = etcd.dial()
         let txn = (grpc: "etcdserverpb.KV/Txn", json: "")
@@ -116,7 +119,7 @@ import Testing
         #expect(connection.channel.stage == .closed && !etcd.ports[etcd.follower].gateway.isBusy)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.optimized, arguments: [false, true])
     func `calls that are due to end together end over several turns`(isStopping: Bool) {
         let etcd = EtcdHarness()
         let (connection, port) = (etcd.dial(), etcd.ports[etcd.follower])
@@ -137,7 +140,7 @@ import Testing
         }
         var counts = [0, endedCount()]
         while counts.last != 9000, counts.count < 3000 {
-            etcd.pass(1)
+            etcd.cluster.members.step()
             counts.append(endedCount())
         }
         #expect(counts.last == 9000)

@@ -9,7 +9,7 @@ import Testing
     private typealias Harness = HealthHarness
 
     /// Both sizes start 1,000 rounds a second.
-    @Test func `many checks are spread evenly and write nothing, and half of them fall within the bound`() {
+    @Test(.optimized) func `many checks are spread evenly and write nothing, and half of them fall within the bound`() {
         let count: Int = Sweep.size(HealthLimits.probedChecksMax, short: 1000)
         let (interval, timeout) = (UInt64(count), UInt64(count / 5))
         var harness = Harness()
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func `a voter probes only for its leader, and only within its limits`() {
-        var harness = Harness()
+        let harness = Harness()
         let (leader, voter) = (harness.cluster.leader, (harness.cluster.leader + 1) % 3)
         func ask(from sender: Int, count: Int, timeout: UInt64 = 100) -> (probes: Int, voids: Int) {
             let probe = Probe(kind: .tcp, host: "h", port: 1, timeoutMilliseconds: timeout)

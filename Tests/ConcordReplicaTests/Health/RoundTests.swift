@@ -48,10 +48,9 @@ import Testing
             (Harness.silent, Harness.refused, "u"),
             (Harness.refused, Harness.refused, "f"), (Harness.refused, .void, "p"), (.void, Harness.refused, "p"),
         ]
-        let harness = Harness.passingCheck(fall: 1)
         for (own, others, status) in cases {
-            var copy = harness
-            #expect(copy.round(own, others: others) == status, "\(own), \(others)")
+            var harness = Harness.passingCheck(fall: 1)
+            #expect(harness.round(own, others: others) == status, "\(own), \(others)")
         }
     }
 

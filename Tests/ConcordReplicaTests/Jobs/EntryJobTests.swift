@@ -1,21 +1,22 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import Testing
 
 /// Entries that jobs apply, and the freeing of replaced states.
 @Suite struct EntryJobTests {
     private func takesJob(_ operation: Operation, _ cluster: inout LeaseHarness) -> Bool {
-        let before = cluster.members.jobResultsCount
+        let before = cluster.members.finished(\.jobs)
         let request = cluster.write(operation)
         #expect(cluster.members.reply(to: request)?.isApplied == true)
-        return cluster.members.jobResultsCount > before
+        return cluster.members.finished(\.jobs) > before
     }
 
     @Test func `later entries and linearizable reads wait for a job, while heartbeats and local reads go on`() {
         var cluster = LeaseHarness.withJobs()
-        #expect(cluster.members.jobResultsCount == 0)
+        #expect(cluster.members.finished(\.jobs) == 0)
         let term = cluster.members.replicas[cluster.leader].raftTerm
         let delete = cluster.beginLongDelete()
         let later = cluster.write(.putting("/big/again"))
@@ -95,9 +96,9 @@ import Testing
     @Test func `an installed snapshot discards the result of a job, which another job frees`() throws {
         var cluster = LeaseHarness.withJobs(snapshots: SnapshotSettings(logBytes: 2000))
         let behind = (cluster.leader + 1) % 3
-        cluster.members.holdsJobs = [behind]
+        cluster.members[behind].held = [.jobs]
         cluster.write(.deleting("/big"))
-        let job = try #require(cluster.members.heldJobs.removeValue(forKey: behind)?.last)
+        let job = try #require(exchange(&cluster.members[behind].jobs, with: []).last)
         cluster.members.unreachable = [behind]
         for number in 0..<100 { cluster.write(.putting("/big/\(number % 30)")) }
         cluster.members.unreachable = []
@@ -117,7 +118,7 @@ import Testing
     @Test func `a job frees the state that a result replaces, and pauses between its pieces`() throws {
         var cluster = LeaseHarness.withJobs(members: 1)
         cluster.beginLongDelete()
-        let result = try #require(cluster.members.heldJobs[0]?.last?.run())
+        let result = try #require(cluster.members[0].jobs.last?.run())
         cluster.members.replicas[0].step(.jobFinished(result))
         #expect(cluster.state.nodesCount == 0)
         var pausesCount = 0

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import Testing
 
@@ -8,9 +9,9 @@ import Testing
 @Suite struct ReadJobTests {
     /// A single member whose jobs are held.
     private func heldCluster() -> LeaseHarness {
-        var cluster = LeaseHarness.withJobs(members: 1)
-        cluster.members.heldJobs = [:]
-        cluster.members.holdsJobs = [0]
+        let cluster = LeaseHarness.withJobs(members: 1)
+        cluster.members[0].jobs = []
+        cluster.members[0].held = [.jobs]
         return cluster
     }
 
@@ -34,7 +35,7 @@ import Testing
         cluster.write(.putting("/big/more"))
         let after = cluster.read(.listing("/big"))
         cluster.finishJobs()
-        #expect(cluster.members.jobResultsCount == 2)
+        #expect(cluster.members.finished(\.jobs) == 2)
         #expect(before.allSatisfy { cluster.page($0)?.nodes.count == 30 })
         #expect(cluster.page(after)?.nodes.count == 31)
     }
@@ -42,7 +43,7 @@ import Testing
     @Test func `reads beyond the limit of jobs wait without keeping the loop busy, and are all answered`() {
         var cluster = heldCluster()
         let reads = (21...30).map { cluster.read(.listing("/big", limit: $0)) }
-        #expect(cluster.members.heldJobs[0]?.count == ReplicaLimits.readJobsMax)
+        #expect(cluster.members[0].jobs.count == ReplicaLimits.readJobsMax)
         #expect(cluster.members.replicas[0].nextDeadline > cluster.members.now)
         cluster.finishJobs()
         cluster.pass(10)

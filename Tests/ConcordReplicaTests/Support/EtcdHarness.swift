@@ -3,48 +3,25 @@ import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 
 /// Three replicas in virtual time, each with a client port that serves etcd's protocol.
 final class EtcdHarness {
     var cluster: LeaseHarness
-    private(set) var ports: [SimulatedIngress] = []
+    let ports: [MemoryPort]
 
     init(level: UInt16 = 4, budgets: EtcdBudgets = EtcdBudgets()) {
         cluster = LeaseHarness(level: level)
-        let environment = Gateway.Environment(nanoseconds: { 0 }, randomBytes: { [UInt8](repeating: 7, count: $0) })
-        ports = cluster.members.replicas.map {
-            SimulatedIngress(status: $0.status, environment: environment, budgets: budgets, now: cluster.members.now)
-        }
+        ports = cluster.members.cluster.members.map(\.port)
+        for port in ports { port.serveEtcd(budgets: budgets) }
         pass(1)
     }
 
     var follower: Int { (cluster.leader + 1) % 3 }
 
-    func pass(_ milliseconds: UInt64) {
-        for _ in 0..<milliseconds {
-            for (member, port) in ports.enumerated() {
-                cluster.members.replicas[member].trackChanges(port.gateway.isWatching)
-                port.runJob()
-                // The top byte of an id names the member.
-                for var request in port.beginTurn(now: cluster.members.now, cluster.members.replicas[member].state) {
-                    request.id = RequestID(UInt64(member + 1) << 56 | request.id.rawValue)
-                    cluster.members.replicas[member].step(.request(request))
-                }
-            }
-            cluster.turn()
-            for (member, port) in ports.enumerated() {
-                port.gateway.observe(&cluster.members.replicas[member], nil)
-                for var reply in cluster.members.replies where reply.id.rawValue >> 56 == member + 1 {
-                    reply.id = RequestID(reply.id.rawValue & (1 << 56 - 1))
-                    port.gateway.deliver(reply)
-                }
-                port.endTurn(cluster.members.replicas[member].state) { _ in }
-            }
-            cluster.members.replies.removeAll { $0.id.rawValue >> 56 > 0 }
-        }
-    }
+    func pass(_ milliseconds: UInt64) { cluster.pass(milliseconds) }
 
     // MARK: The gateway
 

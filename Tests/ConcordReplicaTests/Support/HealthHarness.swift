@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
 /// A cluster whose probes are answered by a function. Time passes in steps of 20 ms.
@@ -61,22 +62,23 @@ struct HealthHarness {
 
     /// Lets a turn begin after `milliseconds`, and delivers the results that are due.
     mutating func step(_ milliseconds: UInt64 = 20) {
-        cluster.members.now += milliseconds - 1
-        cluster.turn()
+        cluster.members.now += milliseconds
+        let members = cluster.members.cluster.members
+        for member in members { member.hasInput = true }
         repeat {
-            for (member, id, probe) in cluster.members.probes {
-                started.append((member, probe, now))
-                guard let result = answer(member, probe) else { continue }
-                flights.append((member, id, result, now + (result == Self.silent ? probe.timeoutMilliseconds : 0)))
+            for (number, member) in members.enumerated() {
+                for (id, probe, _) in exchange(&member.probes, with: []) {
+                    started.append((number, probe, now))
+                    guard let result = answer(number, probe) else { continue }
+                    flights.append((number, id, result, now + (result == Self.silent ? probe.timeoutMilliseconds : 0)))
+                }
             }
-            cluster.members.probes = []
             for flight in flights where flight.dueAt <= now {
-                cluster.members.replicas[flight.member].step(.probed(flight.id, flight.result))
+                members[flight.member].inputs.append(.probed(flight.id, flight.result))
             }
             flights.removeAll { [now] in $0.dueAt <= now }
             cluster.members.settle()
-        } while !cluster.members.probes.isEmpty
-        cluster.members.settle()
+        } while members.contains { !$0.probes.isEmpty }
     }
 
     /// Runs until the leader has begun another round and that has had time to end.

@@ -1,5 +1,6 @@
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
 extension LeaseHarness {
@@ -27,12 +28,12 @@ extension LeaseHarness {
     /// Commits the deletion of `/big`, whose job does not finish on the leader until `finishJobs`.
     @discardableResult
     mutating func beginLongDelete() -> UInt64 {
-        members.holdsJobs = [leader]
+        members[leader].held = [.jobs]
         return write(.deleting("/big"))
     }
 
     mutating func finishJobs() {
-        members.holdsJobs = []
+        for member in members.cluster.members { member.held = [] }
         pass(3)
     }
 

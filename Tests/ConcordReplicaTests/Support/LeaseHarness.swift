@@ -1,9 +1,11 @@
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
-/// A cluster at the feature level that supports leases. Each member polls its sockets once per millisecond.
+/// A cluster at the feature level that supports leases.
 struct LeaseHarness {
     var members: MemberHarness
     private(set) var leader: Int
@@ -13,11 +15,13 @@ struct LeaseHarness {
 
     init(
         members count: Int = 3, level: UInt16 = 3, snapshots: SnapshotSettings = SnapshotSettings(),
-        appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, jobThreshold: Int? = nil
+        appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, jobThreshold: Int? = nil,
+        environment: Gateway.Environment = .fixed
     ) {
         members = MemberHarness(
             members: count, snapshots: snapshots, appliedCommandsPerTurn: appliedCommandsPerTurn,
-            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }), jobThreshold: jobThreshold)
+            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }), jobThreshold: jobThreshold,
+            environment: environment)
         // Members know their dial targets only after their first turn.
         members.settle()
         members.connect()
@@ -33,21 +37,14 @@ struct LeaseHarness {
     /// Advances time by one millisecond and runs a turn on every member.
     /// - Parameter completesPoll: whether the turn counts as having handled all pending input.
     mutating func turn(completesPoll: Bool = true) {
-        members.now += 1
-        for member in members.replicas.indices {
-            members.replicas[member].step(.tick(now: members.now, wallMilliseconds: 1))
-            if completesPoll { members.replicas[member].step(.pollCompleted) }
-        }
-        members.settle()
+        for member in members.cluster.members { member.completesPolls = completesPoll }
+        pass(1)
+        for member in members.cluster.members { member.completesPolls = true }
     }
 
-    mutating func pass(_ milliseconds: UInt64) {
-        for _ in 0..<milliseconds { turn() }
-    }
+    mutating func pass(_ milliseconds: UInt64) { members.pass(milliseconds: milliseconds) }
 
-    mutating func pass(until time: UInt64) {
-        while members.now < time { turn() }
-    }
+    mutating func pass(until time: UInt64) { pass(time - min(time, members.now)) }
 
     /// Waits until a reachable member becomes leader, and returns the time just before it did.
     mutating func electAnother() -> UInt64 {
@@ -67,9 +64,9 @@ struct LeaseHarness {
     // MARK: Requests
 
     /// Sends a request and returns its id.
-    mutating func request(_ body: ReplicaRequest.Body, at member: Int) -> UInt64 {
+    mutating func request(_ body: ReplicaRequest.Body, at member: Int, as principal: Principal = .anonymous) -> UInt64 {
         requestsCount += 1
-        members.request(requestsCount, at: member, timeout: 10_000, body)
+        members.request(requestsCount, at: member, timeout: 10_000, body, as: principal)
         return requestsCount
     }
 

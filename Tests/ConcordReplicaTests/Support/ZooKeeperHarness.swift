@@ -2,38 +2,44 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordZooKeeper
 
 /// Three replicas in virtual time, each with a ZooKeeper front end.
 final class ZooKeeperHarness {
+    /// What the front ends' environment tells them.
+    private final class Surroundings {
+        weak var cluster: ScriptedCluster?
+        var connectionsCount: UInt8 = 0
+    }
+
     var cluster: LeaseHarness
-    private(set) var gateways: [Gateway] = []
-    private(set) var frontEnds: [ZooKeeperFrontEnd] = []
+    let frontEnds: [ZooKeeperFrontEnd]
     /// While this is set, the workers' jobs wait.
-    var holdsJobs = false
-    private let queues = (0..<3).map { _ in ChannelQueues() }
-    private var connectionsCount: UInt64 = 0
+    var holdsJobs = false {
+        didSet { for member in cluster.members.cluster.members { member.held = holdsJobs ? [.gatewayJobs] : [] } }
+    }
+    private let surroundings = Surroundings()
 
     init(level: UInt16 = 3, saslUsers: SASLUsers = SASLUsers(), snapshots: SnapshotSettings = SnapshotSettings()) {
-        cluster = LeaseHarness(level: level, snapshots: snapshots)
+        let environment = Gateway.Environment(
+            nanoseconds: { [surroundings] in (surroundings.cluster?.now ?? 0) * 1_000_000 },
+            randomBytes: { [surroundings] in [UInt8](repeating: surroundings.connectionsCount, count: $0) })
+        cluster = LeaseHarness(level: level, snapshots: snapshots, environment: environment)
+        surroundings.cluster = cluster.members.cluster
         var settings = ZooKeeperSettings()
         settings.saslUsers = saslUsers
         settings.sessionMilliseconds = 1000...40_000
         settings.containerDelayMilliseconds = 200
-        let environment = Gateway.Environment(
-            nanoseconds: { [unowned self] in now * 1_000_000 },
-            randomBytes: { [unowned self] in [UInt8](repeating: UInt8(truncatingIfNeeded: connectionsCount), count: $0)
-            }
-        )
-        for replica in cluster.members.replicas {
-            let gateway = Gateway(member: MemberView(status: replica.status), environment: environment, now: now)
-            gateways.append(gateway)
-            let frontEnd = ZooKeeperFrontEnd(settings: settings, gateway)
-            frontEnds.append(frontEnd)
-            gateway.add(frontEnd)
+        frontEnds = cluster.members.cluster.members.map { member in
+            let frontEnd = ZooKeeperFrontEnd(settings: settings, member.gateway)
+            member.port.add(frontEnd)
+            return frontEnd
         }
     }
+
+    var gateways: [Gateway] { cluster.members.cluster.members.map(\.gateway) }
 
     /// Why clients were dropped.
     var reports: [String] {
@@ -44,66 +50,21 @@ final class ZooKeeperHarness {
     var follower: Int { (cluster.leader + 1) % 3 }
     var now: UInt64 { cluster.members.now }
 
-    func pass(_ milliseconds: UInt64) {
-        for _ in 0..<milliseconds {
-            for member in gateways.indices { beginTurn(of: member) }
-            cluster.turn()
-            for (member, gateway) in gateways.enumerated() { gateway.observe(&cluster.members.replicas[member], nil) }
-            // The top byte of an id names the member.
-            for var reply in cluster.members.replies where reply.id.rawValue >> 56 > 0 {
-                let member = Int(reply.id.rawValue >> 56) - 1
-                reply.id = RequestID(reply.id.rawValue & (1 << 56 - 1))
-                gateways[member].deliver(reply)
-            }
-            cluster.members.replies.removeAll { $0.id.rawValue >> 56 > 0 }
-            for member in gateways.indices { endTurn(of: member) }
-        }
-    }
-
-    private func beginTurn(of member: Int) {
-        let gateway = gateways[member]
-        cluster.members.replicas[member].trackChanges(gateway.isWatching)
-        gateway.beginTurn(now: now, wallMilliseconds: 0)
-        while !holdsJobs, !gateway.jobs.isEmpty {
-            let job = gateway.jobs.removeFirst()
-            job.run()
-            job.finish()
-        }
-        gateway.serveQueue()
-        gateway.prepare(cluster.members.replicas[member].state)
-        for var request in gateway.requests {
-            request.id = RequestID(UInt64(member + 1) << 56 | request.id.rawValue)
-            cluster.members.replicas[member].step(.request(request))
-        }
-        gateway.requests = []
-    }
-
-    private func endTurn(of member: Int) {
-        gateways[member].advance(cluster.members.replicas[member].state)
-        while let channel = queues[member].takeDirty() {
-            guard channel.stage != .closed else { continue }
-            gateways[member].didSend(on: channel)
-            if channel.stage == .closing, channel.output.isEmpty { gateways[member].close(channel) }
-        }
-    }
+    func pass(_ milliseconds: UInt64) { cluster.pass(milliseconds) }
 
     /// Applies an operation as an HTTP client would.
     @discardableResult func apply(_ operation: Operation, as principal: Principal = .anonymous) -> Outcome? {
-        connectionsCount += 1
-        let (id, body) = (RequestID(1 << 32 | connectionsCount), ReplicaRequest.Body.write(operation, .none))
-        cluster.members.replicas[leader].step(
-            .request(ReplicaRequest(id: id, timeoutMilliseconds: 1000, body: body, principal: principal)))
+        let request = cluster.request(.write(operation, .none), at: leader, as: principal)
         pass(3)
-        return cluster.outcome(id.rawValue)
+        return cluster.outcome(request)
     }
 
     func exists(_ path: String) -> Bool { cluster.state.znode(Key(text: path)) != nil }
 
     /// Opens a connection that has sent nothing yet.
     func open(at member: Int) -> ZooKeeperClient {
-        connectionsCount += 1
-        let channel = gateways[member].open(
-            frontEnds[member], key: connectionsCount, from: .init(address: "10.1.2.3"), queues: queues[member])
+        surroundings.connectionsCount &+= 1
+        let channel = cluster.members[member].port.connect(from: .init(address: "10.1.2.3"))
         return ZooKeeperClient(channel, frontEnds[member], gateways[member])
     }
 

@@ -68,7 +68,7 @@ import Testing
         #expect(watcher.takePackets().map(\.text) == (0..<20).map { "/\($0)" })
     }
 
-    @Test func `a snapshot that skips changes drops the member's clients, but not those that come next`() {
+    @Test(.optimized) func `a snapshot that skips changes drops the member's clients, but not those that come next`() {
         let harness = ZooKeeperHarness(snapshots: SnapshotSettings(logBytes: 2000))
         let member = harness.follower
         let watcher = harness.connect(at: member, timeout: 40_000)
@@ -81,9 +81,12 @@ import Testing
         harness.cluster.members.unreachable = [member]
         for _ in 0..<100 { harness.apply(.put(PutOperation(key: Key(text: "/a"), value: Array(0..<200)))) }
         harness.cluster.members.unreachable = []
-        for _ in 0..<2000 where watcher.isOpen { harness.pass(1) }
-        let next = harness.connect(at: member)
+        harness.cluster.members.step(atMost: 2000) { !watcher.isOpen }
+        let next = harness.open(at: member)
+        next.greet(timeout: 3000, session: 0, password: [])
+        harness.cluster.members.step(atMost: 20) { !next.channel.output.isEmpty }
         #expect(harness.frontEnds[member].watchesCount > 0, "the dropped client's watches are still being removed")
+        harness.pass(10)
         #expect(next.isOpen && harness.reports == ["this member's watches have fallen too far behind"])
     }
 
@@ -102,7 +105,7 @@ import Testing
         let puts = (0..<1000).map { Transaction.Step.write(.put(PutOperation(key: Key(text: "/\($0)"), value: nil))) }
         harness.cluster.members.request(
             1 << 40, at: harness.leader, .write(.transaction(Transaction(success: puts)), .none))
-        harness.pass(1)
+        harness.cluster.members.step(atMost: 20) { harness.frontEnds[harness.leader].counters.notifications > 0 }
         #expect((1..<60_000).contains(harness.frontEnds[harness.leader].counters.notifications))
         watchers[0].send(.ping)
         harness.pass(5)

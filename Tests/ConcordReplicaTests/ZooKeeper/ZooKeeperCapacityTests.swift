@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    @Test func `a multi of more changes than nodes_changed_max is one revision, or none`() {
+    @Test(.optimized) func `a multi of more changes than nodes_changed_max is one revision, or none`() {
         let client = harness.connect(at: harness.follower)
         let revision = harness.cluster.state.revision
         let creations = (0...10_000).map { ZooKeeperClient.Request.create("/\($0)") }

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordZooKeeper
 import Testing
@@ -128,7 +129,7 @@ import Testing
                 for number in 0..<20_000 { writer.writeBuffer(ArraySlice("/\(number)".utf8)) }
                 writer.writeInt(0)
             })
-        harness.pass(2)
+        harness.cluster.members.step(atMost: 20) { harness.frontEnds[harness.leader].watchesCount > 0 }
         #expect((1..<20_000).contains(harness.frontEnds[harness.leader].watchesCount))
         let puts = ["/0", "/19999"].map { Transaction.Step.write(.put(PutOperation(key: Key(text: $0), value: nil))) }
         harness.apply(.transaction(Transaction(success: puts)))

@@ -4,6 +4,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordZooKeeper
 import Testing

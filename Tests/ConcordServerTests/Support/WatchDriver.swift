@@ -1,98 +1,79 @@
 import ConcordBytes
+import ConcordEndpoints
 import ConcordGateway
-import ConcordLinux
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordServer
-import ConcordStorage
+import ConcordScripted
 
-/// Serves watches from a one-member replica. Output stays in the member's buffers until the test reads or connects.
+/// Serves watches from a scripted cluster of one. Output stays in the member's buffers until the test reads it.
 final class WatchDriver {
     /// A value that fills a stream's output buffer. `read` leaves it out.
     static let padding = String(repeating: "~", count: OverloadLimits.streamOutputBytes)
 
-    let driver: ConnectionDriver
-    private let scratch = ScratchBuffer()
-    private(set) var replica: Replica
+    let frontEnd: HTTPFrontEnd
+    private let cluster = ScriptedCluster(now: 0)
+    private let member = ScriptedMember(ReplicaStart(inMemory: "a", id: MemberID(1), listed: ["a"], seed: 1, now: 0))
 
     /// While this is set, the worker's jobs wait.
-    var holdsJobs = false
+    var holdsJobs = false { didSet { member.held = holdsJobs ? [.gatewayJobs] : [] } }
 
-    var gateway: Gateway { driver.gateway }
+    var gateway: Gateway { member.gateway }
+    var replica: Replica { member.replica }
 
     init() throws {
-        driver = try ConnectionDriver(connectionsMax: 10)
-        let configuration = Configuration(members: [.init(id: MemberID(1), name: "a", peerAddress: "a:1")])
-        let record = MemberRecord(
-            id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1), initialConfiguration: configuration)
-        replica = Replica(
-            ReplicaStart(
-                record: record, hardState: HardState(term: .zero, votedFor: nil), entries: [], listed: [],
-                clientURL: "http://a", build: "test", raft: RaftSettings(), seed: 1, now: 0))
-        replica.trackChanges(true)
-        for tick: UInt64 in 1...100 {
-            replica.step(.tick(now: tick * 50, wallMilliseconds: 1))
-            settle()
-        }
+        frontEnd = HTTPFrontEnd(Endpoints(settings: EndpointSettings(version: "test", build: "test")), member.gateway)
+        member.port.add(frontEnd)
+        cluster.add(member)
+        try cluster.pass(5000)
     }
 
     /// Writes the operations in one entry.
-    func write(_ operations: Operation...) {
-        for operation in operations {
-            replica.submit(ReplicaRequest(id: RequestID(0), timeoutMilliseconds: 1000, body: .write(operation, .none)))
-        }
-        settle()
+    func write(_ operations: Operation...) throws {
+        for operation in operations { cluster.send(.write(operation, .none), to: member) }
+        try settle()
     }
 
-    func put(_ path: String, _ value: String) {
-        write(.put(PutOperation(key: Key(text: path), value: Array(value.utf8))))
+    func put(_ path: String, _ value: String) throws {
+        try write(.put(PutOperation(key: Key(text: path), value: Array(value.utf8))))
     }
 
     /// Opens one stream that watches each path from the first revision.
-    func watch(_ paths: String...) throws -> ConnectionDriver.Client {
+    func watch(_ paths: String...) throws -> Channel {
         let watches = paths.map { #"{"id":"\#($0)","path":"\#($0)","from":1}"# }.joined(separator: ",")
         let body = #"{"watches":[\#(watches)]}"#
         let request = "POST /v1/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"
         return try send(request)
     }
 
-    /// Sends a request that goes to the replica on a new connection.
-    func send(_ request: String) throws -> ConnectionDriver.Client {
-        let (client, admitted) = (try driver.connect(), gateway.admittedCount)
-        try client.stream.sendAll(Array(request.utf8), deadline: .max)
-        try driver.run { !gateway.requests.isEmpty || gateway.admittedCount > admitted }
-        settle()
-        return client
+    /// Sends a request on a new connection.
+    func send(_ request: String) throws -> Channel {
+        let channel = member.port.connect()
+        member.port.receive(Array(request.utf8), on: channel)
+        try settle()
+        return channel
     }
 
-    func get(_ target: String) throws -> ConnectionDriver.Client {
+    func get(_ target: String) throws -> Channel {
         try send("GET \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n")
     }
 
+    /// Takes the output that is there now, without the padding.
+    func response(on channel: Channel) -> String {
+        defer { gateway.markDirty(channel) }
+        return String(decoding: channel.output.take(channel.output.count).filter { $0 != 0x7E }, as: UTF8.self)
+    }
+
     /// Returns what the client receives before `marker`.
-    func read(_ client: ConnectionDriver.Client, until marker: String) throws -> Substring {
+    func read(_ channel: Channel, until marker: String) throws -> Substring {
         var text = ""
-        try driver.run {
-            settle()
-            var input = ByteQueue()
-            _ = client.stream.socket.receive(into: &input, scratch: scratch)
-            text += String(decoding: input.take(input.count).filter { $0 != 0x7E }, as: UTF8.self)
-            return text.contains(marker)
+        while !text.contains(marker) {
+            try settle()
+            guard !channel.output.isEmpty else { throw Violation("'\(marker)' does not follow \(text.suffix(200))") }
+            text += response(on: channel)
         }
         return text.split(separator: marker)[0]
     }
 
-    /// Runs enough turns to commit and apply a write.
-    func settle() {
-        for _ in 0..<4 {
-            if !holdsJobs { driver.runJobs() }
-            gateway.feed(&replica)
-            let effects = replica.takeEffects()
-            if let write = effects.logWrites.last { replica.step(.logDurable(write.sequence)) }
-            gateway.observe(&replica, effects.changes)
-            effects.replies.forEach(gateway.deliver)
-            gateway.advance(replica.state)
-        }
-    }
+    func settle() throws { try cluster.settle() }
 }

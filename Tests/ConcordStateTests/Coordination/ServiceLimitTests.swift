@@ -8,7 +8,7 @@ import Testing
         return machine.perform(.service(.register(instance, lease, document: []))).code
     }
 
-    @Test func `registrations stop at a size that can still be listed`() {
+    @Test(.optimized) func `registrations stop at a size that can still be listed`() {
         var machine = StateMachine.withLeases
         let leases = (0..<3).map { _ in machine.grant() }
         let limit = Int(StateLimits.instancesMax)

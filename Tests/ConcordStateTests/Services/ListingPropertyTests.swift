@@ -104,7 +104,7 @@ import Testing
             }
             expectConsistent(world.machine)
         }
-        #expect(panics > 100)
+        #expect(panics > Sweep.scaled(100))
     }
 
     @Test func `a damaged value is stored, listed, reloaded and removed without a trap`() throws {

@@ -7,7 +7,7 @@ import ConcordStorage
 let thoroughness: UInt64 = Sweep.size(12, short: 1)
 
 /// The stride of tests that sweep over a file's bytes.
-let step = Sweep.size(1, short: 19)
+let step = Sweep.stride(short: 19)
 
 let block = StorageLimits.blockBytes
 /// A segment size that a few groups fill.

@@ -4,7 +4,7 @@ import Testing
 /// acknowledged writes, or refuse to start, name the corrupt file and leave the directory unchanged.
 @Suite(.serialized) struct ServerDamageTests {
     private func sample(_ places: [DamagedPlace]) -> [DamagedPlace] {
-        stride(from: 0, to: places.count, by: Sweep.size(1, short: 13)).map { places[$0] }
+        stride(from: 0, to: places.count, by: Sweep.stride(short: 13)).map { places[$0] }
     }
 
     @Test func `a member of three handles corruption in the middle and at the end of its log`() throws {

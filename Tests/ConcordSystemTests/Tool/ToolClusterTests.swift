@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test func `without a leader, status still shows the members that respond`() async throws {
-        let transport = MemoryTransport { request, index in
+        let transport = MemberTransport.answering { request, index in
             if request.target.hasPrefix("/v1/cluster") { return noLeader() }
             // One of the two members is unreachable.
             return index % 2 == 0 ? .failure(.notSent("refused")) : reply(status())
@@ -50,7 +50,7 @@ import Testing
     }
 
     @Test func `status prints no table if no member responds`() async throws {
-        let transport = MemoryTransport { _, _ in .failure(.notSent("refused")) }
+        let transport = MemberTransport.answering { _, _ in .failure(.notSent("refused")) }
         let run = await ToolRun.run(["--endpoints", "http://a:1", "--timeout", "50ms", "status"], on: transport)
         #expect(run.code == .unavailable && run.output.isEmpty && run.errorOutput.contains("unreachable"))
     }
@@ -69,7 +69,7 @@ import Testing
 
     /// Runs `concord member … --wait` against a cluster that reports a pending change and then the members in `after`.
     private func run(_ words: [String], before: [String], after: [String]) async -> ToolRun {
-        let transport = MemoryTransport { request, index in
+        let transport = MemberTransport.answering { request, index in
             if request.target.hasPrefix("/v1/cluster/change") { return reply(MemberChangeReply(change: 4)) }
             return reply(index < 3 ? cluster(before, changing: index > 0) : cluster(after, changing: false))
         }
@@ -95,19 +95,19 @@ import Testing
     }
 
     @Test func `member cancel reports the change as cancelled`() async {
-        let transport = MemoryTransport { _, _ in reply(MemberChangeReply(change: 4)) }
+        let transport = MemberTransport.answering { _, _ in reply(MemberChangeReply(change: 4)) }
         #expect(await ToolRun.run(["member", "cancel"], on: transport).output == "change 4 is cancelled\n")
     }
 
     @Test(arguments: [["status"], ["member", "list"], ["member", "remove", "x"]])
     func `control characters in member names are replaced`(words: [String]) async {
-        let transport = MemoryTransport { _, _ in reply(cluster([other], changing: false)) }
+        let transport = MemberTransport.answering { _, _ in reply(cluster([other], changing: false)) }
         let run = await ToolRun.run(words, on: transport)
         #expect((run.output + run.errorOutput).contains("m\u{FFFD}"))
     }
 
     @Test func `an unreachable cluster is reported with every endpoint tried`() async {
-        let transport = MemoryTransport { _, _ in .failure(.notSent("refused")) }
+        let transport = MemberTransport.answering { _, _ in .failure(.notSent("refused")) }
         let run = await ToolRun.run(["--timeout", "50ms", "status"], on: transport)
         for port in [7400, 7410, 7420] { #expect(run.errorOutput.contains(":\(port) (refused)")) }
         #expect(run.errorOutput.contains("CONCORD_ENDPOINTS"))
@@ -116,7 +116,7 @@ import Testing
     @Test(arguments: [(ErrorCode.notFound, Int32(1)), (.noLeader, 4), (.recovering, 4), (.noSpace, 5)])
     func `exit codes tell a missing node from an unavailable or full cluster`(error: ErrorCode, code: Int32) async {
         let body = JSONDocument.encode(Problem(error, "no", retryable: false))
-        let transport = MemoryTransport { _, _ in .success(TransportReply(status: error.status, body: body)) }
+        let transport = MemberTransport.answering { _, _ in .success(TransportReply(status: error.status, body: body)) }
         #expect(await ToolRun.run(["rm", "/a"], on: transport).code.rawValue == code)
     }
 

@@ -5,7 +5,7 @@ import Foundation
 import Testing
 
 @Suite struct ToolNodeTests {
-    private let tree = MemoryTransport()
+    private let tree = MemberTransport()
 
     private func run(_ line: String, input: [UInt8] = []) async -> ToolRun {
         await ToolRun.run(line.split(separator: " ").map(String.init), on: tree, input: input)
@@ -121,7 +121,7 @@ import Testing
     @Test func `put without a value keeps a value that was written concurrently`() async {
         let missing = TransportReply(status: 404, body: Array(#"{"code":"not_found"}"#.utf8))
         // The first read misses the node, as if it had been created just afterwards.
-        let tree = MemoryTransport { _, index in index == 1 ? .success(missing) : nil }
+        let tree = MemberTransport.answering { _, index in index == 1 ? .success(missing) : nil }
         _ = await ToolRun.run(["put", "/a", "x"], on: tree)
         #expect(await ToolRun.run(["put", "/a"], on: tree).code == .failure)
         #expect(tree.values["/a"] == [UInt8]("x".utf8))

@@ -174,7 +174,7 @@ private final class Watch: Sendable {
         let words = ["-e", "http://a:1,http://b:2", "--timeout", "40s", "snapshot", "save", "-"]
         let saved = await ToolRun.run(words, on: Stalling(bytes: bytes))
         #expect(saved.code == .success && saved.outputBytes == bytes && saved.errorOutput.hasPrefix("saved revision"))
-        #expect(await ToolRun.run(["snapshot", "inspect", "-"], on: MemoryTransport(), input: bytes).code == .success)
+        #expect(await ToolRun.run(["snapshot", "inspect", "-"], on: MemberTransport(), input: bytes).code == .success)
         let cut = await ToolRun.run(words, on: Stalling(bytes: bytes, prefix: 100))
         #expect(cut.code == .unavailable && cut.outputBytes.count == 100)
         #expect(await save("-", on: Recorded(bytes: Array(bytes.dropLast()))).code == .failure)

@@ -7,7 +7,7 @@ import Testing
         let directory = try TemporaryDirectory()
         try directory.write("token", "old")
         let refusal = TransportReply(status: 401, body: Array(#"{"code":"unauthenticated"}"#.utf8))
-        let transport = MemoryTransport { _, index in index == 0 ? .failure(.timedOut) : .success(refusal) }
+        let transport = MemberTransport.answering { _, index in index == 0 ? .failure(.timedOut) : .success(refusal) }
         let out = toFile ? ["--out", "\(directory.path)/token"] : []
         let run = await ToolRun.run(["token", "rotate", "admin", "--overlap", "0s"] + out, on: transport)
         let files = try directory.contents().mapValues { String(decoding: $0, as: UTF8.self) }

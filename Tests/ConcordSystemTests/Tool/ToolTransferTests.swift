@@ -5,12 +5,12 @@ import Foundation
 import Testing
 
 @Suite struct ToolTransferTests {
-    private func run(_ words: [String], on tree: MemoryTransport) async -> ToolRun {
+    private func run(_ words: [String], on tree: MemberTransport) async -> ToolRun {
         await ToolRun.run(words, on: tree)
     }
 
     @Test func `import followed by export reproduces a directory`() async throws {
-        let tree = MemoryTransport()
+        let tree = MemberTransport()
         let directory = try TemporaryDirectory()
         for index in 0..<1200 { try directory.write("many/\(index % 7)/f\(index)", "value \(index)") }
         try directory.write("bytes", [UInt8](0...255))
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test func `import follows symlinks and skips cycles`() async throws {
-        let tree = MemoryTransport()
+        let tree = MemberTransport()
         let directory = try TemporaryDirectory()
         let outside = try TemporaryDirectory()
         try outside.write("inner/file", "outside")
@@ -55,7 +55,8 @@ import Testing
     }
 
     @Test func `import reports and skips files that cannot be written`() async throws {
-        let tree = MemoryTransport(valueBytesMax: 100)
+        let tree = MemberTransport()
+        tree.limitValues(to: 100)
         let directory = try TemporaryDirectory()
         try directory.write("good", "1")
         try directory.write("large", String(repeating: "x", count: 101))
@@ -71,7 +72,7 @@ import Testing
     }
 
     @Test func `a cluster outage aborts the import`() async throws {
-        let tree = MemoryTransport { request, index in
+        let tree = MemberTransport.answering { request, index in
             guard request.method == "PUT", index > 10 else { return nil }
             return .failure(.notSent("connection refused"))
         }
@@ -84,7 +85,7 @@ import Testing
     }
 
     @Test func `import retries transient member failures`() async throws {
-        let tree = MemoryTransport { _, index in
+        let tree = MemberTransport.answering { _, index in
             switch index % 5 {
             case 1: .failure(.interrupted("reset"))
             case 3: .success(TransportReply(status: 503))
@@ -102,13 +103,13 @@ import Testing
         let directory = try TemporaryDirectory()
         for index in 0..<25 { try directory.write("f\(index)", "x") }
         let words = ["import", directory.path, "/d", "--progress", "lines", "--progress-every", "10"]
-        let lines = await run(words, on: MemoryTransport()).errorOutput
+        let lines = await run(words, on: MemberTransport()).errorOutput
         #expect(lines == "imported 10\nimported 20\nimported 25\n")
-        #expect(await run(["import", directory.path, "/d"], on: MemoryTransport()).errorOutput == "")
+        #expect(await run(["import", directory.path, "/d"], on: MemberTransport()).errorOutput == "")
     }
 
     @Test func `export keeps both the value and the children of a node`() async throws {
-        let tree = MemoryTransport()
+        let tree = MemberTransport()
         for (path, value) in [
             ("/r", "root"), ("/r/both", "b"), ("/r/both/child", "c"), ("/r/taken", "t"), ("/r/taken/x", "x"),
             ("/r/taken.value", "other"),
@@ -128,7 +129,7 @@ import Testing
     }
 
     @Test func `export rejects a non-empty directory and leaves it unchanged`() async throws {
-        let tree = MemoryTransport()
+        let tree = MemberTransport()
         _ = await run(["put", "/a", "x"], on: tree)
         let directory = try TemporaryDirectory()
         try directory.write("mine", "keep")
@@ -154,7 +155,7 @@ import Testing
         ["/r/.value", "/r/folder/x", "/r/folder.value", "/r/leaf", "/r/leaf.value", "/r/alone.value"],
     ])
     func `import undoes export`(paths: [String]) async throws {
-        let (source, copy) = (MemoryTransport(), MemoryTransport())
+        let (source, copy) = (MemberTransport(), MemberTransport())
         for path in paths { _ = await run(["put", path, path, "--parents"], on: source) }
         let directory = try TemporaryDirectory()
         #expect(await run(["export", "/r", directory.path], on: source).code == .success)
@@ -166,7 +167,7 @@ import Testing
     @Test(
         arguments: [[0xEF, 0xBB, 0xBF, 97], [0xFF, 0xFE, 97, 0], [97, 0, 10, 0], [32, 97, 13, 10, 10]] as [[UInt8]])
     func `byte-order marks, UTF-16 and line ends are preserved`(bytes: [UInt8]) async throws {
-        let tree = MemoryTransport()
+        let tree = MemberTransport()
         let directory = try TemporaryDirectory()
         try directory.write("f", bytes)
         _ = await run(["import", directory.path, "/d"], on: tree)
@@ -176,7 +177,7 @@ import Testing
     }
 
     @Test func `a dash is not taken as the name of a directory`() async {
-        #expect(await run(["export", "/", "-"], on: MemoryTransport()).code == .usage)
-        #expect(await run(["import", "-", "/"], on: MemoryTransport()).code == .usage)
+        #expect(await run(["export", "/", "-"], on: MemberTransport()).code == .usage)
+        #expect(await run(["import", "-", "/"], on: MemberTransport()).code == .usage)
     }
 }

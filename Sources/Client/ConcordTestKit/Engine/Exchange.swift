@@ -14,7 +14,7 @@ final class Exchange {
     let client: Host
     /// Whether the connection breaks instead of carrying the response.
     var losesAnswer = false
-    private let member: Member
+    private let member: MemberMachine
     private let timeline: Timeline
     private let isStreamed: Bool
     /// `nil` once the client has closed the connection.
@@ -25,7 +25,7 @@ final class Exchange {
     private var lastActivity: UInt64
 
     init(
-        number: UInt64, from client: Host, to member: Member, isStreamed: Bool,
+        number: UInt64, from client: Host, to member: MemberMachine, isStreamed: Bool,
         _ signals: AsyncStream<Signal>.Continuation
     ) {
         self.number = number

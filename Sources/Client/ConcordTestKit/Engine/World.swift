@@ -13,7 +13,7 @@ final class World {
     let timeline: Timeline
     /// The members' hosts, followed by those of the processes.
     private(set) var hosts: [Host] = []
-    private(set) var members: [Member] = []
+    private(set) var members: [MemberMachine] = []
     /// The clients by host number.
     var clients: [Int: Client] = [:]
     /// What probes find, by `HOST:PORT`. Other targets pass.
@@ -24,7 +24,7 @@ final class World {
 
     init(seed: UInt64, membersCount: Int) {
         timeline = Timeline(seed: seed)
-        members = (1...membersCount).map { Member(addHost("member-\($0)"), in: self) }
+        members = (1...membersCount).map { MemberMachine(addHost("member-\($0)"), in: self) }
         for member in members { member.start() }
     }
 
@@ -35,7 +35,7 @@ final class World {
     }
 
     /// The running member that a majority of the running members follows and reaches.
-    var leader: Member? {
+    var leader: MemberMachine? {
         let running = members.filter { !$0.host.isPaused }.compactMap(\.server)
         return running.first { leader in
             leader.follows(leader) && running.count { $0.follows(leader) } > members.count / 2
@@ -70,7 +70,7 @@ final class World {
 
     /// - Returns: `nil` if the client is closed.
     func open(
-        from host: Int, to member: Member, isStreamed: Bool, _ signals: AsyncStream<Exchange.Signal>.Continuation
+        from host: Int, to member: MemberMachine, isStreamed: Bool, _ signals: AsyncStream<Exchange.Signal>.Continuation
     ) -> Exchange? {
         guard let client = clients[host], !client.isClosed else { return nil }
         lastExchange += 1

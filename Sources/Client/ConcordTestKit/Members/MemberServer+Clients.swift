@@ -9,7 +9,7 @@ import ConcordReplica
 extension MemberServer {
     /// Passes a complete HTTP request to the front end.
     func accept(_ exchange: Exchange, _ bytes: [UInt8]) {
-        turn(.pollCompleted) {
+        turn {
             let channel = gateway.open(frontEnd, key: exchange.number, from: .init(address: nil), queues: queues)
             connections[exchange.number] = (exchange, channel)
             channel.input.append(bytes)
@@ -21,22 +21,11 @@ extension MemberServer {
     /// Handles a connection that the client has closed.
     func abandon(_ exchange: Exchange) {
         guard let channel = connections[exchange.number]?.channel else { return }
-        turn(.pollCompleted) { gateway.close(channel) }
+        turn { gateway.close(channel) }
     }
 
-    /// Sends the output of this turn. Jobs take no time, so their output is part of it.
-    func serveClients() {
-        repeat {
-            let jobs = gateway.jobs
-            gateway.jobs = []
-            for job in jobs {
-                job.run()
-                job.finish()
-            }
-            gateway.advance(replica.state)
-            while let channel = queues.takeDirty() { flush(channel) }
-        } while !gateway.jobs.isEmpty
-        gateway.notices = []
+    func flushPorts() {
+        while let channel = queues.takeDirty() { flush(channel) }
     }
 
     private func flush(_ channel: Channel) {

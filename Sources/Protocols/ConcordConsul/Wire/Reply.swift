@@ -1,7 +1,7 @@
-import ConcordHTTP
 import ConcordAPI
 import ConcordBytes
-import ConcordEndpoints
+import ConcordGateway
+import ConcordHTTP
 import ConcordModel
 import ConcordReplica
 

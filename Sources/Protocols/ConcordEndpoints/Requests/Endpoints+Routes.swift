@@ -1,4 +1,5 @@
 import ConcordBytes
+package import ConcordGateway
 package import ConcordHTTP
 
 // What the front end needs to know about the routes. It also fills in the body of `/metrics`.
@@ -16,22 +17,6 @@ package struct RouteScratch {
 package struct NodeRead {
     package var timeoutMilliseconds: UInt64
     package var pending: PendingReply
-}
-
-/// What the front end must know about a route before it spends work on a request.
-package enum RouteKind: Sendable {
-    case ordinary
-    /// Is served without TLS too, since many probes have none.
-    case healthCheck
-    case metrics
-    case renewal
-    /// May create a secret.
-    case secret
-    /// Parses a body that may be too large for a turn.
-    case bulk
-
-    /// Whether the route is served even under overload.
-    var isUrgent: Bool { self == .healthCheck || self == .metrics || self == .renewal }
 }
 
 extension Endpoints {

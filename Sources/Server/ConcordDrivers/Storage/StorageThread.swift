@@ -1,38 +1,27 @@
 package import ConcordLinux
-package import ConcordRaft
+package import ConcordReplica
 package import ConcordStorage
 
 /// The thread that owns the data directory. It drains its queue in batches, so the writes of several event loop turns
-/// share one fdatasync (group commit). A helper thread preallocates log segments.
+/// share one fdatasync. A helper thread preallocates log segments.
 ///
 /// The first failed write or fsync terminates the process. Durability is unknown after such a failure, and a retry
 /// could falsely succeed because the kernel has already cleared the error (Rebello et al., USENIX ATC 2020).
 package final class StorageThread: Sendable {
     package enum Completion: Sendable {
-        case logDurable(WriteSequence, nanoseconds: UInt64)
-        case logRead(from: LogIndex, [Entry])
-        case logUnreadable(from: LogIndex, StorageError)
-        case memberRecordDurable
+        case log(LogResult, nanoseconds: UInt64)
         /// Reports whether the disk is too full to preallocate the next log segment.
         case diskSpace(isFull: Bool)
     }
 
-    private enum Job: Sendable {
-        case log([LogWrite])
-        case read(from: LogIndex)
-        case memberRecord(MemberRecord)
-        case prepared(SegmentPreparation)
-        case release(LogIndex)
-    }
-
-    private let jobs: Mailbox<Job>
+    private let jobs: Mailbox<LogJob>
     private let completions: Mailbox<Completion>
 
     package init(
         _ directory: DataDirectory<FileDisk>, lock: DirectoryLock, helperDisk: FileDisk, waking wakeup: Wakeup,
         log: Logger
     ) throws(SystemError) {
-        let jobs = Mailbox<Job>(waking: try Wakeup())
+        let jobs = Mailbox<LogJob>(waking: try Wakeup())
         let completions = Mailbox<Completion>(waking: wakeup)
         let preparations = Mailbox<SegmentPreparation>(waking: try Wakeup())
         // This wakeup is never signalled. It is only used to sleep.
@@ -54,43 +43,39 @@ package final class StorageThread: Sendable {
                 }
             }
         }
-        // The thread never ends, so it must not keep the entries that were read at startup.
-        var directory = directory
-        directory.recovered.entries = []
-        _ = try Thread.start(name: "storage") { [directory] in
-            var writer = Writer(directory, log: log, preparations: preparations, completions: completions)
+        _ = try Thread.start(name: "storage") { [worker = LogWorker(directory)] in
+            var worker = worker
             // Hold the lock until the process exits, since writes are possible until then.
             withExtendedLifetime(lock) {
                 var lookout = Lookout()
                 while true {
+                    while worker.isBusy { StorageThread.step(&worker, preparations, completions, log) }
                     _ = lookout.look { jobs.hasValues }
-                    let taken = jobs.waitAndTakeAll()
+                    for job in jobs.waitAndTakeAll() { worker.add(job) }
                     lookout.noteWork(at: SystemClock.monotonicNanoseconds())
-                    writer.run(taken)
                 }
             }
         }
     }
 
-    package func write(_ writes: [LogWrite]) {
-        jobs.post(.log(writes))
-    }
-
-    package func write(_ record: MemberRecord) {
-        jobs.post(.memberRecord(record))
-    }
-
-    package func read(from index: LogIndex) {
-        jobs.post(.read(from: index))
-    }
-
-    /// Allows the log to be discarded up to this index.
-    package func release(upTo index: LogIndex) {
-        jobs.post(.release(index))
+    package func add(_ job: LogJob) {
+        jobs.post(job)
     }
 
     package func takeCompletions() -> [Completion] {
         completions.takeAll()
+    }
+
+    private static func step(
+        _ worker: inout LogWorker<FileDisk>, _ preparations: Mailbox<SegmentPreparation>,
+        _ completions: Mailbox<Completion>, _ log: Logger
+    ) {
+        let start = SystemClock.monotonicNanoseconds()
+        exitOnFailure(log) { () throws(StorageError) in
+            guard let result = try worker.step() else { return }
+            if case .needsSegment(let preparation) = result { return preparations.post(preparation) }
+            completions.post(.log(result, nanoseconds: SystemClock.monotonicNanoseconds() - start))
+        }
     }
 
     /// - Returns: false if the disk is full. The partial segment is then removed, and existing data is unaffected.
@@ -115,74 +100,6 @@ package final class StorageThread: Sendable {
             log.error("storage_failed", [("reason", "\(error)")])
             log.flush(milliseconds: 500)
             ProcessEnvironment.exitNow(code: ServerExit.storageFailed.rawValue)
-        }
-    }
-
-    private struct Writer {
-        private var directory: DataDirectory<FileDisk>
-        private let log: Logger
-        private let preparations: Mailbox<SegmentPreparation>
-        private let completions: Mailbox<Completion>
-        /// Writes, or their unwritten remainder, that are waiting for the next segment.
-        private var pending: [LogWrite] = []
-
-        init(
-            _ directory: DataDirectory<FileDisk>, log: Logger, preparations: Mailbox<SegmentPreparation>,
-            completions: Mailbox<Completion>
-        ) {
-            self.directory = directory
-            self.log = log
-            self.preparations = preparations
-            self.completions = completions
-            prepareNext()
-        }
-
-        mutating func run(_ jobs: [Job]) {
-            var reads: [LogIndex] = []
-            for job in jobs {
-                switch job {
-                case .read(let index):
-                    reads.append(index)
-                case .log(let writes):
-                    pending.append(contentsOf: writes)
-                case .memberRecord(let record):
-                    StorageThread.exitOnFailure(log) { () throws(StorageError) in try directory.member.write(record) }
-                    completions.post(.memberRecordDurable)
-                case .prepared(let preparation):
-                    directory.log.prepared(preparation)
-                case .release(let index):
-                    StorageThread.exitOnFailure(log) { () throws(StorageError) in try directory.log.release(upTo: index)
-                    }
-                }
-            }
-            writePending()
-            prepareNext()
-            for index in reads {
-                do throws(StorageError) {
-                    completions.post(.logRead(from: index, try directory.log.entries(from: index)))
-                } catch {
-                    completions.post(.logUnreadable(from: index, error))
-                }
-            }
-        }
-
-        private mutating func writePending() {
-            guard let last = pending.last else { return }
-            let writes = pending
-            pending = []
-            var finished: WriteSequence? = last.sequence
-            let start = SystemClock.monotonicNanoseconds()
-            StorageThread.exitOnFailure(log) { () throws(StorageError) in
-                guard let unwritten = try directory.log.write(writes) else { return }
-                pending = [unwritten.rest]
-                finished = unwritten.finished
-            }
-            guard let finished else { return }
-            completions.post(.logDurable(finished, nanoseconds: SystemClock.monotonicNanoseconds() - start))
-        }
-
-        private mutating func prepareNext() {
-            if let preparation = directory.log.nextPreparation() { preparations.post(preparation) }
         }
     }
 }

@@ -148,6 +148,9 @@ private struct MemberProcesses {
             DevCluster.say(
                 "  \(member.name)  \(member.url)  process \(member.process.identifier)  log \(member.logPath)")
         }
+        #if DEBUG
+            DevCluster.say("\nNote: \(ServerConfiguration.debugAdvice).")
+        #endif
         guard let first = members.first, let last = members.last else { return }
         if options.servesZooKeeper {
             let servers = members.map { "127.0.0.1:\($0.clientPort + 2)" }.joined(separator: ",")

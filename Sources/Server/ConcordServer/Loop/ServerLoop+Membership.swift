@@ -1,4 +1,5 @@
 internal import ConcordDrivers
+internal import ConcordGateway
 internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
@@ -18,7 +19,7 @@ extension ServerLoop {
     func handle(_ event: JoinThread.Event) {
         switch event {
         case .found(let cluster):
-            replica.step(.joins(cluster))
+            member.step(.joins(cluster))
             peers.credentials.expectedCluster = cluster
             peerListener.resume(now: now)
         case .rejected(let reason):

@@ -8,12 +8,12 @@ internal import ConcordReplica
 internal import ConcordState
 internal import ConcordStorage
 
-/// A member's event loop, which performs the I/O for the pure replica. One thread owns the sockets, the front ends and
-/// the replica.
+/// A member's event loop, which performs the I/O for the pure `Member`. One thread owns the sockets and the
+/// member.
 ///
-/// Each iteration ("turn") waits for events, feeds the input from the disk, peers and clients to the replica as one
+/// Each iteration ("turn") waits for events, feeds the input from the disk, peers and clients to the member as one
 /// batch, dispatches the resulting log writes, messages and replies, and flushes each connection once.
-final class ServerLoop {
+final class ServerLoop: MemberOwner {
     let poller: Poller
     let log: Logger
     let tls: ServerTLS
@@ -21,6 +21,7 @@ final class ServerLoop {
     let snapshots: SnapshotThread
     let peers: PeerNetwork
     let ingress: Ingress
+    let member: Member
     let gateway: Gateway
     /// Encodes what is too large for a turn.
     let clientWorker: WorkerThread
@@ -35,10 +36,6 @@ final class ServerLoop {
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
     private var hasJoined = false
-    var replica: Replica
-    /// Empty between turns. It is kept for its storage.
-    private var effects = ReplicaEffects()
-    private var replicaDeadline: UInt64 = 0
     private let scratch = ScratchBuffer()
     private var ready: [ReadyDescriptor] = []
     /// The index of the first unhandled event in `ready`. Events carry over when a turn exceeds its time budget.
@@ -47,7 +44,6 @@ final class ServerLoop {
     private var lookout = Lookout()
     var turns = TurnTimes()
     var throttle = LogThrottle(intervalMilliseconds: 10_000)
-    private var stop = GracefulShutdown()
     var exit: ServerExit?
     private var wasReady = false
     private var leaderless = LeaderlessTimer()
@@ -65,11 +61,10 @@ final class ServerLoop {
         var peerListener: Listener
         var probes: MemberProbes
         var join: JoinThread?
-        /// The loop takes it out. A second copy would keep the state and log of the start in memory.
-        var replica: Replica?
+        var member: Member
     }
 
-    init(_ components: inout Components, signals: StopSignals, now: UInt64) throws(SystemError) {
+    init(_ components: Components, signals: StopSignals, now: UInt64) throws(SystemError) {
         poller = components.poller
         log = components.log
         tls = components.tls
@@ -85,8 +80,7 @@ final class ServerLoop {
         probes = components.probes
         checkChanges = CheckChangeLog(canProbe: components.probes.canProbe)
         join = components.join
-        guard let replica = components.replica.take() else { preconditionFailure("two loops share a replica") }
-        self.replica = replica
+        member = components.member
         self.now = now
         try components.poller.loop.watch(
             signals.source.descriptor.number, token: Token(.signals).rawValue, interest: .readable)
@@ -94,7 +88,7 @@ final class ServerLoop {
         peers.credentials.tls = tls.peers
         signals.loopDidStart()
         ingress.renderMetrics { [unowned self] in
-            Array(MetricsPage(metrics, ingress, self.replica, certificates: tls.expiries).text.utf8)
+            Array(MetricsPage(metrics, ingress, replica, certificates: tls.expiries).text.utf8)
         }
         awaitClusterToJoin()
     }
@@ -107,7 +101,8 @@ final class ServerLoop {
             ingress.close()
         }
         peers.setTargets(replica.targets, now: now)
-        endTurnOfReplica()
+        member.beginTurn(now: now, wallMilliseconds: SystemClock.wallMilliseconds())
+        member.endTurn(self)
         _ = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
         while exit == nil {
             try turn()
@@ -123,19 +118,13 @@ final class ServerLoop {
         }
         let start = SystemClock.monotonicNanoseconds()
         now = start / 1_000_000
-        let wallMilliseconds = SystemClock.wallMilliseconds()
-        replica.trackChanges(gateway.isWatching)
-        replica.step(.tick(now: now, wallMilliseconds: wallMilliseconds))
-        gateway.beginTurn(now: now, wallMilliseconds: wallMilliseconds)
+        member.beginTurn(now: now, wallMilliseconds: SystemClock.wallMilliseconds())
         takeCompletions()
         takeTimers()
-        takeInput(isNew: polls, start: start)
-        feedReplica()
-        if nextReady == ready.count { replica.step(.pollCompleted) }
-        endTurnOfReplica()
-        gateway.advance(&replica)
-        flushPorts()
-        if stop.isUnderWay { continueStop() }
+        let intake = takeInput(isNew: polls, start: start)
+        takePeerEvents()
+        member.endTurn(self, after: intake)
+        if member.shutdown.hasEnded { finishShutdown() }
         drainGateway()
         let ended = SystemClock.monotonicNanoseconds()
         noteTurn(from: start, to: ended)
@@ -149,12 +138,12 @@ final class ServerLoop {
         try poller.loop.wait(until: deadline, into: &ready)
     }
 
-    /// Accesses the replica in place. Reading the property would copy the whole value and retain all of its tables.
-    @inline(never) func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }
+    /// A copy of the replica, for the rare turn that reports something.
+    var replica: Replica { member.replica }
 
     private var nextDeadline: UInt64 {
-        let deadline = min(replicaDeadline, peers.nextDeadline, ingress.nextDeadline)
-        return min(deadline, peerListener.resumesAt ?? .max, stop.nextDeadline, checkChanges.nextDeadline)
+        let deadline = min(member.nextDeadline, peers.nextDeadline, ingress.nextDeadline)
+        return min(deadline, peerListener.resumesAt ?? .max, checkChanges.nextDeadline)
     }
 
     // MARK: Input
@@ -162,31 +151,32 @@ final class ServerLoop {
     private func takeCompletions() {
         for completion in storage.takeCompletions() {
             switch completion {
-            case .logDurable(let sequence, let nanoseconds):
-                metrics.logSyncs.record(nanoseconds: nanoseconds)
-                replica.step(.logDurable(sequence))
-            case .logRead(let first, let entries): replica.step(.logRead(from: first, entries))
-            case .logUnreadable(let first, let error):
-                reportUnreadableLog(from: first, error)
-                replica.step(.logUnreadable(from: first))
-            case .memberRecordDurable:
-                replica.step(.memberRecordDurable)
-                peers.credentials.identity.clusterID = replica.record.clusterID
+            case .log(let result, let nanoseconds): take(result, after: nanoseconds)
             case .diskSpace(let isFull):
                 metrics.isDiskFull = isFull
                 reportSpace(isFull: isFull)
-                replica.step(.diskSpace(isFull: isFull))
+                member.step(.diskSpace(isFull: isFull))
             }
         }
         for event in join?.takeEvents() ?? [] { handle(event) }
         for result in snapshots.takeResults() {
             recordSnapshotResult(result)
-            replica.step(.snapshot(result))
+            member.step(.snapshot(result))
         }
-        for (id, result) in probes.takeResults() { replica.step(.probed(id, result)) }
+        for (id, result) in probes.takeResults() { member.step(.probed(id, result)) }
         freePacer.collect()
         stateWorker.finishJobs()
         clientWorker.finishJobs()
+    }
+
+    private func take(_ result: LogResult, after nanoseconds: UInt64) {
+        if let input = result.input { member.step(input) }
+        switch result {
+        case .durable: metrics.logSyncs.record(nanoseconds: nanoseconds)
+        case .unreadable(let first, let error): reportUnreadableLog(from: first, error)
+        case .memberRecordDurable: peers.credentials.identity = replica.identity
+        case .read, .needsSegment: break
+        }
     }
 
     private func takeTimers() {
@@ -195,9 +185,9 @@ final class ServerLoop {
         for port in ingress.ports { port.tick() }
     }
 
-    /// Reads from peers and clients within the turn's budget, and admits the requests that there is room for.
+    /// Reads from peers and clients within the turn's budget.
     /// - Parameter isNew: whether `ready` comes from this turn's poll.
-    private func takeInput(isNew: Bool, start: UInt64) {
+    private func takeInput(isNew: Bool, start: UInt64) -> Member.Intake {
         let budget = gateway.inputNanoseconds
         for port in ingress.ports {
             if isNew { port.receiveAhead(ready, scratch: scratch) }
@@ -210,11 +200,14 @@ final class ServerLoop {
             nextReady += 1
             if SystemClock.monotonicNanoseconds() > end { break }
         }
-        let isInputDrained = nextReady == ready.count && ready.count < EventLoop.readyMax - 1
+        var intake = Member.Intake()
+        intake.isPollCompleted = nextReady == ready.count
+        intake.isDrained = intake.isPollCompleted && ready.count < EventLoop.readyMax - 1
         // An earlier turn's poll says nothing of the answers that have arrived since.
-        if !isInputDrained || !isNew { peers.receiveFromMembers(scratch: scratch, now: now) }
-        gateway.serveQueue(isInputDrained: isInputDrained, hasRunnable: ingress.ports.contains { $0.hasRunnable })
+        if !intake.isDrained || !isNew { peers.receiveFromMembers(scratch: scratch, now: now) }
+        intake.hasRunnable = ingress.ports.contains { $0.hasRunnable }
         serveTLS()
+        return intake
     }
 
     private func handle(_ event: ReadyDescriptor) {
@@ -236,52 +229,34 @@ final class ServerLoop {
         if isReloaded { peers.closeDistrusted(now: now) }
     }
 
-    private func feedReplica() {
+    private func takePeerEvents() {
         peers.events.drain { event in
             switch event {
-            case .connected(let peer): replica.step(.peerConnected(peer))
-            case .message(let sender, let message): replica.receive(message, from: sender)
-            case .lost(let peer): replica.step(.peerLost(peer))
+            case .connected(let peer): member.step(.peerConnected(peer))
+            case .message(let sender, let message): member.receive(message, from: sender)
+            case .lost(let peer): member.step(.peerLost(peer))
             }
         }
-        gateway.feed(&replica)
     }
 
     // MARK: Effects
 
-    private func endTurnOfReplica() {
-        replica.takeEffects(replacing: &effects)
-        replicaDeadline = effects.nextDeadline
-        perform(&effects)
-    }
-
-    private func perform(_ effects: inout ReplicaEffects) {
-        if !effects.logWrites.isEmpty {
-            storage.write(effects.logWrites)
-            lookout.noteWork(at: SystemClock.monotonicNanoseconds())
-        }
-        for index in effects.logReads { storage.read(from: index) }
-        for record in effects.memberRecords { storage.write(record) }
-        if let index = effects.releasedLog { storage.release(upTo: index) }
+    func perform(_ effects: inout ReplicaEffects) {
+        effects.forEachLogJob(storage.add)
+        if !effects.logWrites.isEmpty { lookout.noteWork(at: SystemClock.monotonicNanoseconds()) }
         for job in effects.snapshotJobs { add(job) }
         for job in effects.jobs { start(job) }
-        if !effects.probes.isEmpty { probes.submit(effects.probes, members: withReplica { $0.state.members.members }) }
+        if !effects.probes.isEmpty {
+            probes.submit(effects.probes, members: member.withReplica { $0.state.members.members })
+        }
         effects.messages.drain { peers.send($0.message, to: $0.to, now: now) }
         // The peers answer while the replies are delivered. An answer that missed the next turn as well would make a
         // leader that is short of processor time step down.
         peers.flush(now: now)
-        gateway.observe(&replica, effects.changes)
-        observeStatus()
-        effects.replies.drain { reply in
-            gateway.deliver(reply)
-            if gateway.isOutOfMemory { flushPorts() }
-        }
         if let targets = effects.targets { peers.setTargets(targets, now: now) }
         for notice in effects.notices { report(notice) }
         if let reason = effects.halt { halt(reason) }
-        // A job may hold a copy of the state.
-        effects.removeAll()
-        if let thread = join, !hasJoined, replica.isVoter {
+        if let thread = join, !hasJoined, member.withReplica({ $0.isVoter }) {
             log.info("joined", [("name", .text(replica.record.name))])
             thread.stop()
             hasJoined = true
@@ -291,24 +266,24 @@ final class ServerLoop {
     private func start(_ job: ReplicaJob) {
         let work = Job(
             { [freePacer] in freePacer.pace(job.run) },
-            then: { [unowned self] in if let result = $0 { replica.step(.jobFinished(result)) } })
+            then: { [unowned self] in if let result = $0 { member.step(.jobFinished(result)) } })
         stateWorker.add([work])
     }
 
-    private func flushPorts() {
+    func flushPorts() {
         // At a shutdown there may be no next turn.
-        let budget = stop.isUnderWay || exit != nil ? nil : ServerLimits.sendNanosecondsPerTurn
+        let budget = member.shutdown.isUnderWay || exit != nil ? nil : ServerLimits.sendNanosecondsPerTurn
         for port in ingress.ports { port.flush(scratch: scratch, nanoseconds: budget) }
     }
 
-    private func observeStatus() {
+    func observeStatus() {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
         let leads = status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }
-        withReplica { checkChanges.follow($0.state, isReady: isReady, leads: leads, now: now, log: log) }
+        member.withReplica { checkChanges.follow($0.state, isReady: isReady, leads: leads, now: now, log: log) }
         // No leader contacts a member before adding it, and `join_waits` gives the reason for that.
         let awaitsJoin = join != nil && status.lastIndex == .zero
         let isLeaderless = status.raftStatus.leader == nil && status.clusterID != nil && !awaitsJoin
@@ -332,44 +307,24 @@ final class ServerLoop {
         while let signal = try? signals.source.next() {
             if signal == .hangup {
                 tls.requestReload()
-            } else if stop.isUnderWay {
-                if stop.elapsed(now: now) >= ServerLimits.duplicateSignalMilliseconds { exit = .success }
+            } else if member.shutdown.isUnderWay {
+                let elapsed = member.shutdown.elapsed(now: now)
+                if elapsed >= ServerLimits.duplicateSignalMilliseconds { exit = .success }
             } else {
                 log.info("stopping", [("signal", "\(signal)")])
-                beginStop()
+                for port in ingress.ports { port.stopListening() }
+                member.beginShutdown()
             }
         }
     }
 
-    private func beginStop() {
-        let leads = replica.status.raftStatus.role == .leader && replica.votersCount > 1
-        stop.begin(now: now, leads: leads)
-        for port in ingress.ports { port.stopListening() }
-        gateway.stop(.draining)
-        replica.step(.endWaits)
-        if leads { replica.step(.stepDown) }
-    }
-
-    private func continueStop() {
-        for step in stop.advance(now: now, hasLeader: hasOtherLeader, isBusy: gateway.isBusy) {
-            switch step {
-            case .closeIdle:
-                gateway.stop(.closing)
-                flushPorts()
-            case .end:
-                log.info(
-                    "stopped",
-                    [
-                        ("after_ms", .number(stop.elapsed(now: now))),
-                        ("longest_turn_us", .number(turns.longest / 1000)),
-                    ])
-                exit = .success
-            }
-        }
-    }
-
-    private var hasOtherLeader: Bool {
-        guard let leader = replica.status.raftStatus.leader else { return false }
-        return leader != replica.record.id
+    private func finishShutdown() {
+        log.info(
+            "stopped",
+            [
+                ("after_ms", .number(member.shutdown.elapsed(now: now))),
+                ("longest_turn_us", .number(turns.longest / 1000)),
+            ])
+        exit = .success
     }
 }

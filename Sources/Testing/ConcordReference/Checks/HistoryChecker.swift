@@ -140,7 +140,7 @@ package struct HistoryChecker {
     /// - Returns: 0 if the response is this reply, 1 if it leaves the outcome open, and 2 if it contradicts the reply.
     private func rank(of call: APICall, for reply: Reply) -> Int {
         guard let response = call.response, let answered = call.answered, response.status != 504 else { return 1 }
-        guard answered.index >= versions.count else { return 2 }
+        guard answered.index >= versions.count, !response.isRefusedBeforeLog else { return 2 }
         if reply.isQueued { return response.isFailure ? 2 : 1 }
         // Whether the holder may be missing depends on later entries, so `checkHolder` decides that.
         var reply = reply
@@ -184,6 +184,9 @@ extension APIResponse {
         [408, 503, 504].contains(status) || status == 429 && code != "limit_exceeded"
             || status == 507 && document?["retry_after_ms"] != nil
     }
+
+    /// A full table is found in the log, and has the same code as an overloaded member.
+    var isRefusedBeforeLog: Bool { status == 429 && document?["detail"]?.string?.hasPrefix("nothing happened") == true }
 
     var lacksHolder: Bool { code == "lock_held" && document?["holder"] == nil }
 }

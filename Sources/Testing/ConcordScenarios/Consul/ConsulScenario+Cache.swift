@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordGateway
+import ConcordScripted
 import ConcordSimulator
 
 // The replies that a member keeps, and the scan of the history that tells it which of them are out of date.

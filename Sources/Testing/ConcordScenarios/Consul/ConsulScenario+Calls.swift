@@ -3,6 +3,7 @@ import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReference
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 
@@ -88,7 +89,7 @@ extension ConsulScenario {
             "\(address) \(caller.id ?? "-") \(request.line) \(String(decoding: request.body.prefix(900), as: UTF8.self))"
         )
         let idle = cluster.links.first { !$0.isBusy && $0.channel.origin.address == address }
-        let link = idle ?? Link(cluster.port.connect(toZooKeeper: false, from: Channel.Origin(address: address)))
+        let link = idle ?? Link(cluster.port.connect(from: Channel.Origin(address: address)))
         if idle == nil { cluster.links.append(link) }
         link.begin(request, as: caller)
         if settles { try cluster.settle() }
@@ -144,7 +145,7 @@ extension ConsulScenario {
 
     /// Gives the member a turn.
     func wake() throws {
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
     }
 

@@ -1,8 +1,9 @@
-import ConcordGateway
+import ConcordAPI
 import ConcordBytes
 import ConcordConsul
-import ConcordAPI
+import ConcordGateway
 import ConcordModel
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 

@@ -1,4 +1,5 @@
 import ConcordModel
+import ConcordScripted
 
 // The model of the catalog, and the documents that show it.
 

@@ -3,6 +3,7 @@ import ConcordConsul
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // Requests that the replica fails or leaves unanswered, and the ways in which a member stops serving.

@@ -1,6 +1,7 @@
 import ConcordBytes
-import ConcordModel
 import ConcordConsul
+import ConcordModel
+import ConcordScripted
 import ConcordSimulator
 
 // The routes that change nodes and services.

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
+import ConcordScripted
 import ConcordSimulator
 
 // Requests, predicted answers and the connections that carry them.
@@ -186,7 +187,7 @@ extension ConsulScenario {
             unsent = request.bytes
         }
 
-        func transmit(to port: SimulatedIngress) -> Bool {
+        func transmit(to port: MemoryPort) -> Bool {
             if response == nil { roundsCount += 1 }
             guard !unsent.isEmpty, channel.wantsInput else { return false }
             port.receive(exchange(&unsent, with: []), on: channel)

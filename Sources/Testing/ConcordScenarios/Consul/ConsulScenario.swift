@@ -1,9 +1,10 @@
-import ConcordEtcd
-import ConcordBytes
 import ConcordAPI
+import ConcordBytes
 import ConcordConsul
+import ConcordEtcd
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 
@@ -84,12 +85,10 @@ final class ConsulScenario: Scenario {
         let hurryPercent: UInt64 = random.draw(from: [0, 0, 0, 30, 100])
         cluster = ScenarioCluster(
             membersCount: random.draw(from: [1, 3]), hurryPercent: hurryPercent, seed: random.next()
-        ) { [settings, clock] status, seeded, now in
-            var environment = seeded
-            environment.nanoseconds = { clock.read(drawing: seeded.nanoseconds()) }
-            return SimulatedIngress(
-                status: status, environment: environment, budgets: EtcdBudgets(), consul: settings, now: now)
+        ) { [clock] environment in
+            environment.nanoseconds = { [seeded = environment] in clock.read(drawing: seeded.nanoseconds()) }
         }
+        cluster.port.serveConsul(settings)
         isHurried = hurryPercent > 0
         self.settings = settings
         self.random = random

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordGateway
+import ConcordScripted
 import ConcordSimulator
 
 // A resolver's side of DNS (RFC 1035), which shares no code with the product.
@@ -128,7 +129,7 @@ extension DNSScenario {
 
         init(_ channel: Channel) { self.channel = channel }
 
-        func transmit(to port: SimulatedIngress) -> Bool {
+        func transmit(to port: MemoryPort) -> Bool {
             guard !unsent.isEmpty, channel.wantsInput, channel.stage == .open else { return false }
             port.receive(Array(unsent.prefix(pieceBytes)), on: channel)
             unsent = unsent.dropFirst(min(pieceBytes, unsent.count))

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // Queries that wait, fail or are too large, and the life of a connection.

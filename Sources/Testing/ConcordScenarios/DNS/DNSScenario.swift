@@ -4,6 +4,7 @@ import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 /// Changes services while it asks one member's DNS port for them, and predicts every response.
@@ -18,9 +19,8 @@ final class DNSScenario: Scenario {
 
     init(seed: UInt64) {
         var random = SeededRandom(seed: seed ^ 0x44_4E53)
-        cluster = ScenarioCluster(membersCount: 3, hurryPercent: random.draw(from: [0, 30]), seed: random.next()) {
-            SimulatedIngress(status: $0, environment: $1, budgets: EtcdBudgets(), now: $2)
-        }
+        cluster = ScenarioCluster(membersCount: 3, hurryPercent: random.draw(from: [0, 30]), seed: random.next())
+        cluster.port.serveEtcd()
         model = ZoneModel(domain: random.draw(from: ["concord", "a.consul"]), servesConsul: random.chance(percent: 70))
         var zone = DNSZone(domain: model.domain.uppercased() + random.draw(from: ["", "."]))
         zone?.setServerAddress(among: ["m0", "0.0.0.0", ZoneModel.server.text, "10.0.0.3"])
@@ -149,7 +149,7 @@ final class DNSScenario: Scenario {
     }
 
     func turn() throws {
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
     }
 

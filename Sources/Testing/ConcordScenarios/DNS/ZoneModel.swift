@@ -1,3 +1,5 @@
+import ConcordScripted
+
 /// Predicts the answers of DNS from the registered instances, by docs/guide/services.md.
 struct ZoneModel {
     typealias Answer = DNSScenario.Answer

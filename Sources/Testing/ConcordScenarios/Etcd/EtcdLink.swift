@@ -1,8 +1,9 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
 import ConcordHTTP2
+import ConcordScripted
+import ConcordSimulator
 
 /// A client's connection, by gRPC or to the JSON gateway.
 ///
@@ -84,7 +85,7 @@ final class EtcdLink: ScenarioLink {
     }
 
     /// - Returns: whether the member has got anything.
-    func transmit(to port: SimulatedIngress) -> Bool {
+    func transmit(to port: MemoryPort) -> Bool {
         betweenTurns?()
         guard !unsent.isEmpty, !isMute, channel.wantsInput else { return false }
         port.receive(exchange(&unsent, with: []), on: channel)

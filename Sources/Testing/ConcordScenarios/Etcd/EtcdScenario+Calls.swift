@@ -1,9 +1,10 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordHTTP
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 
 // Makes a call in one of the many possible ways, and compares its answer with a prediction.
 
@@ -70,7 +71,8 @@ extension EtcdScenario {
     // MARK: Connections
 
     func connect(speaksJSON: Bool) -> EtcdLink {
-        let link = EtcdLink(cluster.port.connect(isAdmin: caller == .local), speaksJSON: speaksJSON)
+        let origin = Channel.Origin(address: "10.0.0.1", isAdmin: caller == .local)
+        let link = EtcdLink(cluster.port.connect(from: origin), speaksJSON: speaksJSON)
         if case .certificate(let name) = caller { link.channel.certificate = Principal(certificate: Array(name.utf8)) }
         cluster.links.append(link)
         return link
@@ -92,7 +94,7 @@ extension EtcdScenario {
             link.channel.hasInputEnded = true
             cluster.port.receive([], on: link.channel)
         }
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
         try require(link.channel.stage == .closed, "a connection stays open after its client has left")
         cluster.links.removeAll { $0 === link }

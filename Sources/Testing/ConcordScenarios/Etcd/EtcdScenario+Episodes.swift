@@ -1,8 +1,9 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 
 // An episode takes a new member to a limit that is too large for the model, or follows it turn by turn. It checks
 // counts and statuses, and leaves the contents of the answers to the steps.
@@ -149,7 +150,7 @@ extension EtcdScenario {
     /// A queue lets go of its last call in the turn after serving it.
     func expectGauge(_ name: String, _ count: Int) throws {
         for _ in 0..<2 {
-            cluster.hasInput = true
+            cluster.member.hasInput = true
             try cluster.settle()
         }
         try expect(gauge(name), count, "the metric of \(name)")

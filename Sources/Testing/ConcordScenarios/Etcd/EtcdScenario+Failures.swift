@@ -1,8 +1,9 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
+import ConcordSimulator
 
 // Requests that the replica fails or leaves unanswered, and the ways in which a member stops serving.
 
@@ -151,7 +152,7 @@ extension EtcdScenario {
     private func diverge() throws {
         try dropWaiters()
         cluster.isDiverged = true
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
         // Only watches need to learn of it at once.
         if !streams.watches.contains(where: { !$0.live.isEmpty }) {
@@ -174,7 +175,7 @@ extension EtcdScenario {
         let pending = try hold(put.route, put.message, subject: put.subject)
         for exchange in records.open { exchange.keepsAlive = false }
         gateway.stop(.draining)
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
         for link in cluster.links where !link.speaksJSON {
             try require(link.goAwaysCount == 1, "a connection gets \(link.goAwaysCount) GOAWAY frames")
@@ -183,7 +184,7 @@ extension EtcdScenario {
         try expectSilence(of: pending)
         cluster.heldRequests = []
         gateway.stop(.ended)
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
         audit(pending, "unknown")
         try expectEnd(.timeout, of: pending)

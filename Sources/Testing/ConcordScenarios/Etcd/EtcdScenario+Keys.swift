@@ -1,6 +1,7 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 import ConcordState
 
 // The KV service, with the requests that etcd refuses before it looks at its keys.

@@ -1,7 +1,8 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 import ConcordState
 
 // The limits on sizes, memory and time, each from both sides.
@@ -116,7 +117,7 @@ extension EtcdScenario {
     func listen(on link: EtcdLink) throws {
         link.isDeaf = false
         gateway.markDirty(link.channel)
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
     }
 

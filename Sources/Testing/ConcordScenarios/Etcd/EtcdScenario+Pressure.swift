@@ -1,8 +1,9 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 import ConcordState
 
 // The episodes in which a client and the member do not keep up with each other.

@@ -1,6 +1,7 @@
-import ConcordSimulator
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 
 // Checks what the member tells its operator: the audit log and the metrics.
 
@@ -85,7 +86,7 @@ extension EtcdScenario {
     func checkMetrics() throws {
         guard let frontEnd = records.frontEnd else { return }
         // A queue lets go of its last call in the turn after serving it.
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
         let shown = samples(frontEnd.writeMetrics)
         if records.hasLostEvents { records.eventsCount = shown["concord_etcd_events_total"] ?? -1 }

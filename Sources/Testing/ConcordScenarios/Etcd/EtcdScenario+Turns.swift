@@ -1,9 +1,10 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
+import ConcordSimulator
 import ConcordState
 
 // The episodes about turns: each step uses its own budget and no more, and nothing waits for a turn without need.

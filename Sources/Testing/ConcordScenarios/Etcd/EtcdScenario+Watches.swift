@@ -1,7 +1,8 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordModel
+import ConcordScripted
+import ConcordSimulator
 
 // The Watch service. How events are batched is the member's choice, so each response is judged by rules.
 

@@ -1,9 +1,10 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
+import ConcordSimulator
 import ConcordState
 
 typealias EtcdCluster = ScenarioCluster<EtcdLink>
@@ -72,11 +73,10 @@ final class EtcdScenario: Scenario {
     init(seed: UInt64, _ random: SeededRandom, _ budgets: EtcdBudgets, membersCount: Int, hurryPercent: UInt64) {
         var random = random
         cluster = EtcdCluster(membersCount: membersCount, hurryPercent: hurryPercent, seed: random.next()) {
-            [clock] status, hurried, now in
-            var environment = hurried
-            environment.nanoseconds = { hurried.nanoseconds() + clock.look() }
-            return SimulatedIngress(status: status, environment: environment, budgets: budgets, now: now)
+            [clock] environment in
+            environment.nanoseconds = { [hurried = environment] in hurried.nanoseconds() + clock.look() }
         }
+        cluster.port.serveEtcd(budgets: budgets)
         requests = EtcdRequests(seed: random.next())
         self.seed = seed
         self.budgets = budgets

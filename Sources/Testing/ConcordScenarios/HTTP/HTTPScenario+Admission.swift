@@ -5,6 +5,7 @@ import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // Which requests the member takes, and how long they wait (docs/guarantees.md, "Overload" and "Access control").

@@ -1,9 +1,10 @@
+import ConcordBytes
 import ConcordGateway
 import ConcordModel
-import ConcordBytes
 import ConcordRaft
 import ConcordReference
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // Compares responses with the expected replies, and derives from those what the logs and the metrics must show.

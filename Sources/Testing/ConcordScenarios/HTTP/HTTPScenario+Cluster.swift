@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 
 // The routes that describe the cluster, a member and the registered services, and the console.
 extension HTTPScenario {

@@ -5,6 +5,7 @@ import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // The life of a connection: TLS, time-outs, pipelining, its end, and the member's shutdown.
@@ -68,10 +69,10 @@ extension HTTPScenario {
         try pass(5000)
         try expect(.refused(limit).closing.unrouted, on: link)
         // Another API words the refusals of its own port.
-        let port = SimulatedIngress(
-            status: cluster.status, environment: gateway.environment, budgets: EtcdBudgets(), consul: ConsulSettings(),
-            now: 0)
-        let channel = port.connect(toZooKeeper: false, from: Channel.Origin(address: nil, excess: reason))
+        let port = MemoryPort(
+            Gateway(member: MemberView(status: cluster.status), environment: gateway.environment, now: 0))
+        port.serveConsul(ConsulSettings())
+        let channel = port.connect(from: Channel.Origin(address: nil, excess: reason))
         port.receive(Array(link.head(of: Request("GET /v1/kv/a")).utf8), on: channel)
         try require(channel.output.storage.starts(with: "HTTP/1.1 429 ".utf8), "Consul's port does not refuse")
     }

@@ -2,6 +2,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordReference
 import ConcordReplica
+import ConcordScripted
 
 // The errors for invalid requests, and for the failures and refusals of the replica. A run checks a sample of them.
 extension HTTPScenario {

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 
 // The watch hub turn by turn: what it encodes, for whom, in which order, and what it keeps.
 extension HTTPScenario {

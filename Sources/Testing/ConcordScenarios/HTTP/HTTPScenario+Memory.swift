@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 

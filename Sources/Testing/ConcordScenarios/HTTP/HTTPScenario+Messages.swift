@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReference
+import ConcordScripted
 import ConcordSimulator
 
 // Requests, the replies that are expected, and the client's side of a connection.
@@ -218,7 +219,7 @@ extension HTTPScenario {
 
         func release(_ bytesCount: Int) { released = written.take(min(bytesCount, written.count)) }
 
-        func transmit(to port: SimulatedIngress) -> Bool {
+        func transmit(to port: MemoryPort) -> Bool {
             guard !released.isEmpty else { return false }
             port.receive(exchange(&released, with: []), on: channel)
             return true

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordHTTP
+import ConcordScripted
 
 // The request parser on its own: malformed input, and what is left after it.
 extension HTTPScenario {

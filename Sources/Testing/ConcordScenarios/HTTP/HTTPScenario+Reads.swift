@@ -1,5 +1,6 @@
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 
 // The forms of reads and of their answers: conditions, cursors, entity tags and content types.
 extension HTTPScenario {

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 
 // Watches with large revisions, slow readers and a short history (docs/guarantees.md, "Watches").
 extension HTTPScenario {

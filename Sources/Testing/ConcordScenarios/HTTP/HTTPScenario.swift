@@ -5,6 +5,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 
@@ -38,11 +39,9 @@ final class HTTPScenario: Scenario {
     init(seed: UInt64) {
         var random = SeededRandom(seed: seed ^ 0x4854_5450)
         cluster = ScenarioCluster(membersCount: random.draw(from: [1, 3]), hurryPercent: 0, seed: random.next()) {
-            [stopwatch] status, environment, now in
-            let timed = Gateway.Environment(
-                nanoseconds: { stopwatch.nanoseconds }, randomBytes: environment.randomBytes)
-            return SimulatedIngress(status: status, environment: timed, budgets: EtcdBudgets(), now: now)
+            [stopwatch] in $0.nanoseconds = { stopwatch.nanoseconds }
         }
+        cluster.port.serveEtcd()
         self.random = random
     }
 
@@ -145,7 +144,7 @@ final class HTTPScenario: Scenario {
     }
 
     func turn() throws {
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         try cluster.settle()
     }
 
@@ -154,7 +153,7 @@ final class HTTPScenario: Scenario {
     func connect(isAdmin: Bool = false, excess: OverloadReason? = nil, isDeaf: Bool = false) throws -> Link {
         if gateway.now < cluster.frontEndTime { try turn() }
         let origin = Channel.Origin(address: "10.0.0.\(3 + cluster.links.count)", isAdmin: isAdmin, excess: excess)
-        let link = Link(cluster.port.connect(toZooKeeper: false, from: origin), isAdmin ? .local : identity, gateway)
+        let link = Link(cluster.port.connect(from: origin), isAdmin ? .local : identity, gateway)
         if isDeaf { link.allowance = 0 }
         cluster.links.append(link)
         return link

@@ -1,20 +1,21 @@
 import ConcordBytes
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 
 // How members check callers while they lag, wait or are cut off.
 
 extension ReplicaScenario {
     var accessEpisodes: [Episode] { [("rights", checkRights), ("token expiry", expireToken)] }
 
-    private func formWithAccess() throws -> (ReplicaProcess, [ReplicaProcess]) {
+    private func formWithAccess() throws -> (ScriptedMember, [ScriptedMember]) {
         let (leader, followers) = try form()
         try apply(.access(.initialize(id: [0x61], digest: Array(repeating: 1, count: 32), .closed)), at: leader)
         return (leader, followers)
     }
 
     /// Creates a token, and a role of the same name.
-    private func createToken(_ rights: [Right], ttl: UInt64? = nil, at member: ReplicaProcess) throws -> Principal {
+    private func createToken(_ rights: [Right], ttl: UInt64? = nil, at member: ScriptedMember) throws -> Principal {
         let (name, digest) = ([0x62] as [UInt8], [UInt8](repeating: 2, count: 32))
         try apply(.access(.setRole(AccessRole(name: name, rights: rights))), at: member)
         let settings = TokenSettings(roles: [name], ttlMilliseconds: ttl)

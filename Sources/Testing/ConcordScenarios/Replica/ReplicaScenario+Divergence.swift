@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 import ConcordStorage
@@ -21,7 +22,7 @@ extension ReplicaScenario {
         reportMilliseconds: 200, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 7, pauseMilliseconds: 300)
 
     /// - Parameter isConsistent: whether only a comparison with other members can show the damage.
-    private func damage(_ member: ReplicaProcess, isConsistent: Bool) throws {
+    private func damage(_ member: ScriptedMember, isConsistent: Bool) throws {
         let isDamaged = member.replica.damageState { $0.damageHistory(at: 0, isConsistent: isConsistent) }
         try require(isDamaged, "there is nothing to damage")
         try cluster.turn(member)

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
 // The rounds of health checks, and when their results change a status or remove an instance.
@@ -31,12 +32,12 @@ extension ReplicaScenario {
         return .service(.registerWithHealth(instance(id), registration))
     }
 
-    private func status(_ id: Int, at member: ReplicaProcess) -> CheckStatus? {
+    private func status(_ id: Int, at member: ScriptedMember) -> CheckStatus? {
         member.replica.state.health(of: instance(id))?.status
     }
 
     /// Waits for the member's next probe, ends it, and waits for the change that it may call for.
-    private func finishProbe(_ result: ProbeResult, at member: ReplicaProcess, stall: UInt64 = 0) throws {
+    private func finishProbe(_ result: ProbeResult, at member: ScriptedMember, stall: UInt64 = 0) throws {
         try expect("a probe", in: 0...1000) { !member.probes.isEmpty }
         cluster.stall(stall)
         member.inputs.append(.probed(member.probes.removeFirst().id, result))

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // Transfers of leadership on request, at a shutdown and for lack of disk space.
@@ -135,7 +136,7 @@ extension ReplicaScenario {
         let (leader, followers) = try form()
         let losers = rotate([followers[0]], followers)
         for member in losers {
-            member.restart(now: cluster.now) {
+            try member.restart(now: cluster.now) {
                 $0.hardState.term = Term($0.hardState.term.rawValue + 1)
                 $0.hardState.possibleLogLoss = PossibleLogLoss(term: $0.hardState.term, claim: nil, isConfirmed: true)
             }

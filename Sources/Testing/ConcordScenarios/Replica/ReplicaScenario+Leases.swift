@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
 // When leases, nodes with a TTL and lock claims end.
@@ -58,7 +59,7 @@ extension ReplicaScenario {
         let last = next.status.lastIndex
         try expect("the expiry", in: 1031...1034) { next.replica.state.leasesCount == 0 }
         var sizes: [Int] = []
-        for entry in next.log where entry.index > last {
+        for entry in next.log.entries where entry.index > last {
             for command in try CommandBatch.decode(entry.payload) {
                 if case .lease(.expire(let leases)) = command.operation { sizes.append(leases.count) }
             }
@@ -96,8 +97,9 @@ extension ReplicaScenario {
         for follower in followers { follower.held = [.logWrites] }
         cluster.paused = []
         let late = cluster.send(renewal(leases[2]), to: leader)
+        let mixed = cluster.send(renewal(leases[0], leases[2]), to: leader)
         try cluster.pass(100)
-        try expect([calls[0], calls[2], late].map(\.renews), [true, true, nil], "the renewals")
+        try expect([calls[0], calls[2], late, mixed].map(\.renews), [true, true, nil, nil], "the renewals")
         try expect(leader.status.lastNumber, last + 1, "the entries while one expiry is in flight")
         // The expiry is applied in another term.
         leader.inputs.append(.resign)
@@ -110,7 +112,7 @@ extension ReplicaScenario {
     }
 }
 
-extension ReplicaCluster.Call {
+extension ScriptedCluster.Call {
     /// Whether the first lease was renewed; `nil` without an answer.
     fileprivate var renews: Bool? {
         guard case .leases(let renewals) = reply?.result else { return nil }

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 import ConcordStorage
@@ -27,7 +28,7 @@ extension ReplicaScenario {
         try expect(cluster.send(put(), to: members[0], timeout: 100), "recovering", after: 100...150)
         let waiting = cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: members[0])
         // A member is wiped before the cluster forms. Its late handshake must not bring its old id back.
-        let wiped = try cluster.add("m2", joins: false)
+        let wiped = add("m2", listed: members.map(\.name))
         cluster.paused = [wiped]
         members[0].inputs += [wiped, members[2], wiped].map { .peerConnected($0.identity) }
         for (one, other) in [(0, 1), (0, 2), (1, 2)] {
@@ -63,11 +64,11 @@ extension ReplicaScenario {
         try cluster.settle()
         try feed(.peerConnected(members[2].identity), to: members[0])
         try expectNotices([.listDiffers(peer: members[1].id)], of: members[0])
-        try feed(.peerConnected(try cluster.add("m1", joins: false).identity), to: members[0])
+        try feed(.peerConnected(add("m1", listed: members.map(\.name)).identity), to: members[0])
         try expectNotices([], of: members[0])
     }
 
-    func view(at member: ReplicaProcess) throws -> ClusterView {
+    func view(at member: ScriptedMember) throws -> ClusterView {
         let call = cluster.send(.cluster, to: member)
         try expect(call, "answer")
         guard case .cluster(let view) = call.reply?.result else { throw Violation("there is no view") }
@@ -76,9 +77,9 @@ extension ReplicaScenario {
 
     private func addMember() throws {
         let (leader, followers) = try form()
-        let joiner = try cluster.add(random.draw(from: ["m3", followers[0].name]), joins: true)
+        let joiner = add(random.draw(from: ["m3", followers[0].name]))
         let isReplacement = joiner.name != "m3"
-        joiner.restart(now: cluster.now) { $0.peerAddress = "new:2" }
+        try joiner.restart(now: cluster.now) { $0.peerAddress = "new:2" }
         try expect(cluster.send(put(), to: joiner), "recovering")
         let addition = MemberAddition(id: joiner.id.rawValue, name: joiner.name, peerAddress: joiner.address)
         let change = ChangeMembersOperation(add: [addition], remove: isReplacement ? [followers[0].id.rawValue] : [])
@@ -135,7 +136,7 @@ extension ReplicaScenario {
         let (leader, followers) = try form()
         let member = followers[0]
         cluster.cutOff = [member]
-        member.restart(now: cluster.now) {
+        try member.restart(now: cluster.now) {
             $0.peerAddress = "moved:2"
             $0.clientURL = "http://moved:1"
             for position in $0.listed.indices { $0.listed[position].peerAddress = "listed\(position):2" }
@@ -167,7 +168,7 @@ extension ReplicaScenario {
     /// A cancellation in the log holds the joint configuration back, and another write does not.
     private func cancelLate() throws {
         let (leader, followers) = try form()
-        let joiner = try cluster.add("m3", joins: true)
+        let joiner = add("m3")
         cluster.cutOff = [joiner]
         cluster.connect(joiner, leader)
         let addition = MemberAddition(id: joiner.id.rawValue, name: joiner.name, peerAddress: joiner.address)
@@ -179,7 +180,7 @@ extension ReplicaScenario {
         cluster.cutOff = []
         cluster.connect(joiner, leader)
         try cluster.pass(500)
-        try expect(leader.log.last?.kind, cancels ? .commands : .configuration, "the last entry")
+        try expect(leader.log.entries.last?.kind, cancels ? .commands : .configuration, "the last entry")
         for follower in followers { follower.held = [] }
         try expect(call, "applied", after: 500...500)
         try expect(leader.replica.votersCount, cancels ? 3 : 4, "the voters")
@@ -210,7 +211,7 @@ extension ReplicaScenario {
     /// A member dials up to 64 peers outside its configuration, until 10 s after their last message.
     private func meetStrangers() throws {
         let member = try form(2).followers[0]
-        let stranger = try cluster.add("m9", joins: true)
+        let stranger = add("m9")
         cluster.paused = cluster.members.filter { $0 !== member }
         func hear(_ change: (inout PeerIdentity) -> Void, _ message: PeerMessage = .membershipRequest) throws {
             var peer = stranger.identity

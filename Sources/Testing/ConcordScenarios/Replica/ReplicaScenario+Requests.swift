@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 import ConcordStorage
@@ -53,7 +54,7 @@ extension ReplicaScenario {
         let (leader, followers) = try form()
         let member = followers[0]
         try write(at: leader)
-        member.restart(now: cluster.now) { _ in }
+        try member.restart(now: cluster.now)
         cluster.cutOff = [member]
         try expect(cluster.send(read("/a", .local), to: member, timeout: 100), "noLeader", after: 100...150)
         try require(member.gate.isCatchingUp && member.replica.accessGate.isCatchingUp, "the gate counts as current")
@@ -282,12 +283,12 @@ extension ReplicaScenario {
         cluster.lose("barrier")
         try expect(cluster.send(renewal(LeaseID(1)), to: followers[0], timeout: 100), "timeout", after: 100...150)
         cluster.lose()
-        old.restart(now: cluster.now) { $0.advertisedFeatureLevel = $0.featureLevel }
+        try old.restart(now: cluster.now) { $0.advertisedFeatureLevel = $0.featureLevel }
         cluster.connect(old)
         _ = try grant(at: try awaitLeader())
         try cluster.pass(100)
         try expect(old.status.featureLevel, ModelLimits.featureLevel, "the raised level")
-        old.restart(now: cluster.now) { ($0.featureLevel, $0.advertisedFeatureLevel) = (2, 2) }
+        try old.restart(now: cluster.now) { ($0.featureLevel, $0.advertisedFeatureLevel) = (2, 2) }
         cluster.connect(old)
         try expect("the halt", in: 0...2500) { old.halt == .buildTooOld(featureLevel: ModelLimits.featureLevel) }
     }
@@ -312,7 +313,7 @@ extension ReplicaScenario {
         try expect("the step-down", in: 0...500) { !leader.replica.isLeader }
         var wait: Times = 750...750 + Self.slack
         if isEvicting {
-            leader.restart(now: cluster.now) { $0.evictEntries() }
+            try leader.restart(now: cluster.now) { $0.evictEntries() }
             leader.held = [.logReads]
             try expect(cluster.send(Self.localBackup, to: leader, timeout: 900), "noLeader", after: 900...950)
             (leader.held, wait) = ([], 0...Self.slack)

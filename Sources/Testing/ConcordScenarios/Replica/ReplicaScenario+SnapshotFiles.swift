@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 

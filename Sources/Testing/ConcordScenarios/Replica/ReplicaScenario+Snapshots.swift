@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordStorage
 
@@ -19,11 +20,11 @@ extension ReplicaScenario {
 
     private static let small = SnapshotSettings(logBytes: 3000, chunkBytes: 200, windowBytes: 600)
 
-    private func size(ofSnapshot index: UInt64, at member: ReplicaProcess) -> UInt64 {
+    private func size(ofSnapshot index: UInt64, at member: ScriptedMember) -> UInt64 {
         UInt64(member.disk.contents(of: file(ofSnapshot: index, at: member))?.count ?? 0)
     }
 
-    private func file(ofSnapshot index: UInt64, at member: ReplicaProcess) -> String {
+    private func file(ofSnapshot index: UInt64, at member: ScriptedMember) -> String {
         member.disk.names.first { SnapshotName.position(of: $0)?.index.rawValue == index } ?? ""
     }
 
@@ -33,7 +34,7 @@ extension ReplicaScenario {
         let threshold = rotate(nil, nil, 0)
         let (member, _) = try form(1) { [settings] in ($0.snapshots, $0.jobThreshold) = (settings, threshold) }
         try write(bytes: 0, at: member)
-        let sizes = member.log.map(\.bytes)
+        let sizes = member.log.entries.map(\.bytes)
         try write(bytes: Int(settings.logBytes) - sizes.reduce(sizes[sizes.count - 1], +), at: member)
         try expect(member.snapshots, [member.status.appliedNumber], "the snapshots at the exact size")
         try expect(cluster.send(put("/large", bytes: 10_000 + Int(random.below(10_000))), to: member), "applied")
@@ -42,7 +43,7 @@ extension ReplicaScenario {
 
     /// A snapshot is due once the log has grown by the setting and by the last snapshot, or would be slow to apply. It
     /// stays due if it finds no space.
-    func followSchedule(of member: ReplicaProcess, writes: Int, at leader: ReplicaProcess) throws {
+    func followSchedule(of member: ScriptedMember, writes: Int, at leader: ScriptedMember) throws {
         let settings = member.start.snapshots
         for _ in 0..<writes {
             let before = member.snapshots
@@ -50,7 +51,7 @@ extension ReplicaScenario {
             try write(bytes: 100 + Int(random.below(300)), at: leader)
             member.disk.capacityBytes = nil
             if case .snapshotPostponed(let pause) = member.notices.popLast() { try cluster.pass(pause) }
-            let entries = member.log.filter { $0.index.rawValue > before.last ?? 0 }
+            let entries = member.log.entries.filter { $0.index.rawValue > before.last ?? 0 }
             let bytes = entries.reduce(0) { $0 + UInt64($1.bytes) }
             let lastBytes = before.last.map { size(ofSnapshot: $0, at: member) } ?? 0
             let replay = bytes + UInt64(entries.count) * 1048
@@ -59,7 +60,7 @@ extension ReplicaScenario {
             let expected = Array((before + (isDue ? [member.status.appliedNumber] : [])).suffix(2))
             try expect(member.snapshots, expected, "the snapshots after \(bytes) bytes of log")
             guard member === leader else { continue }
-            try expect(member.released.rawValue, expected.count == 2 ? expected[0] : 0, "the released log")
+            try expect(member.log.released.index.rawValue, expected.count == 2 ? expected[0] : 0, "the released log")
         }
     }
 
@@ -82,20 +83,20 @@ extension ReplicaScenario {
     }
 
     /// Returns a leader, and a follower that is cut off and can catch up only with a snapshot.
-    private func fallBehind(_ settings: SnapshotSettings = small) throws -> (ReplicaProcess, ReplicaProcess) {
+    private func fallBehind(_ settings: SnapshotSettings = small) throws -> (ScriptedMember, ScriptedMember) {
         let (leader, followers) = try form { $0.snapshots = settings }
         try leaveBehind(followers[0], leader)
         return (leader, followers[0])
     }
 
-    private func leaveBehind(_ member: ReplicaProcess, _ leader: ReplicaProcess, bytes: Int = 300) throws {
+    private func leaveBehind(_ member: ScriptedMember, _ leader: ScriptedMember, bytes: Int = 300) throws {
         cluster.cutOff = [member]
-        while leader.released <= member.status.lastIndex { try write(bytes: bytes, at: leader) }
+        while leader.log.released.index <= member.status.lastIndex { try write(bytes: bytes, at: leader) }
         // Only a state that a majority has confirmed is sent.
         try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
     }
 
-    private func expectCatchUp(of member: ReplicaProcess, with leader: ReplicaProcess, in range: Times) throws {
+    private func expectCatchUp(of member: ScriptedMember, with leader: ScriptedMember, in range: Times) throws {
         try expect("the recovery", in: range) { member.status.appliedIndex == leader.status.appliedIndex }
         try expect(member.status.stateHash, leader.status.stateHash, "the recovered state")
         try require(!member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "a partial snapshot stays")
@@ -108,7 +109,7 @@ extension ReplicaScenario {
     }
 
     /// Reconnects a member whose disk does not take the chunks.
-    private func beginTransfer(to member: ReplicaProcess) throws {
+    private func beginTransfer(to member: ScriptedMember) throws {
         (member.held, cluster.cutOff, cluster.sent) = ([.snapshots], [], [])
         try expect("the first chunks", in: 0...Self.slack) { !chunks.isEmpty }
     }
@@ -184,24 +185,26 @@ extension ReplicaScenario {
         let index = leader.snapshots[1]
         try beginTransfer(to: member)
         for _ in 0..<100 where leader.snapshots.count < 3 { try write(bytes: 300, at: leader) }
-        try expect([leader.snapshots[0], leader.released.rawValue], [index, index], "what is kept for the receiver")
+        try expect(
+            [leader.snapshots[0], leader.log.released.index.rawValue], [index, index], "what is kept for the receiver")
         let newer = leader.snapshots[1]
         switch rotate(0, 1, 2) {
         case 0:
             member.held = []
             cluster.lose("append", to: member)
             try cluster.settle()
-            try expect([leader.snapshots[0], leader.released.rawValue], [newer, index], "what is still kept")
+            try expect(
+                [leader.snapshots[0], leader.log.released.index.rawValue], [newer, index], "what is still kept")
             cluster.lose()
             try expectCatchUp(of: member, with: leader, in: 0...500)
             try expectNotices([.snapshotInstalled(LogIndex(index))], of: member)
-            try expect(leader.released.rawValue, newer, "the released log")
+            try expect(leader.log.released.index.rawValue, newer, "the released log")
         case 1:
             cluster.cutOff = [member]
-            try expect("the release", in: 2000...2000 + Self.slack) { leader.released.rawValue == newer }
+            try expect("the release", in: 2000...2000 + Self.slack) { leader.log.released.index.rawValue == newer }
         default:
             try write(10, bytes: 3000, at: leader)
-            try require(leader.released.rawValue > index, "a slow receiver holds the log without limit")
+            try require(leader.log.released.index.rawValue > index, "a slow receiver holds the log without limit")
         }
         try require(!leader.snapshots.contains(index), "the receiver's snapshot stays")
         (member.held, cluster.cutOff) = ([], [])
@@ -223,11 +226,11 @@ extension ReplicaScenario {
         try expect(leader.snapshots.count, 1, "the leader's snapshots")
         let other = followers[1]
         other.isLogUnreadable = true
-        other.restart(now: cluster.now) { $0.evictEntries() }
+        try other.restart(now: cluster.now) { $0.evictEntries() }
         cluster.connect(other)
         try expect("the halt", in: 0...500) { if case .unreadableLog = other.halt { true } else { false } }
         other.isLogUnreadable = false
-        other.restart(now: cluster.now) { $0.entries[$0.entries.count - 1].payload = [0xFF] }
+        try other.restart(now: cluster.now) { $0.entries[$0.entries.count - 1].payload = [0xFF] }
         try expect("the halt", in: 0...500) { other.halt == .unreadableEntry(other.status.lastIndex) }
     }
 
@@ -257,7 +260,7 @@ extension ReplicaScenario {
     private func offerOtherSnapshot() throws {
         let (leader, member) = try fallBehind(SnapshotSettings(logBytes: 3000))
         // A chunk is taken even if it is larger than the receiver's window, and a whole snapshot is not given up.
-        member.restart(now: cluster.now) { $0.snapshots = Self.small }
+        try member.restart(now: cluster.now) { $0.snapshots = Self.small }
         try beginTransfer(to: member)
         var other = SnapshotChunk(identity: chunks[0].identity, offset: 0, bytes: [0])
         other.identity.index = leader.status.lastIndex.next

@@ -1,5 +1,6 @@
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 
 // What wakes long polls, lock waits and watchers, and what they then get.
 

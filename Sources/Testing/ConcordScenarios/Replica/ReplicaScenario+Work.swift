@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 
 // What one turn may do, and what becomes a job.
@@ -14,7 +15,7 @@ extension ReplicaScenario {
     }
 
     /// The sizes of the batches in which a member does something, by turn.
-    private func batches(of member: ReplicaProcess, _ measure: @escaping (ReplicaEffects) -> Int) throws -> [Int] {
+    private func batches(of member: ScriptedMember, _ measure: @escaping (ReplicaEffects) -> Int) throws -> [Int] {
         var sizes: [Int] = []
         cluster.afterTurn = { if $0 === member, case let size = measure($1), size > 0 { sizes.append(size) } }
         try cluster.settle()
@@ -22,7 +23,7 @@ extension ReplicaScenario {
         return sizes
     }
 
-    private func appliedEntries(of member: ReplicaProcess) throws -> [Int] {
+    private func appliedEntries(of member: ScriptedMember) throws -> [Int] {
         var applied = member.status.appliedNumber
         return try batches(of: member) { _ in
             Int(member.status.appliedNumber - exchange(&applied, with: member.status.appliedNumber))

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordSimulator
 import ConcordState
 import ConcordStorage
@@ -11,8 +12,8 @@ import ConcordStorage
 /// The cluster simulation demands that a cluster stays correct and recovers. It cannot tell whether a timer, a budget or
 /// a notice is right if another mechanism makes up for it.
 final class ReplicaScenario: Scenario {
-    typealias Call = ReplicaCluster.Call
-    typealias Roles = (leader: ReplicaProcess, followers: [ReplicaProcess])
+    typealias Call = ScriptedCluster.Call
+    typealias Roles = (leader: ScriptedMember, followers: [ScriptedMember])
     typealias Times = ClosedRange<UInt64>
     typealias Body = ReplicaRequest.Body
 
@@ -27,12 +28,13 @@ final class ReplicaScenario: Scenario {
     private let seed: UInt64
     /// How often the seeds before this one have run the current episode.
     private var round = 0
-    private(set) var cluster: ReplicaCluster
+    private(set) var cluster: ScriptedCluster
+    private var configure: (inout ReplicaStart) -> Void = { _ in }
 
     init(seed: UInt64) {
         self.seed = seed
         random = SeededRandom(seed: seed)
-        cluster = ReplicaCluster(count: 0, seed: 0) { _ in }
+        cluster = ScriptedCluster(now: 0)
     }
 
     func run() throws {
@@ -60,6 +62,7 @@ final class ReplicaScenario: Scenario {
 
     private func checkRest() throws {
         try cluster.settle()
+        try require(cluster.replies.isEmpty, "nobody awaits \(cluster.replies)")
         for member in cluster.members where member.halt == nil {
             try expect(member.targets, member.replica.targets, "the addresses that \(member.name) dials")
             let leftovers = member.replica.leftovers.filter { $0.size != 0 }
@@ -75,8 +78,21 @@ final class ReplicaScenario: Scenario {
 
     /// Starts members that have not met.
     func start(_ count: Int, _ configure: @escaping (inout ReplicaStart) -> Void = { _ in }) throws {
-        cluster = ReplicaCluster(count: count, seed: random.next(), configure: configure)
-        try cluster.addListed()
+        cluster = ScriptedCluster(now: 100_000 + random.below(1000))
+        self.configure = configure
+        let names = (0..<count).map { "m\($0)" }
+        for name in names { add(name, listed: names) }
+    }
+
+    /// - Parameter listed: without any names, the member waits to be added.
+    @discardableResult
+    func add(_ name: String, listed: [String] = []) -> ScriptedMember {
+        var start = ReplicaStart(
+            inMemory: name, id: MemberID(UInt128(random.next())), listed: listed, seed: random.next(), now: cluster.now)
+        configure(&start)
+        let member = ScriptedMember(start)
+        cluster.add(member)
+        return member
     }
 
     /// Starts a cluster, and waits until all its members serve.
@@ -94,8 +110,8 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Returns a leader that is not cut off.
-    func awaitLeader(within milliseconds: UInt64 = 2500) throws -> ReplicaProcess {
-        var leader: ReplicaProcess?
+    func awaitLeader(within milliseconds: UInt64 = 2500) throws -> ScriptedMember {
+        var leader: ScriptedMember?
         _ = try cluster.pass(milliseconds) {
             leader = cluster.members.first { member in
                 member.halt == nil && member.replica.isLeader && !cluster.cutOff.contains { $0 === member }
@@ -107,12 +123,12 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Cuts a member off until it has noticed.
-    func isolate(_ member: ReplicaProcess) throws {
+    func isolate(_ member: ScriptedMember) throws {
         cluster.cutOff.append(member)
         try expect("the loss of the leader", in: 0...500) { member.status.raftStatus.leader == nil }
     }
 
-    func makeLeader(_ member: ReplicaProcess, line: Int = #line) throws {
+    func makeLeader(_ member: ScriptedMember, line: Int = #line) throws {
         try expect(cluster.send(.transferLeadership(to: member.name), to: member), leads(member), line: line)
     }
 
@@ -143,19 +159,19 @@ final class ReplicaScenario: Scenario {
 
     func key(_ path: String) -> Key { Key(Array(path.utf8)) }
 
-    func apply(_ operation: Operation, at member: ReplicaProcess, line: Int = #line) throws {
+    func apply(_ operation: Operation, at member: ScriptedMember, line: Int = #line) throws {
         try expect(cluster.send(.write(operation, .none), to: member, as: .local), "applied", line: line)
     }
 
     /// Gives a member an input, and lets the cluster come to rest.
-    func feed(_ input: ReplicaInput, to member: ReplicaProcess) throws {
+    func feed(_ input: ReplicaInput, to member: ScriptedMember) throws {
         member.inputs.append(input)
         try cluster.settle()
     }
 
     /// Sends each request in a turn of its own.
     @discardableResult
-    func sendSingly(_ bodies: [Body], to member: ReplicaProcess) throws -> [Call] {
+    func sendSingly(_ bodies: [Body], to member: ScriptedMember) throws -> [Call] {
         try bodies.map { body in
             let call = cluster.send(body, to: member)
             try cluster.settle()
@@ -164,17 +180,17 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Writes `count` entries.
-    func write(_ count: Int = 1, bytes: Int = 1, at member: ReplicaProcess) throws {
+    func write(_ count: Int = 1, bytes: Int = 1, at member: ScriptedMember) throws {
         for _ in 0..<count { try expect(cluster.send(put(bytes: bytes), to: member), "applied") }
     }
 
-    func grant(_ ttl: UInt64 = 60_000, at member: ReplicaProcess) throws -> LeaseID {
+    func grant(_ ttl: UInt64 = 60_000, at member: ScriptedMember) throws -> LeaseID {
         let call = cluster.send(.write(.lease(.grant(ttlMilliseconds: ttl)), .none), to: member)
         try expect(call, "applied")
         return LeaseID(call.reply?.revision.rawValue ?? 0)
     }
 
-    func leads(_ member: ReplicaProcess) -> String { "\(member.name) at http://\(member.name):1 leads" }
+    func leads(_ member: ScriptedMember) -> String { "\(member.name) at http://\(member.name):1 leads" }
 
     // MARK: Expectations
 
@@ -198,12 +214,12 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Checks and forgets what a member has told its operator.
-    func expectNotices(_ notices: [Notice], of member: ReplicaProcess) throws {
+    func expectNotices(_ notices: [Notice], of member: ScriptedMember) throws {
         try expect(exchange(&member.notices, with: []), notices, "the notices of \(member.name)")
     }
 
     /// When a member has sent messages of a kind, counted from `start`.
-    func times(of kind: String, from member: ReplicaProcess, to receiver: ReplicaProcess? = nil, since start: UInt64)
+    func times(of kind: String, from member: ScriptedMember, to receiver: ScriptedMember? = nil, since start: UInt64)
         -> [UInt64]
     {
         cluster.sent.filter { $0.from === member && $0.to === receiver ?? $0.to && $0.at >= start }

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
 
 extension StateContents {
     enum Kind: UInt8, CaseIterable {

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
 import ConcordState
 
 /// All that a state holds, read from its image as docs/formats.md describes it.

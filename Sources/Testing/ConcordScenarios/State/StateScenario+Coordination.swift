@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
 import ConcordState
 
 // Rules of locks, leases and topics that drawn commands seldom meet.

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
 import ConcordState
 
 // Damaged images must be refused, and damaged memory must be found.

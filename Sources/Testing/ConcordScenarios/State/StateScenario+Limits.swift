@@ -1,4 +1,5 @@
 import ConcordModel
+import ConcordScripted
 import ConcordState
 
 // Probes each limit at its bound and one beyond.

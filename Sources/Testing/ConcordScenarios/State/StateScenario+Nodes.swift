@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
 import ConcordState
 
 // Rules of the tree that drawn commands seldom meet.
@@ -64,6 +65,9 @@ extension StateScenario {
         try must(increment("/n", by: .min))
         try refuses(increment("/n", by: -1), .conflict)
         try expect(try must(increment("/n")), .min + 1, "the successor of the lowest number")
+        try must(sequential("/q"))
+        try must(transaction([deleteTree("/q"), put("/q")]))
+        try expect(try must(sequential("/q")), 1, "the first number below a node that was created again")
         let widest = Operation.createSequential(
             CreateSequentialOperation(parent: .root, prefix: [], value: nil, width: 20))
         try require(state.setSequentialCounter(of: .root, to: UInt64(Int64.max - 1)), "a sequence cannot be set")

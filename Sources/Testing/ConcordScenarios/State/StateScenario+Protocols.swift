@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordModel
+import ConcordScripted
 import ConcordState
 
 // Rules of the commands for etcd's, Consul's and ZooKeeper's clients that drawn commands seldom meet.

@@ -1,6 +1,7 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
+import ConcordScripted
+import ConcordSimulator
 
 // Overload, and work that is too large for one command or one turn.
 
@@ -105,7 +106,7 @@ extension ZooKeeperEpisode {
     func listen(on link: Link) {
         link.isDeaf = false
         gateway.markDirty(link.channel)
-        cluster.hasInput = true
+        cluster.member.hasInput = true
     }
 
     // MARK: Heavy episodes

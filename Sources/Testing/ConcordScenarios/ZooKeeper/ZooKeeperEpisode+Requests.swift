@@ -1,5 +1,6 @@
-import ConcordSimulator
 import ConcordGateway
+import ConcordScripted
+import ConcordSimulator
 
 // Sends requests, and predicts their replies. An episode says which requests fail, and the model knows the rest.
 
@@ -22,7 +23,7 @@ extension ZooKeeperEpisode {
         let link = Link(cluster.port.connect(toZooKeeper: true, from: origin), address: address)
         link.session.password = surroundings.lastRandomBytes
         cluster.links.append(link)
-        cluster.hasInput = true
+        cluster.member.hasInput = true
         return link
     }
 
@@ -66,7 +67,7 @@ extension ZooKeeperEpisode {
             cluster.port.receive([], on: link.channel)
         }
         link.mustBeClosed = true
-        cluster.hasInput = true
+        cluster.member.hasInput = true
     }
 
     func expectDrop(of link: Link, because reason: String) {

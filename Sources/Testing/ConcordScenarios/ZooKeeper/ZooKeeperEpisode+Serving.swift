@@ -1,9 +1,10 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
+import ConcordSimulator
 import ConcordState
 import ConcordZooKeeper
 

@@ -1,8 +1,9 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
+import ConcordSimulator
 import ConcordZooKeeper
 
 // The start, the renewal and the end of sessions, and requests that the replica fails.

@@ -1,10 +1,11 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
+import ConcordSimulator
 import ConcordZooKeeper
 
 /// A new cluster, and the predictions for its first member. An episode sends and predicts, and `check` then compares.
@@ -43,9 +44,9 @@ final class ZooKeeperEpisode {
         if random.chance(percent: 92) { settings.saslUsers = try SASLUsers(jaas: Array(Self.jaasFile.utf8)) }
         cluster = ScenarioCluster(
             membersCount: isHeavy ? 1 : random.draw(from: [1, 3]), hurryPercent: 0, seed: random.next()
-        ) { [surroundings, settings] status, seeded, now in
-            surroundings.nanoseconds = now * 1_000_000
-            let environment = Gateway.Environment(
+        ) { [surroundings] environment in
+            let seeded = environment
+            environment = Gateway.Environment(
                 nanoseconds: {
                     surroundings.nanoseconds += surroundings.stride
                     return surroundings.nanoseconds
@@ -54,9 +55,9 @@ final class ZooKeeperEpisode {
                     surroundings.lastRandomBytes = seeded.randomBytes(count)
                     return surroundings.lastRandomBytes
                 })
-            return SimulatedIngress(
-                status: status, environment: environment, budgets: EtcdBudgets(), zooKeeper: settings, now: now)
         }
+        surroundings.nanoseconds = cluster.frontEndTime * 1_000_000
+        cluster.port.serveZooKeeper(settings)
         self.settings = settings
         self.random = random
         self.trace = trace
@@ -88,7 +89,7 @@ final class ZooKeeperEpisode {
     func advance(by milliseconds: Int) throws {
         cluster.frontEndTime += UInt64(milliseconds)
         surroundings.nanoseconds += UInt64(milliseconds) * 1_000_000
-        if openLinks.isEmpty { cluster.hasInput = true }
+        if openLinks.isEmpty { cluster.member.hasInput = true }
         try cluster.settle()
     }
 

@@ -1,6 +1,7 @@
-import ConcordSimulator
 import ConcordBytes
 import ConcordGateway
+import ConcordScripted
+import ConcordSimulator
 
 /// A ZooKeeper client's connection, with all that is predicted for it.
 final class ZooKeeperLink: ScenarioLink {
@@ -37,7 +38,7 @@ final class ZooKeeperLink: ScenarioLink {
         self.address = address
     }
 
-    func transmit(to port: SimulatedIngress) -> Bool {
+    func transmit(to port: MemoryPort) -> Bool {
         guard !unsent.isEmpty, channel.wantsInput, channel.stage == .open else { return false }
         let count = min(pieceBytes, unsent.count)
         port.receive(Array(unsent.prefix(count)), on: channel)

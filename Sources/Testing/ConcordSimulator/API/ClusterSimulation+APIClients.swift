@@ -4,6 +4,7 @@ import ConcordModel
 import ConcordRaft
 import ConcordReference
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordZooKeeper
 
@@ -177,9 +178,9 @@ extension ClusterSimulation {
     private func connect(_ client: APIClient, _ number: Int) {
         var random = SeededRandom(seed: below(.max))
         guard let generator = api?.generator, let member = drawMember(&random), !member.isPaused,
-            member.ingress?.isStopping == false, let port = member.ingress?.port
+            member.running?.shutdown.isUnderWay == false, let port = member.ingress?.port
         else { return }
-        port.gateway.beginTurn(now: member.clock.milliseconds(now), wallMilliseconds: 0)
+        openTurn(of: member)
         let conversation: Conversation =
             !client.speaksZooKeeper
             ? HTTPConversation(generator)
@@ -252,7 +253,7 @@ extension ClusterSimulation {
 
     private func deliver(on link: APILink) {
         guard let port = link.member.ingress?.port, link.channel.stage != .closed else { return }
-        port.gateway.beginTurn(now: link.member.clock.milliseconds(now), wallMilliseconds: 0)
+        openTurn(of: link.member)
         let (conversation, waiting) = (link.conversation, link.conversation.output.count)
         if conversation.closed != nil {
             port.gateway.close(link.channel)
@@ -263,7 +264,6 @@ extension ClusterSimulation {
             port.receive(Array(bytes), on: link.channel)
         }
         if !link.channel.output.isEmpty || link.channel.stage != .open { port.gateway.markDirty(link.channel) }
-        step(link.member, .pollCompleted)
         if !conversation.output.isEmpty {
             events.schedule(.api(.arrival(link)), at: now + (link.channel.wantsInput ? 200 : 2000))
         }
@@ -329,11 +329,9 @@ extension ClusterSimulation {
         }
     }
 
-    /// Begins a graceful shutdown of the front ends.
-    func drainFrontEnds(of member: SimulatedMember) {
-        member.ingress?.isStopping = true
+    func beginShutdown(of member: SimulatedMember) {
         for link in api?.links ?? [] where link.member === member { link.conversation.isHindered = true }
-        member.ingress?.port.gateway.stop(.draining)
-        step(member, .endWaits)
+        openTurn(of: member)
+        member.running?.beginShutdown()
     }
 }

@@ -4,6 +4,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReference
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordChecker
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica

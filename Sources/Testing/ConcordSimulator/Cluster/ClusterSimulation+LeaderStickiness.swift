@@ -1,3 +1,4 @@
+import ConcordGateway
 import ConcordRaft
 import ConcordReplica
 
@@ -7,6 +8,7 @@ extension ClusterSimulation {
     func receive(_ message: PeerMessage, from: Int, _ id: MemberID, by member: SimulatedMember) {
         if case .probeReports(let reports) = message { observe(reports, at: member) }
         guard case .raft(let inner) = message else { return step(member, .peerMessage(from: id, message)) }
+        openTurn(of: member)
         let protectedTerm = inner.isAnswerOfVoter && protectsLeader(member) ? member.leaderContact?.term : nil
         recordLeaderContact(member, inner, from: from)
         step(member, .peerMessage(from: id, message))
@@ -21,7 +23,7 @@ extension ClusterSimulation {
             // Ignore a leader from an earlier term.
             guard let term = member.running?.withReplica({ $0.raftTerm }), message.term >= term else { return }
             member.leaderContact = SimulatedMember.LeaderContact(
-                leader: from, term: message.term, milliseconds: member.clock.milliseconds(now),
+                leader: from, term: message.term, milliseconds: member.turnMilliseconds,
                 connection: network.connection(from: from, to: member.position))
         case .preVoteRequest:
             guard !protectsLeader(member) else { return }
@@ -44,7 +46,7 @@ extension ClusterSimulation {
         let leader = members[leaderContact.leader]
         return leader.running?.withReplica({ $0.isLeader && $0.raftTerm == leaderContact.term }) == true
             && leaderContact.connection == network.connection(from: leaderContact.leader, to: member.position)
-            && member.clock.milliseconds(now) < leaderContact.milliseconds + plan.raft.electionTimeoutMilliseconds
+            && member.turnMilliseconds < leaderContact.milliseconds + plan.raft.electionTimeoutMilliseconds
     }
 
     func checkLeaderStickiness(of member: SimulatedMember, _ message: Message) {

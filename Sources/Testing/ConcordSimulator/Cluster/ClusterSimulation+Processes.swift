@@ -1,16 +1,12 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordState
 import ConcordStorage
 
-// The life cycle of processes, connections and disk operations: startup, normal operation and crashes.
-
-/// The preallocation of a log segment, which runs concurrently with log writes.
-struct SegmentWork {
-    var preparation: SegmentPreparation
-}
+// The life cycle of processes and connections: startup, normal operation and crashes.
 
 extension ClusterSimulation {
     // MARK: Processes
@@ -50,35 +46,35 @@ extension ClusterSimulation {
         member.runningBuild = member.build
         let restored = try restoredSnapshot(of: member, data)
         guard restored != nil || data.snapshot == nil else { return }
-        member.data = data
+        member.log = LogWorker(data)
         member.snapshots = SnapshotWorker(
             data.snapshots, on: member.disk, featureLevel: member.build.featureLevel)
         let listed = members.prefix(plan.members).map { ListedMember(name: $0.name, peerAddress: $0.listedAddress) }
         var start = ReplicaStart(
-            record: data.member.record, hardState: data.recovered.hardState, released: data.recovered.released,
-            entries: data.recovered.entries, snapshot: restored, snapshots: plan.snapshots,
-            stateDivergence: data.snapshots.stateDivergence, stateChecks: SimulationPlan.stateChecks, listed: listed,
-            joins: member.position >= plan.members, peerAddress: member.address, clientURL: "http://\(member.name)",
-            build: "simulated", featureLevel: member.build.featureLevel,
-            featureLevelMax: member.build.featureLevelMax, raft: plan.raft,
-            appliedCommandsPerTurn: plan.appliedCommandsPerTurn, seed: member.random.next(),
-            now: member.clock.milliseconds(now))
+            data, snapshot: restored, listed: listed, peerAddress: member.address, clientURL: "http://\(member.name)",
+            build: "simulated", seed: member.random.next(), now: member.clock.milliseconds(now))
+        start.snapshots = plan.snapshots
+        start.stateChecks = SimulationPlan.stateChecks
+        start.joins = member.position >= plan.members
+        start.featureLevel = member.build.featureLevel
+        start.advertisedFeatureLevel = min(member.build.featureLevel, member.build.featureLevelMax ?? .max)
+        start.raft = plan.raft
+        start.appliedCommandsPerTurn = plan.appliedCommandsPerTurn
         start.jobThreshold = plan.jobThreshold
         let replica = Replica(start)
         if member.hasBitRot, replica.hasPossibleLogLoss { coverage.reached(.startWithLogLoss) }
         member.hasBitRot = replica.hasPossibleLogLoss
         member.targets = Set(replica.targets)
-        member.running = RunningReplica(replica)
-        if plan.hasEtcdClients || plan.hasConsulClients || plan.hasAPIClients {
-            startIngress(of: member, status: replica.status)
-        }
+        member.running = Member(replica, environment: environment(of: member), now: start.now)
+        member.loop = SimulatedLoop(self, member)
+        if plan.hasEtcdClients || plan.hasConsulClients || plan.hasAPIClients { startIngress(of: member) }
         setWriteLimit(of: member)
         member.knownID = data.member.record.id
         member.highestAnnouncedLevel = max(member.highestAnnouncedLevel, replica.advertisedFeatureLevel)
         checkDivergenceMark(member)
         registerIdentity(of: member)
         traceEvent("\(member.name) starts, boot \(data.member.record.boot), \(data.recovered.entries.count) entries")
-        prepareNextSegment(of: member)
+        runLogWorker(of: member)
         endTurn(of: member)
         for other in members where other !== member {
             events.schedule(.connect(member, other), at: now + 100 + member.random.below(2000))
@@ -176,6 +172,11 @@ extension ClusterSimulation {
         problem("\(member.name) halted: \(halt)")
     }
 
+    func finishShutdown(of member: SimulatedMember) {
+        traceEvent("\(member.name) has shut down")
+        crash(member, cuttingPower: false)
+    }
+
     /// Terminates the process. Unsynced writes survive a kill but may be lost in a power cut.
     func crash(_ member: SimulatedMember, cuttingPower: Bool) {
         let id = member.id
@@ -210,12 +211,10 @@ extension ClusterSimulation {
     private func leaveWorkHalfDone(_ member: SimulatedMember) {
         let isWorking = member.diskIsBusy || member.snapshots?.isBusy == true
         guard isWorking, member.random.chance(percent: 75) else { return }
-        member.wasWritingItsLog = member.wasWritingItsLog || !member.writesInFlight.isEmpty
         member.disk.disarm()
         member.disk.arm(.kill, at: member.disk.operations + 1 + Int(member.random.below(6)))
         do throws(StorageError) {
-            if let record = member.recordInFlight { try member.data?.member.write(record) }
-            try member.data?.log.write(member.writesInFlight)
+            while member.log?.isBusy == true { _ = try member.stepLogWorker() }
             if member.random.chance(percent: 50) { _ = try member.snapshots?.step() }
         } catch {
             traceEvent("\(member.name) was in the middle of a disk operation")
@@ -235,6 +234,7 @@ extension ClusterSimulation {
         traceEvent("\(member.name) resumes")
         member.isPaused = false
         member.disturbedAt = now
+        if member.isInTurn { endTurn(of: member) }
         // Requests come first, while the member does not know yet what it has missed.
         for input in exchange(&member.unreadInputs, with: []) { step(member, input) }
         for event in exchange(&member.deferredEvents, with: []) { events.schedule(event, at: now) }
@@ -261,104 +261,5 @@ extension ClusterSimulation {
     private func retryConnect(_ dialer: SimulatedMember, _ acceptor: SimulatedMember) {
         guard dialer.isUp, !acceptor.isLost else { return }
         events.schedule(.connect(dialer, acceptor), at: now + 100_000)
-    }
-
-    // MARK: Disks
-
-    func beginDiskWork(of member: SimulatedMember) {
-        guard !member.diskIsBusy, member.isUp else { return }
-        guard
-            member.recordQueued != nil || member.releaseQueued != nil || !member.readsQueued.isEmpty
-                || (!member.writesQueued.isEmpty && canWrite(member))
-        else { return }
-        member.diskIsBusy = true
-        member.diskWork += 1
-        (member.recordInFlight, member.recordQueued) = (member.recordQueued, nil)
-        if canWrite(member) {
-            member.writesInFlight = member.writesQueued
-            member.writesQueued = []
-        }
-        events.schedule(
-            .diskDone(member, process: member.process, work: member.diskWork), at: diskEnd(of: member))
-    }
-
-    /// As in the server, a write that did not fit waits for the next segment.
-    private func canWrite(_ member: SimulatedMember) -> Bool { !member.waitsForSegment }
-
-    func diskEnd(of member: SimulatedMember) -> UInt64 {
-        let delay = 60 + jitter(of: member, below: 400)
-        guard now < member.diskDelay.until else { return now + delay }
-        return now + delay + member.random.below(member.diskDelay.microseconds + 1)
-    }
-
-    func finishDiskWork(of member: SimulatedMember, _ work: UInt64) {
-        guard work == member.diskWork, member.diskIsBusy else { return }
-        member.diskIsBusy = false
-        do throws(StorageError) {
-            if let record = member.recordInFlight {
-                try member.data?.member.write(record)
-                member.recordInFlight = nil
-                step(member, .memberRecordDurable)
-            }
-            let writes = member.writesInFlight
-            member.writesInFlight = []
-            if let last = writes.last {
-                member.wasWritingItsLog = true
-                let unwritten = try member.data?.log.write(writes) ?? nil
-                member.wasWritingItsLog = false
-                finishWrites(of: member, last.sequence, unwritten)
-            }
-            if let index = member.releaseQueued {
-                member.releaseQueued = nil
-                try member.data?.log.release(upTo: index)
-            }
-            for index in member.readsQueued {
-                coverage.reached(.logReadBack)
-                step(member, .logRead(from: index, try member.data?.log.entries(from: index) ?? []))
-            }
-            member.readsQueued = []
-        } catch {
-            return handleStorageError(member, error)
-        }
-        prepareNextSegment(of: member)
-        beginDiskWork(of: member)
-    }
-
-    private func prepareNextSegment(of member: SimulatedMember) {
-        guard let preparation = member.data?.log.nextPreparation() else { return }
-        events.schedule(
-            .segmentDone(member, process: member.process, SegmentWork(preparation: preparation)),
-            at: diskEnd(of: member) + 1000)
-    }
-
-    func finishSegment(of member: SimulatedMember, _ work: SegmentWork) {
-        var disk = member.disk
-        do throws(StorageError) {
-            try work.preparation.run(on: &disk)
-        } catch {
-            guard case .full(let cause) = error else { return handleStorageError(member, error) }
-            return handleFullDisk(member, work, cause)
-        }
-        member.data?.log.prepared(work.preparation)
-        handleDiskSpaceFreed(member)
-        if work.preparation.sequence >= 4 { coverage.reached(.segmentsFour) }
-        beginDiskWork(of: member)
-    }
-
-    func handleStorageError(_ member: SimulatedMember, _ error: StorageError) {
-        // Nothing may be written after a storage failure.
-        (member.data, member.snapshots) = (nil, nil)
-        guard !member.disk.isOff else {
-            coverage.count(.crashesInDiskOperations)
-            return crash(member, cuttingPower: member.random.chance(percent: 50))
-        }
-        traceEvent("\(member.name): \(error)")
-        switch error {
-        case .disk(let cause), .full(let cause):
-            if case .full = cause.kind, member.running?.replica.isLeader == true { coverage.reached(.fullDiskOfLeader) }
-            handleDiskError(member, cause)
-        case .damaged, .newerFormat, .unreadableRecord, .bothVoteSlotsBad, .memberRecordMissing:
-            problem("\(member.name) cannot write: \(error)")
-        }
     }
 }

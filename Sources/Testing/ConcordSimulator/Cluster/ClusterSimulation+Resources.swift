@@ -1,3 +1,4 @@
+import ConcordGateway
 import ConcordRaft
 import ConcordReplica
 import ConcordStorage
@@ -10,7 +11,7 @@ extension ClusterSimulation {
     func checkResources() {
         for member in members where member.isUp {
             checkTables(of: member)
-            guard member.snapshots?.isBusy == false, !member.turnIsScheduled else { continue }
+            guard member.snapshots?.isBusy == false, !member.isInTurn else { continue }
             checkOpenFiles(of: member)
             // A diverged member prunes nothing until its state is replaced.
             if !plan.classes.contains(.badMemory) { checkDiskSpace(of: member) }
@@ -25,7 +26,7 @@ extension ClusterSimulation {
             problem("\(member.name) still holds request \(request), which it has answered")
         }
         // The result of a job brings changed locks, which the turn that follows it reports.
-        for (name, size) in leftovers where size != 0 && !(name == "changed locks" && member.turnIsScheduled) {
+        for (name, size) in leftovers where size != 0 && !(name == "changed locks" && member.isInTurn) {
             problem("\(member.name) still holds \(size) \(name)")
         }
     }

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordRaft
 import ConcordReplica
 import ConcordState
@@ -10,16 +11,11 @@ extension ClusterSimulation {
     func restoredSnapshot(
         of member: SimulatedMember, _ data: DataDirectory<SimulatedDisk>
     ) throws(StorageError) -> RestoredSnapshot? {
-        guard let newest = data.snapshot else { return nil }
-        let older = data.snapshots.kept.first { $0.identity.index < newest.identity.index }
-        guard data.snapshots.stateDivergence == nil else {
-            return RestoredSnapshot(snapshot: newest, state: StateMachine(), older: older)
-        }
         do throws(RestoreError) {
-            let state = try StateMachine.restored(
-                from: newest, on: member.disk, featureLevel: member.build.featureLevel)
-            coverage.count(.restoredSnapshots)
-            return RestoredSnapshot(snapshot: newest, state: state, older: older)
+            let restored = try RestoredSnapshot.newest(
+                in: data.snapshots, on: member.disk, featureLevel: member.build.featureLevel)
+            if restored != nil, data.snapshots.stateDivergence == nil { coverage.count(.restoredSnapshots) }
+            return restored
         } catch {
             switch error {
             case .storage(let error): throw error
@@ -34,10 +30,7 @@ extension ClusterSimulation {
     }
 
     func takeSnapshotEffects(_ effects: ReplicaEffects, of member: SimulatedMember) {
-        if let index = effects.releasedLog {
-            checkRelease(upTo: index, by: member)
-            member.releaseQueued = index
-        }
+        if let index = effects.releasedLog { checkRelease(upTo: index, by: member) }
         for job in effects.snapshotJobs {
             if case .write(let header, let state) = job { checkNewSnapshot(header, state, by: member) }
             if case .receive(let identity, _, _) = job { member.rot.recordLogGap(upTo: identity.index) }

@@ -10,17 +10,17 @@ import ConcordStorage
 /// Simulates a whole cluster on one thread in virtual time, with network, disk, clock and process faults. The same plan
 /// always produces the same run.
 ///
-/// Members run the production replica and storage code, and clients record their results. In the last phase, a quorum
+/// Members run the production `Member` and storage code, and clients record their results. In the last phase, a quorum
 /// is healed and must make progress while the other members stay faulty. Violations are collected in `problems`.
 package final class ClusterSimulation {
     enum Event {
-        case turn(SimulatedMember, process: UInt64)
+        case endTurn(SimulatedMember, process: UInt64, number: UInt64)
         case tick(SimulatedMember, process: UInt64)
         case deliver(PeerMessage, from: Int, id: MemberID, to: SimulatedMember, process: UInt64, connection: UInt64)
         case connect(SimulatedMember, SimulatedMember)
         case lost(MemberID, at: SimulatedMember, process: UInt64)
         case diskDone(SimulatedMember, process: UInt64, work: UInt64)
-        case segmentDone(SimulatedMember, process: UInt64, SegmentWork)
+        case segmentDone(SimulatedMember, process: UInt64, SegmentPreparation)
         case snapshotStep(SimulatedMember, process: UInt64)
         case job(SimulatedMember, process: UInt64, ReplicaJob)
         case probed(SimulatedMember, process: UInt64, ProbeFlight)
@@ -213,11 +213,15 @@ package final class ClusterSimulation {
     private func handle(_ event: Event) {
         mixIntoEventHash(now)
         switch event {
-        case .turn(let member, let process):
-            if let member = runnableMember(member, process, event) { endTurn(of: member) }
+        case .endTurn(let member, let process, let number):
+            // A script or a pause may have ended this turn already.
+            guard member.turnsCount == number, let member = runnableMember(member, process, event) else { return }
+            if member.isInTurn { endTurn(of: member) }
         case .tick(let member, let process):
             // Ignore a tick that an earlier deadline has superseded.
-            if let member = runnableMember(member, process, event), member.tickAt == now { tick(member) }
+            guard let member = runnableMember(member, process, event), member.tickAt == now else { return }
+            member.tickAt = nil
+            if !member.isInTurn { endTurn(of: member) }
         case .deliver(let message, let from, let id, let member, let process, let connection):
             guard connection == network.connection(from: from, to: member.position),
                 let member = runnableMember(member, process, event)
@@ -264,101 +268,5 @@ package final class ClusterSimulation {
         guard member.isPaused else { return member }
         member.deferredEvents.append(event)
         return nil
-    }
-
-    // MARK: A member's turns
-
-    /// Returns the random extra latency of a healthy operation, in microseconds.
-    func jitter(of member: SimulatedMember, below bound: UInt64) -> UInt64 {
-        let drawn = member.random.below(bound)
-        return plan.hasFixedLatency ? bound / 2 : drawn
-    }
-
-    func step(_ member: SimulatedMember, _ input: ReplicaInput) {
-        guard member.isUp else { return }
-        guard !member.isPaused else { return member.unreadInputs.append(input) }
-        if case .request(let request) = input {
-            member.deadlines[request.id] = member.clock.milliseconds(now) + request.timeoutMilliseconds
-        }
-        sendTime(to: member)
-        member.running?.replica.step(input)
-        scheduleTurn(of: member)
-    }
-
-    func sendTime(to member: SimulatedMember) {
-        precondition(!member.isPaused, "a paused process read its clock, which would hide the stall from it")
-        member.heardClock.now = max(member.heardClock.now, member.clock.milliseconds(now))
-        member.running?.replica.step(
-            .tick(now: member.clock.milliseconds(now), wallMilliseconds: member.clock.wallMilliseconds(now)))
-    }
-
-    /// Inputs that arrive close to each other share a turn, as in the server's loop.
-    private func scheduleTurn(of member: SimulatedMember) {
-        guard !member.turnIsScheduled else { return }
-        member.turnIsScheduled = true
-        events.schedule(.turn(member, process: member.process), at: now + jitter(of: member, below: 200))
-    }
-
-    private func tick(_ member: SimulatedMember) {
-        member.tickAt = nil
-        sendTime(to: member)
-        endTurn(of: member)
-    }
-
-    func endTurn(of member: SimulatedMember) {
-        member.turnIsScheduled = false
-        beginIngressTurn(of: member)
-        // Inputs are delivered as soon as they arrive, so none is left to poll.
-        member.running?.replica.step(.pollCompleted)
-        guard let effects = member.running?.replica.takeEffects(), let id = member.id else { return }
-        if let targets = effects.targets { retarget(member, targets) }
-        if let halt = effects.halt {
-            if case .removed = halt { handleFinalEffects(of: member, id, effects) }
-            return handleHalt(member, halt)
-        }
-        if !effects.logWrites.isEmpty {
-            member.queue(effects.logWrites, milliseconds: member.clock.milliseconds(now))
-            invariants.recordPendingWrites(effects.logWrites, by: member.position)
-            checkClusterClock(in: effects.logWrites, of: member)
-            if !coordination.holders.isEmpty {
-                for write in effects.logWrites { coordination.observations.recordWritten(write.entries, at: now) }
-            }
-            if !invariants.configurations.unchecked.isEmpty { appendedConfiguration(member) }
-        }
-        member.lastTurnMilliseconds = member.clock.milliseconds(now)
-        member.readsQueued += effects.logReads
-        if plan.hasTenants { noteClusterClock(of: member) }
-        if let record = effects.memberRecord { member.recordQueued = record }
-        beginDiskWork(of: member)
-        startJobs(effects, of: member)
-        if plan.hasHealthChecks { startProbes(effects, of: member) }
-        for notice in effects.notices { observe(notice, of: member) }
-        for (peer, message) in effects.messages { send(message, from: member, id, to: peer) }
-        if let position = member.running?.withReplica({ $0.consensusPosition }) {
-            checkState(of: member, position)
-            takeSnapshotEffects(effects, of: member)
-            checkTransfer(of: member, position)
-        }
-        for reply in effects.replies { deliver(reply, from: member) }
-        serveWatchers(of: member, effects.changes)
-        endIngressTurn(of: member, effects)
-        scheduleTick(of: member)
-        for violation in invariants.violations { problem(violation) }
-    }
-
-    private func scheduleTick(of member: SimulatedMember) {
-        guard var deadline = member.running?.withReplica({ $0.nextDeadline }) else { return }
-        deadline = min(deadline, member.ingress?.port.nextDeadline ?? .max)
-        guard deadline < UInt64.max else { return }
-        let at = max(now + 1, member.clock.time(ofMilliseconds: deadline))
-        if let scheduled = member.tickAt, scheduled <= at { return }
-        member.tickAt = at
-        events.schedule(.tick(member, process: member.process), at: at)
-    }
-
-    /// Reschedules the member's tick after its clock jumped or changed rate.
-    func rescheduleTick(of member: SimulatedMember) {
-        member.tickAt = nil
-        scheduleTick(of: member)
     }
 }

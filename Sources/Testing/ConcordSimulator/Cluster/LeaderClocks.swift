@@ -11,7 +11,7 @@ struct LeaderClocks {
         of entry: Entry, after previous: Term, by member: SimulatedMember, reading: (Int) -> UInt64
     ) -> UInt64? {
         guard starts[entry.term] == nil else { return nil }
-        starts[entry.term] = (member.position, entry.clock, member.lastTurnMilliseconds)
+        starts[entry.term] = (member.position, entry.clock, member.turnMilliseconds)
         guard let start = starts[previous] else { return nil }
         let reached = start.clock + reading(start.member) - start.milliseconds
         return entry.clock > reached ? entry.clock - reached : nil

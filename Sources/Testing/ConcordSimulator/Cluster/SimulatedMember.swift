@@ -1,24 +1,11 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordStorage
 
-/// A reference-type box for a running replica.
-final class RunningReplica {
-    var replica: Replica
-
-    init(_ replica: Replica) {
-        self.replica = replica
-    }
-
-    /// Accesses the replica in place. Reading its properties one by one would copy the whole replica each time.
-    func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result {
-        body(&replica)
-    }
-}
-
-/// A member of the simulated cluster: the production replica and storage on a simulated disk, plus the state that a
+/// A member of the simulated cluster: the production `Member` and storage on a simulated disk, plus the state that a
 /// server process would keep.
 final class SimulatedMember {
     struct PreVoteKey: Hashable {
@@ -49,31 +36,23 @@ final class SimulatedMember {
 
     // Process state.
     /// `nil` while the process is down.
-    var running: RunningReplica?
-    var data: DataDirectory<SimulatedDisk>?
+    var running: Member?
+    var loop: SimulatedLoop?
+    var log: LogWorker<SimulatedDisk>?
     var snapshots: SnapshotWorker<SimulatedDisk>?
     var snapshotStepIsScheduled = false
-    /// Log writes that the disk has not started yet.
-    var writesQueued: [LogWrite] = []
-    var readsQueued: [LogIndex] = []
-    var recordQueued: MemberRecord?
+    /// The jobs that wait for the next batch of disk work.
+    var logJobs: [LogJob] = []
     var diskIsBusy = false
-    /// The batch that the disk is writing. Writes issued meanwhile wait for the next batch.
-    var writesInFlight: [LogWrite] = []
-    var recordInFlight: MemberRecord?
     /// Writes not yet reported as durable, with their issue times on the member's clock.
     private(set) var unfinishedWrites: [(sequence: WriteSequence, milliseconds: UInt64)] = []
-    /// Whether the queued writes are waiting for the next segment.
-    var waitsForSegment = false
     /// Whether the disk was too full to create the next segment.
     var isOutOfSpace = false
     /// When this leader's disk was first seen to exceed the hang timeout, on the member's clock.
     var diskStalledSince: UInt64?
-    /// The index up to which the log is released with the next batch of disk work.
-    var releaseQueued: LogIndex?
     /// Numbers the batches of disk work, so that stale completion events are ignored.
     var diskWork: UInt64 = 0
-    var turnIsScheduled = false
+    var turnsCount: UInt64 = 0
     var tickAt: UInt64?
     /// The last index at which the state hash was compared with the other members'.
     var checkedIndex = LogIndex.zero
@@ -95,8 +74,8 @@ final class SimulatedMember {
     /// Where each write was last forwarded, by its sequence.
     var forwards: [UInt64: (member: Int, connection: UInt64)] = [:]
     var heardClock = HeardClock()
-    /// The member's time at the end of its last turn.
-    var lastTurnMilliseconds: UInt64 = 0
+    /// The member's time at the start of its latest turn, which holds for all of that turn.
+    var turnMilliseconds: UInt64 = 0
     var ingress: MemberIngress?
     /// The clock of the front ends' time budgets, which may run on when they look at it.
     var extraNanoseconds: UInt64 = 0
@@ -167,8 +146,16 @@ final class SimulatedMember {
 
     var isUp: Bool { running != nil }
 
-    func queue(_ writes: [LogWrite], milliseconds: UInt64) {
-        writesQueued.append(contentsOf: writes)
+    var isInTurn: Bool { running?.isInTurn == true }
+
+    func stepLogWorker() throws(StorageError) -> LogResult? {
+        wasWritingItsLog = log?.writesNext == true
+        let result = try log?.step()
+        wasWritingItsLog = false
+        return result
+    }
+
+    func noteWrites(_ writes: [LogWrite], milliseconds: UInt64) {
         for write in writes { unfinishedWrites.append((write.sequence, milliseconds)) }
     }
 
@@ -183,22 +170,17 @@ final class SimulatedMember {
         process += 1
         running = nil
         ingress = nil
-        data = nil
+        loop = nil
+        log = nil
+        logJobs = []
         snapshots = nil
         snapshotStepIsScheduled = false
-        releaseQueued = nil
-        writesQueued = []
-        readsQueued = []
-        recordQueued = nil
         heardClock = HeardClock()
         forwards = [:]
-        writesInFlight = []
-        recordInFlight = nil
         unfinishedWrites = []
         diskStalledSince = nil
-        (waitsForSegment, isOutOfSpace) = (false, false)
+        isOutOfSpace = false
         diskIsBusy = false
-        turnIsScheduled = false
         tickAt = nil
         checkedIndex = .zero
         waiting = [:]
@@ -213,14 +195,5 @@ final class SimulatedMember {
         deferredEvents = []
     }
 
-    var identity: PeerIdentity? {
-        guard let running else { return nil }
-        let record = running.replica.record
-        // The cluster ID is advertised only once the member record is durable, which is when Raft starts.
-        let formed = running.replica.isFormed && recordQueued == nil && recordInFlight == nil
-        return PeerIdentity(
-            id: record.id, name: name, boot: record.boot, peerAddress: address, clientURL: "http://\(name)",
-            featureLevel: running.replica.advertisedFeatureLevel, build: "simulated",
-            clusterID: formed ? record.clusterID : nil)
-    }
+    var identity: PeerIdentity? { running?.withReplica { $0.identity } }
 }

@@ -4,6 +4,7 @@ import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
 // Drives Consul's clients. They send bytes to the production front ends, and reconnect whenever they like.

@@ -1,4 +1,5 @@
 import ConcordChecker
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -106,7 +107,7 @@ extension ClusterSimulation {
         for (id, request) in coordination.requests.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             guard case .acquire(let asked) = request.purpose else { continue }
             let member = members[request.member]
-            guard !member.isPaused, !member.turnIsScheduled, member.waiting[id] != nil else { continue }
+            guard !member.isPaused, !member.isInTurn, member.waiting[id] != nil else { continue }
             let claim = LockClaim(lock: asked.lock, lease: asked.lease)
             let status = member.running?.withReplica { $0.awaitsLock(claim) ? $0.state.status(of: claim) : .waits }
             guard let status, status != .waits else { continue }

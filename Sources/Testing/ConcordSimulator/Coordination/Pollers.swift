@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordChecker
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import ConcordState
@@ -149,7 +150,7 @@ extension ClusterSimulation {
         for poller in coordination.pollers {
             guard let pending = poller.pending, let last = poller.last else { continue }
             let member = members[pending.member]
-            guard member.isUp, !member.isPaused, !member.turnIsScheduled, member.waiting[pending.id] != nil else {
+            guard member.isUp, !member.isPaused, !member.isInTurn, member.waiting[pending.id] != nil else {
                 continue
             }
             let present = member.running?.withReplica {

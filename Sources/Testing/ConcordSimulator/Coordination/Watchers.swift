@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordChecker
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -68,7 +69,7 @@ extension ClusterSimulation {
         }
         if let stream = watcher.stream {
             let member = members[stream.member]
-            guard !member.isPaused, !member.turnIsScheduled else { return }
+            guard !member.isPaused, !member.isInTurn else { return }
             if !stream.isBehind, let revision = member.running?.replica.revision {
                 sendProgress(revision, to: &watcher)
             }
@@ -190,7 +191,7 @@ extension ClusterSimulation {
         running.withReplica { $0.trackChanges(member.tracksChanges) }
     }
 
-    private func readEvents(_ watcher: inout Watcher, _ running: RunningReplica, mayBeCompacted: Bool) {
+    private func readEvents(_ watcher: inout Watcher, _ running: Member, mayBeCompacted: Bool) {
         guard let revision = watcher.revision, let deliveryIndex = watcher.deliveryIndex else { return }
         let (read, newest, floor) = running.withReplica {
             (

@@ -1,12 +1,11 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordStorage
+import ConcordScripted
 
-/// Production replicas in virtual time, where only distances and syncs take time. Times are in microseconds.
-///
-/// It is a value, so a copy can suffer a fault while the original goes on.
+/// Production members in virtual time, where only distances and syncs take time. Times are in microseconds.
 struct DistanceCluster {
     private enum Event {
         case input(ReplicaInput)
@@ -15,8 +14,8 @@ struct DistanceCluster {
         case synced
     }
 
-    private struct Member {
-        var replica: Replica
+    private struct Site {
+        var member: Member
         /// How far this member's clock is ahead, so that the members' milliseconds do not all begin together.
         let clockOffset: UInt64
         var isReachable = true
@@ -38,7 +37,7 @@ struct DistanceCluster {
     private(set) var now: UInt64 = 0
     private let layout: DistanceLayout
     private var random: SeededRandom
-    private var members: [Member] = []
+    private var members: [Site] = []
     private var events = EventQueue<(member: Int, event: Event)>()
     private var lastRequest: UInt64 = 0
     /// The reply to the only request in flight.
@@ -47,32 +46,32 @@ struct DistanceCluster {
     init(_ layout: DistanceLayout, membersCount: Int, seed: UInt64) {
         self.layout = layout
         random = SeededRandom(seed: seed)
-        let listed = (0..<membersCount).map { ListedMember(name: "m\($0)", peerAddress: "m\($0):2") }
-        let raft = RaftSettings(
-            heartbeatMilliseconds: layout.heartbeatMilliseconds,
-            electionTimeoutMilliseconds: layout.electionTimeoutMilliseconds)
-        let identities = listed.enumerated().map { number, own in
-            PeerIdentity(
-                id: DistanceCluster.id(number), name: own.name, boot: 1, peerAddress: own.peerAddress,
-                clientURL: "http://\(own.name):1", featureLevel: ModelLimits.featureLevel, build: "simulated",
-                clusterID: nil)
-        }
-        for own in identities {
-            let start = ReplicaStart(
-                record: MemberRecord(id: own.id, name: own.name, boot: own.boot),
-                hardState: HardState(term: .zero, votedFor: nil), entries: [], listed: listed,
-                peerAddress: own.peerAddress, clientURL: own.clientURL, build: own.build, raft: raft,
-                seed: random.next(), now: 0)
+        let names = (0..<membersCount).map { "m\($0)" }
+        for (number, name) in names.enumerated() {
+            var start = ReplicaStart(
+                inMemory: name, id: DistanceCluster.id(number), listed: names, seed: random.next(), now: 0)
+            start.raft = RaftSettings(
+                heartbeatMilliseconds: layout.heartbeatMilliseconds,
+                electionTimeoutMilliseconds: layout.electionTimeoutMilliseconds)
             members.append(
-                Member(
-                    replica: Replica(start), clockOffset: random.below(1000),
+                Site(
+                    member: Member(Replica(start), environment: .fixed, now: 0), clockOffset: random.below(1000),
                     lastArrivals: Array(repeating: 0, count: membersCount)))
         }
         for sender in members.indices {
             for peer in members.indices where peer != sender {
-                send(.peerConnected(identities[sender]), from: sender, to: peer)
+                send(.peerConnected(members[sender].member.replica.identity), from: sender, to: peer)
             }
         }
+    }
+
+    /// Returns a cluster that can suffer a fault while this one goes on.
+    func copy() -> DistanceCluster {
+        var copy = self
+        for (number, site) in members.enumerated() {
+            copy.members[number].member = Member(site.member.replica, environment: .fixed, now: 0)
+        }
+        return copy
     }
 
     /// Runs until every member has enabled all features under one leader, and returns that leader.
@@ -80,9 +79,9 @@ struct DistanceCluster {
         let deadline = now + DistanceCluster.waitMax
         while now < deadline {
             pass(10_000)
-            guard let leader = members.firstIndex(where: \.replica.isLeader) else { continue }
-            let isSettled = members.allSatisfy { member in
-                let status = member.replica.status
+            guard let leader = members.firstIndex(where: \.member.replica.isLeader) else { continue }
+            let isSettled = members.allSatisfy { site in
+                let status = site.member.replica.status
                 return status.raftStatus.leader == DistanceCluster.id(leader)
                     && status.featureLevel == ModelLimits.featureLevel
             }
@@ -167,10 +166,7 @@ struct DistanceCluster {
     private mutating func turn(_ member: Int, _ inputs: [ReplicaInput]) {
         let offset = members[member].clockOffset
         let milliseconds = (now + offset) / 1000
-        members[member].replica.step(.tick(now: milliseconds, wallMilliseconds: milliseconds))
-        for input in inputs { members[member].replica.step(input) }
-        members[member].replica.step(.pollCompleted)
-        let effects = members[member].replica.takeEffects()
+        let effects = members[member].member.turn(now: milliseconds, inputs)
 
         if effects.memberRecord != nil { members[member].unsynced.append(.memberRecordDurable) }
         if let last = effects.logWrites.last { members[member].unsynced.append(.logDurable(last.sequence)) }
@@ -180,7 +176,7 @@ struct DistanceCluster {
         }
         if let answer = effects.replies.last { reply = answer }
 
-        let deadline = max(members[member].replica.nextDeadline, milliseconds + 1)
+        let deadline = max(effects.nextDeadline, milliseconds + 1)
         guard deadline < .max / 1000, deadline * 1000 - offset < members[member].timerAt else { return }
         members[member].timerAt = deadline * 1000 - offset
         events.schedule((member, .timer), at: members[member].timerAt)

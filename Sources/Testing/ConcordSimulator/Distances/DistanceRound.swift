@@ -54,7 +54,7 @@ package struct DistanceRound: Equatable, Sendable {
         }
 
         pause()
-        var killed = cluster
+        var killed = cluster.copy()
         killed.kill(leader)
         failoverAfterKill = try killed.time(write, at: anyFollower())
         cluster.cutOff(leader)

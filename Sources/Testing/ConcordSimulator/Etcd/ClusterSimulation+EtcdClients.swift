@@ -3,6 +3,7 @@ import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 
 // Drives etcd's clients. They send bytes to the production front ends, and reconnect whenever they like.
@@ -56,18 +57,14 @@ extension ClusterSimulation {
         case .client(let number): if etcd.clients[number].wakeAt == now { runEtcdClient(number) }
         case .arrival(let connection, let member, let process):
             guard runnableMember(member, process, .etcd(event)) != nil else { return }
-            // Consul's waits count from the arrival, so the front end must know the time, as it does in the server.
-            if plan.hasConsulClients {
-                member.ingress?.port.gateway.beginTurn(now: member.clock.milliseconds(now), wallMilliseconds: 0)
-            }
+            openTurn(of: member)
             member.ingress?.port.receive(connection.inFlight.take(connection.inFlight.count), on: connection.channel)
-            step(member, .pollCompleted)
         case .job(let member, let process):
             guard runnableMember(member, process, .etcd(event)) != nil else { return }
-            member.ingress?.port.runJob()
+            openTurn(of: member)
+            member.ingress?.port.gateway.runOldestJob()
             member.ingress?.hasJobScheduled = false
             coverage.reached(.etcdReadInJob)
-            step(member, .pollCompleted)
         }
     }
 

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordRaft
 import ConcordReplica
 import ConcordStorage
@@ -45,27 +46,15 @@ extension ClusterSimulation {
     /// Whether any disk is full, or was full so recently that members may still act on the report.
     var isSomeDiskFull: Bool { members.contains { now < $0.fullUntil + 4_000_000 && $0.fullUntil > 0 } }
 
-    /// Reports the writes that fit as durable and requeues the rest.
-    func finishWrites(of member: SimulatedMember, _ last: WriteSequence, _ unwritten: DeferredLogWrite?) {
-        if let unwritten {
-            member.writesQueued.insert(unwritten.rest, at: 0)
-            member.waitsForSegment = true
-        }
-        guard let finished = unwritten == nil ? last : unwritten?.finished else { return }
-        member.finished(finished)
-        invariants.durable(finished, at: member.position)
-        step(member, .logDurable(finished))
-    }
-
     /// Handles a full disk during segment creation. No data is at risk, so the member retries later.
-    func handleFullDisk(_ member: SimulatedMember, _ work: SegmentWork, _ error: DiskError) {
+    func handleFullDisk(_ member: SimulatedMember, _ preparation: SegmentPreparation, _ error: DiskError) {
         guard member.disk.claimInjectedError(error) else {
             return problem("\(member.name) hit a disk-full error that was not injected: \(error)")
         }
         coverage.reached(.segmentWithoutSpace)
         var disk = member.disk
         do throws(StorageError) {
-            try work.preparation.discard(on: &disk)
+            try preparation.discard(on: &disk)
         } catch {
             return handleStorageError(member, error)
         }
@@ -75,11 +64,10 @@ extension ClusterSimulation {
             if member.running?.withReplica({ $0.isLeader }) == true { coverage.reached(.fullDiskOfLeader) }
             step(member, .diskSpace(isFull: true))
         }
-        events.schedule(.segmentDone(member, process: member.process, work), at: now + 500_000)
+        events.schedule(.segmentDone(member, process: member.process, preparation), at: now + 500_000)
     }
 
     func handleDiskSpaceFreed(_ member: SimulatedMember) {
-        member.waitsForSegment = false
         guard member.isOutOfSpace else { return }
         member.isOutOfSpace = false
         step(member, .diskSpace(isFull: false))

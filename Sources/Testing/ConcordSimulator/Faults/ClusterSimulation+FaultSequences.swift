@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordReplica
 
 // Multi-step faults in which each step reacts to the previous one. Independent random faults would rarely produce them.

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -255,15 +256,17 @@ extension ClusterSimulation {
     // MARK: Processes and clocks
 
     private func stop(_ member: SimulatedMember, _ random: inout SeededRandom) {
-        guard member.isUp, !member.isPaused else { return }
+        guard member.running?.shutdown.isUnderWay == false, !member.isPaused else { return }
         coverage.count(.plannedStops)
-        step(member, random.chance(percent: 70) ? .stepDown : .resign)
-        endTurn(of: member)
-        if random.chance(percent: 70) {
-            let end = now + random.below(400_000)
-            events.schedule(.perform(.stopping(member, process: member.process)), at: end)
-            if plan.hasAPIClients, end < plan.faultyMicroseconds { drainFrontEnds(of: member) }
+        // Unless it has exited by then, the process is killed.
+        let end = random.chance(percent: 70) ? now + random.below(400_000) : nil
+        if let end { events.schedule(.perform(.stopping(member, process: member.process)), at: end) }
+        if plan.hasAPIClients, end ?? .max < plan.faultyMicroseconds {
+            beginShutdown(of: member)
+        } else {
+            step(member, random.chance(percent: 70) ? .stepDown : .resign)
         }
+        endTurn(of: member)
     }
 
     private func wipe(_ member: SimulatedMember) {

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -165,17 +166,6 @@ extension ClusterSimulation {
 
     // MARK: Leaving
 
-    /// Processes the effects of the turn in which a member learns of its removal.
-    func handleFinalEffects(of member: SimulatedMember, _ id: MemberID, _ effects: ReplicaEffects) {
-        if !effects.logWrites.isEmpty { invariants.recordPendingWrites(effects.logWrites, by: member.position) }
-        let led = invariants.hasLed(member.position, effects.notices)
-        for notice in effects.notices { observe(notice, of: member) }
-        for (peer, message) in effects.messages { send(message, from: member, id, to: peer) }
-        if let position = member.running?.withReplica({ $0.consensusPosition }) { checkState(of: member, position) }
-        if led { coverage.reached(.leaderRemoved) }
-        for reply in effects.replies { deliver(reply, from: member) }
-    }
-
     func handleRemoval(_ member: SimulatedMember) {
         traceEvent("\(member.name) knows that it was removed")
         guard let id = member.id else { return }
@@ -341,7 +331,7 @@ extension ClusterSimulation {
 
 extension ClusterInvariants {
     /// Whether the notices show the member stepping down in a term that it led.
-    fileprivate func hasLed(_ member: Int, _ notices: [Notice]) -> Bool {
+    func hasLed(_ member: Int, _ notices: [Notice]) -> Bool {
         notices.contains { notice in
             guard case .raftStatus(let raftStatus) = notice, raftStatus.role == .follower else { return false }
             return isLeader(member, of: raftStatus.term)

@@ -1,3 +1,4 @@
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica

@@ -51,7 +51,7 @@ extension RestoreTrial {
 
     func submit(_ body: ReplicaRequest.Body, at machine: Int) {
         lastRequest += 1
-        processes[machine]?.replica.step(
+        processes[machine]?.inputs.append(
             .request(ReplicaRequest(id: RequestID(lastRequest), timeoutMilliseconds: 5000, body: body)))
     }
 
@@ -84,7 +84,7 @@ extension RestoreTrial {
         }
         for (id, message) in effects.messages {
             guard let machine = process.links[id], let receiver = processes[machine] else { continue }
-            receiver.replica.step(.peerMessage(from: process.identity.id, message))
+            receiver.inputs.append(.peerMessage(from: process.identity.id, message))
         }
         for reply in effects.replies { try handle(reply, from: process) }
         if let halt = effects.halt {
@@ -110,8 +110,8 @@ extension RestoreTrial {
         }
         guard atAcceptor == nil, atDialer == nil else { return }
         dialer.links[acceptor.identity.id] = acceptor.machine
-        dialer.replica.step(.peerConnected(acceptor.identity))
-        acceptor.replica.step(.peerConnected(dialer.identity))
+        dialer.inputs.append(.peerConnected(acceptor.identity))
+        acceptor.inputs.append(.peerConnected(dialer.identity))
     }
 
     private func join(_ joiner: RestoreTrialProcess, through target: RestoreTrialProcess) throws {
@@ -121,7 +121,7 @@ extension RestoreTrial {
         switch binding.joinStep(targetCluster: theirs) {
         case .proceed:
             try require(theirs == chosenCluster(of: joiner), "m\(joiner.machine) asks the wrong cluster to add it")
-            joiner.replica.step(.joins(theirs))
+            joiner.inputs.append(.joins(theirs))
             let own = joiner.identity
             let membership = target.replica.state.members
             guard membership.change == nil, !membership.members.contains(where: { $0.id == own.id.rawValue })

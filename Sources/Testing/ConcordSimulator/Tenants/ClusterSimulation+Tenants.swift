@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordChecker
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -193,7 +194,7 @@ extension ClusterSimulation {
             guard let attempt = tenant.pending?.attempt, case .poll(let query, .topic, _, _, _) = tenant.pending?.body
             else { continue }
             let member = members[attempt.member]
-            guard !member.isPaused, !member.turnIsScheduled, let running = member.running else { continue }
+            guard !member.isPaused, !member.isInTurn, let running = member.running else { continue }
             let present = running.withReplica { $0.awaitsChange(attempt.id) ? $0.state.answer(query) : nil }
             guard case .topic(.page(let page)) = present, !page.messages.isEmpty else { continue }
             problem("\(member.name) keeps a subscriber waiting although there are messages: \(page)")

@@ -2,23 +2,21 @@ import ConcordBytes
 import ConcordGateway
 import ConcordReference
 import ConcordReplica
+import ConcordScripted
 
-// Gives a member's front ends their turns, in the order of the server's loop.
+// A member's front ends, with their clock and their worker thread.
 
 /// The front ends of one process.
 struct MemberIngress {
-    let port: SimulatedIngress
-    /// The gateway's id of each request, by the id under which the simulation has passed it to the replica.
-    var requests: [RequestID: RequestID] = [:]
+    let port: MemoryPort
     var hasJobScheduled = false
-    var isStopping = false
     /// Only the clients of the whole API have one.
     var record: ProcessRecord?
 }
 
 extension ClusterSimulation {
-    func startIngress(of member: SimulatedMember, status: StatusView) {
-        let environment = Gateway.Environment(
+    func environment(of member: SimulatedMember) -> Gateway.Environment {
+        Gateway.Environment(
             nanoseconds: { [weak self, weak member] in
                 // Open calls end after the simulation does.
                 guard let self, let member else { return .max / 2 }
@@ -27,11 +25,21 @@ extension ClusterSimulation {
                 return member.extraNanoseconds
             },
             randomBytes: { [unowned self] count in (0..<count).map { _ in UInt8(etcd.requests.random.below(256)) } })
-        let now = member.clock.milliseconds(now)
-        member.ingress = MemberIngress(
-            port: SimulatedIngress(
-                status: status, environment: environment, budgets: etcd.budgets, consul: consul.settings,
-                zooKeeper: api?.zooKeeper, now: now))
+    }
+
+    func startIngress(of member: SimulatedMember) {
+        guard let port = member.running.map({ MemoryPort($0.gateway) }) else { return }
+        if let settings = consul.settings {
+            port.serveConsul(settings)
+            port.send = { [unowned self] in readConsulOutput(of: $0) }
+        } else if let settings = api?.zooKeeper {
+            port.serveZooKeeper(settings)
+            port.send = { [unowned self] in readAPIOutput(of: $0) }
+        } else {
+            port.serveEtcd(budgets: etcd.budgets)
+            port.send = { [unowned self] in readEtcdOutput(of: $0) }
+        }
+        member.ingress = MemberIngress(port: port)
         startRecord(of: member)
     }
 
@@ -46,35 +54,9 @@ extension ClusterSimulation {
         return member.extraNanoseconds
     }
 
-    func beginIngressTurn(of member: SimulatedMember) {
-        guard let port = member.ingress?.port, let running = member.running else { return }
-        sendTime(to: member)
-        for var request in running.withReplica({ port.beginTurn(now: member.heardClock.now, $0.state) }) {
-            lastRequest += 1
-            member.ingress?.requests[RequestID(lastRequest)] = request.id
-            request.id = RequestID(lastRequest)
-            running.withReplica { $0.submit(request) }
-        }
-        for id in exchange(&port.gateway.abandoned, with: []) {
-            guard let own = member.ingress?.requests.first(where: { $0.value == id })?.key else { continue }
-            running.withReplica { $0.step(.abandon(own)) }
-        }
-    }
-
-    func endIngressTurn(of member: SimulatedMember, _ effects: ReplicaEffects) {
-        guard let port = member.ingress?.port, let running = member.running else { return }
-        if plan.hasAPIClients { noteProgress(of: member) }
-        running.withReplica { port.gateway.observe(&$0, effects.changes) }
-        for var reply in effects.replies {
-            guard let id = member.ingress?.requests.removeValue(forKey: reply.id) else { continue }
-            reply.id = id
-            port.gateway.deliver(reply)
-        }
-        let read = plan.hasAPIClients ? readAPIOutput : plan.hasConsulClients ? readConsulOutput : readEtcdOutput
-        port.endTurn(running.withReplica { $0.state }, send: read)
+    func endIngressTurn(of member: SimulatedMember) {
+        guard let port = member.ingress?.port else { return }
         noteClosedLinks(of: member)
-        // The next turn's inputs are passed on as they arrive, and the result of a job changes the state at once.
-        running.withReplica { $0.trackChanges(port.gateway.isWatching) }
         recordNotices(of: member)
         port.gateway.notices = []
         guard !port.gateway.jobs.isEmpty, member.ingress?.hasJobScheduled == false else { return }

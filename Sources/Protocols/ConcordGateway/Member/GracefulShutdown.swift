@@ -1,5 +1,3 @@
-internal import ConcordDrivers
-
 /// The state machine for a graceful shutdown (SIGTERM).
 ///
 /// A leader transfers leadership, or steps down if that fails, and keeps serving until another member leads. The member
@@ -19,6 +17,8 @@ package struct GracefulShutdown {
 
     /// How long to wait for a new leader before closing idle connections.
     private static let leaderMilliseconds: UInt64 = 1000
+    /// The time limit for the whole shutdown.
+    private static let millisecondsMax: UInt64 = 4500
 
     private var stage = Stage.running
     private var start: UInt64 = 0
@@ -28,12 +28,13 @@ package struct GracefulShutdown {
     package init() {}
 
     package var isUnderWay: Bool { stage != .running }
+    package var hasEnded: Bool { stage == .ended }
 
     package var nextDeadline: UInt64 {
         switch stage {
         case .running, .ended: .max
         case .draining: start + GracefulShutdown.leaderMilliseconds
-        case .closing: start + ServerLimits.stopMilliseconds
+        case .closing: start + GracefulShutdown.millisecondsMax
         }
     }
 
@@ -52,7 +53,7 @@ package struct GracefulShutdown {
             stage = .closing
             steps.append(.closeIdle)
         }
-        if stage == .closing, !isBusy || now >= start + ServerLimits.stopMilliseconds {
+        if stage == .closing, !isBusy || now >= start + GracefulShutdown.millisecondsMax {
             stage = .ended
             steps.append(.end)
         }

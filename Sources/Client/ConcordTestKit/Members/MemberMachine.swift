@@ -7,7 +7,7 @@ import ConcordState
 import ConcordStorage
 
 /// The parts of a member that outlive its process: its host and its disk.
-final class Member {
+final class MemberMachine {
     static let build = "virtual"
 
     let host: Host
@@ -41,15 +41,15 @@ final class Member {
         timeline.note(host, "starts")
         disk.restart()
         let id = MemberID(UInt128(timeline.random.next()) << 64 | UInt128(timeline.random.next()))
-        let server = Member.onDisk {
+        let server = MemberMachine.onDisk {
             let data = try DataDirectory.open(
                 disk, newMember: id, name: host.name, segmentBytes: TestKitLimits.segmentBytes)
-            return MemberServer(self, try replica(from: data), data, SnapshotWorker(data.snapshots, on: disk))
+            return MemberServer(self, try replica(from: data), InlineStorage(data, on: disk))
         }
         self.server = server
         server.greetPeers()
         for peer in peers { peer.greet(server) }
-        server.turn(.pollCompleted)
+        server.turn()
     }
 
     func kill() {
@@ -61,20 +61,14 @@ final class Member {
     }
 
     private func replica(from data: DataDirectory<SimulatedDisk>) throws -> Replica {
-        let snapshot = try data.snapshot.map { newest in
-            RestoredSnapshot(
-                snapshot: newest, state: try StateMachine.restored(from: newest, on: disk),
-                older: data.snapshots.kept.first { $0.identity.index < newest.identity.index })
-        }
-        return Replica(
-            ReplicaStart(
-                record: data.member.record, hardState: data.recovered.hardState, released: data.recovered.released,
-                entries: data.recovered.entries, snapshot: snapshot,
-                snapshots: SnapshotSettings(logBytes: TestKitLimits.snapshotLogBytes),
-                stateChecks: StateCheckSettings(stepMilliseconds: TestKitLimits.scrubStepMilliseconds),
-                listed: world.members.map { ListedMember(name: $0.host.name, peerAddress: $0.peerAddress) },
-                peerAddress: peerAddress, clientURL: clientURL, build: Member.build, raft: RaftSettings(),
-                seed: timeline.random.next(), now: timeline.milliseconds))
+        var start = ReplicaStart(
+            data, snapshot: try .newest(in: data.snapshots, on: disk),
+            listed: world.members.map { ListedMember(name: $0.host.name, peerAddress: $0.peerAddress) },
+            peerAddress: peerAddress, clientURL: clientURL, build: MemberMachine.build, seed: timeline.random.next(),
+            now: timeline.milliseconds)
+        start.snapshots = SnapshotSettings(logBytes: TestKitLimits.snapshotLogBytes)
+        start.stateChecks = StateCheckSettings(stepMilliseconds: TestKitLimits.scrubStepMilliseconds)
+        return Replica(start)
     }
 
     /// Runs storage operations, which cannot fail because the kit injects no disk faults.

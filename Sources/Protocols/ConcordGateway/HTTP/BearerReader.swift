@@ -1,0 +1,25 @@
+import ConcordAPI
+import ConcordBytes
+package import ConcordHTTP
+package import ConcordModel
+
+/// Reads the bearer tokens of one connection. It remembers the last one, to avoid hashing it for every request.
+package struct BearerReader: Sendable {
+    private var header: [UInt8] = []
+    private var principal = Principal.invalid
+
+    package init() {}
+
+    /// Returns `nil` if the request has no bearer token. Other schemes are meant for a proxy, and are ignored.
+    package mutating func principal(of request: HTTPRequest) -> Principal? {
+        guard let value = request.headers.first("authorization") else { return nil }
+        guard request.headers.count("authorization") == 1 else { return .invalid }
+        let scheme = value.prefix { $0 != 0x20 }
+        guard request.headers.head.matchesIgnoringCase("bearer", in: scheme.indices) else { return nil }
+        // A proxy may send the requests of different users on one connection.
+        if value.equalsInConstantTime(header) { return principal }
+        principal = TokenText.principal(of: value[scheme.endIndex...].drop { $0 == 0x20 })
+        header = principal.kind == .token ? Array(value) : []
+        return principal
+    }
+}

@@ -1,0 +1,66 @@
+import ConcordLinux
+import Testing
+
+/// The first cluster of the README, as real processes. These tests never suspend, so no other test can delay them.
+@Suite(.serialized) struct ServerDevTests {
+    /// Starts `concordd dev` with three members and waits until it is ready.
+    private func start(in scratch: ScratchDirectory, _ flags: String...) throws -> (ServerProcess, [UInt16]) {
+        let base = try freePorts(22)[0]
+        let dev = try ServerProcess(
+            ["dev", "--port", "\(base)", "--data", "\(scratch.path)/data"] + flags, in: scratch, name: "dev")
+        try eventually("dev is ready") { try dev.output().hasSuffix("ready\n") }
+        return (dev, [base, base + 10, base + 20])
+    }
+
+    private func isGone(_ port: UInt16) -> Bool {
+        (try? RawClient(port: port)) == nil
+    }
+
+    @Test func `concordd dev starts three members, prints examples and stops them on SIGTERM`() throws {
+        let scratch = try ScratchDirectory()
+        let (dev, ports) = try start(in: scratch)
+        let text = try dev.output()
+        for port in ports { #expect(text.contains("http://127.0.0.1:\(port)")) }
+        #expect(text.contains("curl -X PUT -d world http://127.0.0.1:\(ports[0])/v1/kv/hello"))
+        #expect(try RawClient(port: ports[0]).request("PUT", "/v1/kv/hello", body: "world").status == 201)
+        #expect(try RawClient(port: ports[2]).request("GET", "/v1/kv/hello?raw").body == "world")
+        dev.process.send(.terminate)
+        #expect(dev.exitCode() == .exited(code: 0))
+        for port in ports { #expect(isGone(port)) }
+    }
+
+    @Test func `killing concordd dev also kills its members`() throws {
+        let scratch = try ScratchDirectory()
+        let (dev, ports) = try start(in: scratch)
+        dev.process.killAndWait()
+        for port in ports { try eventually("the member on \(port) is gone") { isGone(port) } }
+    }
+
+    @Test func `concordd dev prints how to restart a dead member instead of restarting it`() throws {
+        let scratch = try ScratchDirectory()
+        let (dev, ports) = try start(in: scratch)
+        let line = try #require(try dev.output().split(separator: "\n").first { $0.contains("  a  ") })
+        let number = try #require(line.split(separator: " ").compactMap { Int32($0) }.first)
+        let killing = try ChildProcess(path: "/bin/kill", arguments: ["-9", "\(number)"])
+        #expect(killing.wait(milliseconds: 10_000) == .exited(code: 0))
+        try eventually("dev tells how to start the member again") {
+            try dev.output().contains("member a was ended by signal 9")
+                && dev.output().contains("concordd serve --name a --data \(scratch.path)/data/a --listen")
+        }
+        #expect(try RawClient(port: ports[1]).request("PUT", "/v1/kv/hello", body: "world").status == 201)
+        #expect(isGone(ports[0]))
+    }
+
+    @Test func `concord takes locks with growing tokens on a cluster with TLS and tokens`() throws {
+        let scratch = try ScratchDirectory()
+        let (dev, _) = try start(in: scratch, "--secure")
+        let export = try #require(try dev.output().split(separator: "\n").first { $0.hasPrefix("  export ") })
+        let tool = String(ServerProcess.path.dropLast())
+        let lock = "'\(tool)' lock /billing -- printenv CONCORD_FENCING_TOKEN"
+        // The shell prints the tokens, and then runs `concordd --version`.
+        let shell = try ServerProcess(["--version"], in: scratch, through: "set -e; \(export); \(lock); \(lock)")
+        #expect(shell.exitCode(within: 60_000) == .exited(code: 0), "\((try? shell.log()) ?? "")")
+        let tokens = try shell.output().split(separator: "\n").compactMap { UInt64($0) }
+        #expect(tokens.count == 2 && tokens[0] < tokens[1])
+    }
+}

@@ -62,5 +62,5 @@ def importing_switch(text):
 
 def build(directory, product, check=False, **options):
     """Builds one program. The options go to `subprocess.run`."""
-    command = ["env", "-u", "CI", "SWIFT_DETERMINISTIC_HASHING=1", "swift", "build", "-c", "release"]
+    command = ["env", "-u", "CI", "swift", "build", "-c", "release"]
     return subprocess.run([*command, "--product", product], cwd=directory, check=check, **options)

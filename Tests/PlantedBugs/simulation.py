@@ -1,13 +1,11 @@
 """Runs a simulator that has bugs built in, and tells how it failed."""
 
-import itertools
 import os
 import re
 import resource
 import signal
 import subprocess
 
-SEEDS_AT_ONCE = 10
 # The limit is on processor time, so a busy machine causes no false alarm. A seed normally takes about 0.1 s.
 SECONDS_FOR_ONE_SEED = 20
 # These signals come from a user or the OOM killer and do not indicate a bug.
@@ -55,10 +53,3 @@ def reached(program, seed, seconds):
     if run.returncode != 0:
         raise SystemExit(f"the original fails with seed {seed}: {pattern.sub('', run.stdout)}{run.stderr}")
     return set(map(int, pattern.findall(run.stdout)))
-
-
-def batches(text):
-    """Splits the ranges `A..B,...`, and deals the parts out in turns."""
-    ranges = [range(int(first), int(last) + 1) for first, last in (part.split("..") for part in text.split(","))]
-    parts = [[seeds[at:at + SEEDS_AT_ONCE] for at in range(0, len(seeds), SEEDS_AT_ONCE)] for seeds in ranges]
-    return [batch for turn in itertools.zip_longest(*parts) for batch in turn if batch]

@@ -14,6 +14,7 @@ package import ConcordBytes
     private var recent: GRPCStream?
     private var touched: ArraySlice<GRPCStream> = []
     private var hasFailed = false
+    private var isGoingAway = false
     private let metadataNames: [StaticString]
     private let headerBytesMax: Int
     /// The input of all streams that is not taken yet.
@@ -105,7 +106,8 @@ package import ConcordBytes
     /// - Returns: false to fail the connection.
     private func note(_ event: concord_http2_event) -> Bool {
         let (id, kind) = unsafe (event.stream, Int(event.kind))
-        if kind == CONCORD_HTTP2_BEGIN { streams[id] = GRPCStream(id: id) }
+        // The library accepts streams until it has sent GOAWAY, although the frame tells the client that they had no effect.
+        if kind == CONCORD_HTTP2_BEGIN, !isGoingAway { streams[id] = GRPCStream(id: id) }
         guard let stream = stream(id) else { return true }
         let value = unsafe UnsafeBufferPointer(start: event.value, count: event.value_count)
         switch kind {
@@ -173,7 +175,12 @@ package import ConcordBytes
     /// Ends a stream without a status. Clients report an internal error, after which they may try again.
     package func reset(_ stream: GRPCStream) { unsafe check(concord_http2_reset(handle, stream.id)) }
     package func ping() { unsafe check(concord_http2_ping(handle)) }
-    package func goAway() { unsafe check(concord_http2_go_away(handle)) }
+
+    /// Serves the streams that have begun, and no later one. Clients send those to another server.
+    package func goAway() {
+        isGoingAway = true
+        unsafe check(concord_http2_go_away(handle))
+    }
 
     /// Appends frames until `output` has `limit` bytes.
     /// - Returns: whether there may be more.

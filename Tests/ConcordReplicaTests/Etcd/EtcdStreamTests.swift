@@ -119,6 +119,21 @@ import Testing
         #expect(connection.channel.stage == .closed && !etcd.ports[etcd.follower].gateway.isBusy)
     }
 
+    /// gRPC takes such a call for refused, and sends it to another member.
+    @Test func `a call that arrives after GOAWAY was queued has no effect, and an earlier one is answered`() {
+        let etcd = EtcdHarness()
+        let connection = etcd.dial()
+        _ = etcd.exchange(connection)
+        let (port, revision) = (etcd.ports[etcd.follower], etcd.cluster.state.revision)
+        put(1..<2, bytes: 1, on: connection)
+        port.receive(connection.inFlight.take(connection.inFlight.count), on: connection.channel)
+        etcd.cluster.members.step()
+        port.gateway.stop(.draining)
+        put(2..<3, bytes: 1, on: connection)
+        #expect(ends(etcd.exchange(connection)).sorted() == [0, 14])
+        #expect(etcd.cluster.state.revision == revision.next && connection.channel.stage == .closed)
+    }
+
     @Test(.optimized, arguments: [false, true])
     func `calls that are due to end together end over several turns`(isStopping: Bool) {
         let etcd = EtcdHarness()

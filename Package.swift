@@ -59,8 +59,7 @@ let folders = [
     "Tool": ["ConcordTool", "ConcordCommandLine", "CConcordProcess", "concord"],
     "Testing": [
         "ConcordScripted", "ConcordSimulator", "ConcordReference", "ConcordScenarios", "ConcordLoad", "ConcordBench",
-        "concord-sim",
-        "concord-bench", "concord-work",
+        "concord-sim", "concord-bench", "concord-work",
     ],
 ]
 
@@ -197,8 +196,8 @@ let package = Package(
         module(
             "ConcordConsul",
             [
-                "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState",
-                "ConcordRaft", "ConcordModel", "ConcordBytes",
+                "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft",
+                "ConcordModel", "ConcordBytes",
             ]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
@@ -219,8 +218,7 @@ let package = Package(
             "ConcordServer",
             [
                 "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup",
-                "ConcordReplica",
-                "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
+                "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
                 "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul",
             ]),
@@ -262,8 +260,7 @@ let package = Package(
         module(
             "ConcordSimulator",
             [
-                "ConcordScripted",
-                "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
+                "ConcordScripted", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
                 "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
             ]),
@@ -271,11 +268,10 @@ let package = Package(
         module(
             "ConcordScenarios",
             [
-                "ConcordScripted",
-                "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage", "ConcordState",
-                "ConcordRaft",
-                "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
-                "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordDNS",
+                "ConcordScripted", "ConcordSimulator", "ConcordReference", "ConcordReplica", "ConcordStorage",
+                "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordBackup", "ConcordGateway",
+                "ConcordEndpoints", "ConcordEtcd", "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul",
+                "ConcordZooKeeper", "ConcordDNS",
             ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),
@@ -322,9 +318,9 @@ let package = Package(
         tests(
             "ConcordReplicaTests",
             [
-                "ConcordScripted",
-                "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI", "ConcordGateway", "ConcordEtcd",
+                "ConcordScripted", "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState",
+                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI", "ConcordGateway",
+                "ConcordEtcd",
             ]),
         tests(
             "ConcordEndpointsTests",
@@ -335,25 +331,21 @@ let package = Package(
         tests(
             "ConcordServerTests",
             [
-                "ConcordScripted",
-                "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft", "ConcordLinux",
-                "ConcordBytes",
-                "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS", "ConcordHTTP", "ConcordGateway",
-                "ConcordAPI", "ConcordState",
+                "ConcordScripted", "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft",
+                "ConcordLinux", "ConcordBytes", "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS",
+                "ConcordHTTP", "ConcordGateway", "ConcordAPI", "ConcordState",
             ]),
         tests(
             "ConcordSimulatorTests",
             [
-                "ConcordScenarios",
-                "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes", "ConcordChecker",
+                "ConcordScenarios", "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState",
+                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordChecker",
             ]),
         tests(
             "ConcordGoldenTests",
             [
                 "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel",
-                "ConcordBytes",
+                "ConcordModel", "ConcordBytes",
             ]),
         optimizedTests("ConcordCheckerTests", ["ConcordChecker"]),
         tests("ConcordHarnessTests", ["ConcordHarness", "ConcordChecker", "ConcordCommandLine"]),

@@ -44,6 +44,8 @@ final class MemberServer: MemberOwner {
         gateway.add(frontEnd)
     }
 
+    deinit { gateway.releaseFrontEnds() }
+
     var replica: Replica { core.replica }
     var timeline: Timeline { member.timeline }
     private var isRunning: Bool { member.server === self }

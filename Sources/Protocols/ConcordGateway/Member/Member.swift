@@ -57,8 +57,6 @@ package final class Member {
         gateway = Gateway(member: view, environment: environment, now: now)
     }
 
-    deinit { gateway.releaseFrontEnds() }
-
     @inline(never) package func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }
 
     /// When the member needs a turn even without input.

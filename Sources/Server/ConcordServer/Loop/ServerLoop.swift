@@ -8,8 +8,7 @@ internal import ConcordReplica
 internal import ConcordState
 internal import ConcordStorage
 
-/// A member's event loop, which performs the I/O for the pure `Member`. One thread owns the sockets and the
-/// member.
+/// A member's event loop, which performs the I/O for the pure `Member`. One thread owns it and the sockets.
 ///
 /// Each iteration ("turn") waits for events, feeds the input from the disk, peers and clients to the member as one
 /// batch, dispatches the resulting log writes, messages and replies, and flushes each connection once.

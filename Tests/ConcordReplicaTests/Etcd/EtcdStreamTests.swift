@@ -4,7 +4,6 @@ import ConcordGateway
 import ConcordModel
 import ConcordScripted
 import ConcordSimulator
-import ConcordState
 import Testing
 
 @Suite struct EtcdStreamTests {
@@ -124,14 +123,17 @@ import Testing
         let etcd = EtcdHarness()
         let connection = etcd.dial()
         _ = etcd.exchange(connection)
-        let (port, revision) = (etcd.ports[etcd.follower], etcd.cluster.state.revision)
+        let port = etcd.ports[etcd.follower]
         put(1..<2, bytes: 1, on: connection)
         port.receive(connection.inFlight.take(connection.inFlight.count), on: connection.channel)
         etcd.cluster.members.step()
         port.gateway.stop(.draining)
         put(2..<3, bytes: 1, on: connection)
         #expect(ends(etcd.exchange(connection)).sorted() == [0, 14])
-        #expect(etcd.cluster.state.revision == revision.next && connection.channel.stage == .closed)
+        #expect(connection.channel.stage == .closed)
+        let range = etcd.begin("kv/range", #"{"key":"AA==","range_end":"AA=="}"#, at: etcd.cluster.leader)
+        let keys = etcd.documents(on: range).joined().matches(of: /"key":"([^"]*)"/).map(\.output.1)
+        #expect(keys == ["AQ=="])
     }
 
     @Test(.optimized, arguments: [false, true])

@@ -4,7 +4,7 @@ import Testing
 /// Invalid command lines and library calls must fail with an explanation and have no side effects.
 @Suite(.serialized, .timeLimit(.minutes(3))) struct BadCommandTests {
     @Test func `an invalid command line runs nothing and changes nothing`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         #expect(try scripts.run("concord put /own && concord put /config").code == 0)
         let commands: [(String, Int32)] = [
             ("lock x -- touch ran", 125), ("lock / -- touch ran", 125), ("lock /a//b -- touch ran", 125),
@@ -68,7 +68,7 @@ import Testing
     }
 
     @Test func `lease list fetches every page`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let client = try scripts.cluster.client(0)
         let request = RawClient.text("POST", "/v1/leases", body: #"{"ttl":"1h"}"#)
         for _ in 0..<11 {

@@ -4,10 +4,10 @@ import Testing
 
 /// Runs `concord watch` and `concord service` as real processes.
 @Suite(.serialized) struct CoordinationCommandTests {
-    let scripts: ScriptedCluster
+    let scripts: ShellCluster
 
     init() throws {
-        scripts = try ScriptedCluster()
+        scripts = try ShellCluster()
     }
 
     @Test func `concord watch prints one line per change after the given revision`() throws {

@@ -2,10 +2,10 @@ import Testing
 
 /// Tests `concord elect` and `concord semaphore`.
 @Suite(.serialized) struct ElectCommandTests {
-    let scripts: ScriptedCluster
+    let scripts: ShellCluster
 
     init() throws {
-        scripts = try ScriptedCluster()
+        scripts = try ShellCluster()
     }
 
     @Test func `a deposed leader's command is stopped, and restarted with a new token after re-election`() throws {

@@ -3,7 +3,7 @@ import Testing
 /// Tests the health checks of `concord service`.
 @Suite(.serialized, .timeLimit(.minutes(3))) struct HealthCommandTests {
     @Test func `register reports its checks, kills a command's processes at the timeout, and drains`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let run = try scripts.run(
             #"""
             shows() { until concord service list web --all | grep -q "$1"; do sleep 0.05; done; }
@@ -38,7 +38,7 @@ import Testing
     }
 
     @Test func `an instance is added, drained and removed, and an invalid one is refused`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let run = try scripts.run(
             """
             add() { concord service add db --address 127.0.0.1 --port 5432 --id a "$@"; }

@@ -3,10 +3,10 @@ import Testing
 
 /// Runs `concord lock` and its child commands as real processes.
 @Suite(.serialized) struct LockCommandTests {
-    let scripts: ScriptedCluster
+    let scripts: ShellCluster
 
     init() throws {
-        scripts = try ScriptedCluster()
+        scripts = try ShellCluster()
     }
 
     @Test func `concord lock exits with the command's code, or a reserved one if it could not run`() throws {

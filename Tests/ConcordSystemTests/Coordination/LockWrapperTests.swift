@@ -3,10 +3,10 @@ import Testing
 
 /// Tests `concord lock` where command wrappers commonly fail: in terminals, in containers and during outages.
 @Suite(.serialized) struct LockWrapperTests {
-    let scripts: ScriptedCluster
+    let scripts: ShellCluster
 
     init() throws {
-        scripts = try ScriptedCluster()
+        scripts = try ShellCluster()
     }
 
     @Test func `with --hold, the lock stays held even if the command exits immediately`() throws {

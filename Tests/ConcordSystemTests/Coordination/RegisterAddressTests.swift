@@ -22,7 +22,7 @@ import Testing
         """#
 
     @Test func `the advertised address follows the route to the cluster when the network changes`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let run = try scripts.start(
             network + """
 
@@ -37,7 +37,7 @@ import Testing
 
     /// Pausing the member delays deregistration, so the network may be down again by the time it finishes.
     @Test func `the command keeps running if the network goes down during an address change`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let run = try scripts.start(
             network + """
 

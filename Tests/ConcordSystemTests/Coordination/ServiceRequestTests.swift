@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test func `a service re-registers after losing its lease and is deregistered when it crashes`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let port = try freePorts(1)[0]
         let address = try #require(SocketAddress.literal(HostAndPort(host: "127.0.0.1", port: port)))
         // The test listens on the port on behalf of the command.
@@ -68,7 +68,7 @@ import Testing
     }
 
     @Test func `the guide's shell loop re-registers after its lease is revoked`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let loop = try scripts.start(
             """
             root=$(dirname '\(#filePath)')/../../..
@@ -92,7 +92,7 @@ import Testing
     }
 
     /// Returns the leases of the instances of `web`.
-    private func leases(_ scripts: ScriptedCluster) throws -> [String] {
+    private func leases(_ scripts: ShellCluster) throws -> [String] {
         let list = try scripts.cluster.client(0).request("GET", "/v1/services/web").json
         return (list["instances"] as? [[String: Any]] ?? []).compactMap { $0["lease"] as? String }
     }

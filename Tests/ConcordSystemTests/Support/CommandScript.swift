@@ -3,7 +3,7 @@ import ConcordLinux
 import Testing
 
 /// A single-member cluster for running shell scripts that call `concord`.
-final class ScriptedCluster {
+final class ShellCluster {
     let cluster: ServerCluster
     private var scriptsCount = 0
 

@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test func `bash completes node paths and quotes them`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let run = try scripts.run(
             #"""
             for path in '/dir/a $(b)' /dir/h:1; do concord put -p "$path" v >/dev/null; done
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test func `top shows locks and rates, and only a terminal gets colours`() throws {
-        let scripts = try ScriptedCluster()
+        let scripts = try ShellCluster()
         let run = try scripts.run(
             #"""
             concord elect /e --as holder -- concord top -n 1 -i 100ms | awk '$1 == "/e" || $2 == "leader" { print $NF }'

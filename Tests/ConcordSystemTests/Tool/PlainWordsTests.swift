@@ -2,9 +2,9 @@ import Testing
 
 /// Bytes and text reach their place unchanged, and messages name their cause in the user's words.
 @Suite(.serialized) struct PlainWordsTests {
-    let scripts: ScriptedCluster
+    let scripts: ShellCluster
 
-    init() throws { scripts = try ScriptedCluster() }
+    init() throws { scripts = try ShellCluster() }
 
     /// Runs a script in which `$A` is a member's URL.
     private func output(_ script: String) throws -> String {

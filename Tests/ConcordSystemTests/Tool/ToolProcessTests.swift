@@ -2,10 +2,10 @@ import Testing
 
 /// Tests what depends on real standard streams or on the real server's replies.
 @Suite(.serialized) struct ToolProcessTests {
-    let scripts: ScriptedCluster
+    let scripts: ShellCluster
 
     init() throws {
-        scripts = try ScriptedCluster()
+        scripts = try ShellCluster()
     }
 
     @Test func `every program fails if its output cannot be written`() throws {

@@ -138,6 +138,9 @@ final class MemberTransport: ConcordTransport {
 
     // MARK: The transport
 
+    /// Serves the next client after one has closed the transport.
+    func reopen() { world.withLock { $0.isClosed = false } }
+
     func close() {
         world.withLock { world in
             world.isClosed = true

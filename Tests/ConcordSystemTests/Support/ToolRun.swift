@@ -23,6 +23,7 @@ struct ToolRun: Sendable {
             write: { bytes in output.withLock { $0 += bytes } },
             writeError: { text in errorOutput.withLock { $0 += text } },
             readInput: { unread.withLock { $0.take() ?? [] } }, outputIsTerminal: isTerminal)
+        (transport as? MemberTransport)?.reopen()
         let code = await Tool.run(arguments, environment: environment, console: console, transport: transport)
         let bytes = output.withLock { $0 }
         return ToolRun(

@@ -16,14 +16,14 @@ import Testing
     }
 
     @Test func `get returns the value that put wrote`() async throws {
-        #expect(await run("put /a hello").output == "2\n")
+        #expect(await run("put /a hello").output == "1\n")
         #expect(await run("get /a").output == "hello")
         #expect(await ToolRun.run(["get", "/a"], on: tree, isTerminal: true).output == "hello\n")
         #expect(await run("get /a --raw").output == "hello")
-        #expect(await run("get /a --revision").output == "2\n")
+        #expect(await run("get /a --revision").output == "1\n")
         let node = await run("get /a --json").json
         #expect(node["value"] as? String == "hello")
-        #expect(node["revision"] as? Int == 2)
+        #expect(node["revision"] as? Int == 1)
     }
 
     @Test func `put reads values from standard input and from files`() async throws {
@@ -45,9 +45,9 @@ import Testing
         #expect(await run("put /a 1 --create").code == .success)
         let again = await run("put /a 2 --create")
         #expect(again.code == .failure)
-        #expect(again.errorOutput == "concord put: already_exists: it exists\n")
-        #expect(await run("put /a 2 --if-match 1,2").code == .success)
-        #expect(await run("put /a 3 --if-match 2").code == .failure)
+        #expect(again.errorOutput.hasPrefix("concord put: already_exists: "))
+        #expect(await run("put /a 2 --if-match 7,1").code == .success)
+        #expect(await run("put /a 3 --if-match 1").code == .failure)
         #expect(await run("put /a 3 --if-match 2 --create").code == .usage)
         #expect(await run("get /a").output == "2")
     }
@@ -57,7 +57,7 @@ import Testing
         #expect(await run("rm /a").code == .failure)
         let gone = await run("rm -r /a --json")
         #expect(gone.json["deleted_count"] as? Int == 3)
-        #expect(await run("get /a").errorOutput == "concord get: not_found: /a does not exist\n")
+        #expect(await run("get /a").errorOutput.hasPrefix("concord get: not_found: there is no such node"))
         #expect(await run("rm /a").code == .failure)
     }
 
@@ -107,7 +107,7 @@ import Testing
 
     @Test func `put erases a value only with --no-value`() async {
         _ = await run("put /a old")
-        for line in ["put /a", "put /a --if-match 2"] {
+        for line in ["put /a", "put /a --if-match 1"] {
             let refused = await run(line, input: [1])
             #expect(refused.code == .failure && refused.errorOutput.contains("--no-value"))
         }

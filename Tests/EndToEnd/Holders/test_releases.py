@@ -124,12 +124,13 @@ class OldCluster(Everyday, Case):
         self.assert_reports_loss(kind, holder, 'deleted' if kind == 'semaphore' else 'released')
 
     def test_an_eviction_works_from_level_4_and_is_refused_with_the_reason_below_it(self):
-        lease = self.member.take(PATH)
         if self.member.get('/v1/version')['feature_level'] >= 4:
             self.member.ready(level=4)
+            holder = self.hold('lock', Job('evicted'))
             self.concord('locks', 'evict', PATH)
-            self.assertEqual(self.claims('lock'), [])
+            self.assertEqual((holder.wait(), self.claims('lock')), (125, []))
             return
+        lease = self.member.take(PATH)
         for words in ['locks', 'evict', PATH], ['lease', 'evict', lease]:
             self.assertRegex(self.concord(*words, code=1).err, r'feature level|0\.3\.0|[Uu]pgrade')
         self.member.call('POST', f'/v1/leases/{lease}/keepalive')

@@ -1,5 +1,5 @@
 import ConcordAPI
-import ConcordEndpoints
+import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordState

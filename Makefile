@@ -10,7 +10,7 @@ SWIFT_PATHS = Sources Jepsen-style Tests docs/examples Package.swift
 .PHONY: help run test build install uninstall format check check-long clean needs
 
 help: ## Lists these commands.
-	@awk -F ':.*## ' 'NF == 2 { printf "make %-12s%s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:/ && NF == 2 { printf "make %-12s%s\n", $$1, $$2 }' Makefile
 
 run: needs ## Runs a cluster of three until Ctrl-C. ARGS=--secure adds TLS and tokens.
 	@swift build --product concordd $(QUIETLY)

@@ -16,12 +16,14 @@ let strict: [SwiftSetting] =
 
 // Compiler flags are set here and never on a command line, so that every command reuses the modules of the others.
 
-/// Backtraces and profiles need only line numbers. Set `CONCORD_DEBUGGER` to see variables in a debugger.
+/// Backtraces and profiles need only line numbers. Set `CONCORD_DEBUGGER` to see variables in a debugger. SwiftPM has no
+/// setting for this, and calls every raw flag unsafe; this one changes only debug information, and removes no check.
 let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])
 /// A debug build compiles a module in one process, as a release build does, instead of reading it again for every few
 /// files. `-num-threads` still gives each file its own object. Only a release build verifies the compiler's output.
 let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-num-threads", "2", "-no-emit-module-separately-wmo"]
 let skippedWork = ["-index-ignore-system-modules", "-Xfrontend", "-disable-llvm-verify"]
+/// These flags only shorten a debug build. They remove no check at run time, and never reach an optimized program.
 let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + skippedWork, .when(configuration: .debug))
 /// This saves three fifths of the compile time, for code that is not part of `concordd` or `concord`.
 let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])

@@ -16,8 +16,8 @@ let strict: [SwiftSetting] =
 
 // Compiler flags are set here and never on a command line, so that every command reuses the modules of the others.
 
-/// Backtraces and profiles need only line numbers. Set `CONCORD_DEBUGGER` to see variables in a debugger. SwiftPM has no
-/// setting for this, and calls every raw flag unsafe; this one changes only debug information, and removes no check.
+/// Backtraces and profiles need only line numbers. Set `CONCORD_DEBUGGER` to see variables in a debugger. SwiftPM has
+/// no setting for this, and calls every raw flag unsafe. This one changes only debug information, and removes no check.
 let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])
 /// A debug build compiles a module in one process, as a release build does, instead of reading it again for every few
 /// files. `-num-threads` still gives each file its own object. Only a release build verifies the compiler's output.

@@ -22,6 +22,8 @@ package struct HistoryEvent: Equatable, Sendable {
     /// The revision of the state that produced the response.
     package var revision: Int64?
     package var error: HistoryValue?
+    /// The member that answered, or that was asked in vain.
+    package var member: String?
 
     package init(
         _ kind: Kind, process: HistoryValue, _ function: String, _ value: HistoryValue = .null,

@@ -7,10 +7,11 @@ struct RawEvent {
     var key: HistoryValue?
     var time: HistoryValue?
     var revision: HistoryValue?
+    var member: HistoryValue?
     private var seen: UInt8 = 0
 
     enum Field: UInt8, CaseIterable {
-        case type, process, f, value, key, time, revision
+        case type, process, f, value, key, time, revision, member
 
         /// The field names as bytes, precomputed because comparing them dominates the cost of parsing an event.
         static let names: [[UInt8]] = allCases.map { Array("\($0)".utf8) }
@@ -28,6 +29,7 @@ struct RawEvent {
         case .key: key = value
         case .time: time = value
         case .revision: revision = value
+        case .member: member = value
         }
         let bit: UInt8 = 1 << field.rawValue
         defer { seen |= bit }
@@ -97,6 +99,7 @@ struct OperationPairing {
         }
         operations[index].returnedTime = raw.time?.int
         operations[index].revision = raw.revision?.int
+        operations[index].member = raw.member?.text
         switch kind {
         case .ok:
             operations[index].outcome = .ok
@@ -115,6 +118,7 @@ struct OperationPairing {
             .delivery(
                 process: raw.process, raw.function.text ?? "", raw.value ?? .null,
                 key: raw.key == .null ? nil : raw.key, at: position, time: raw.time?.int, revision: raw.revision?.int))
+        operations[operations.count - 1].member = raw.member?.text
     }
 
     private func function(_ raw: RawEvent) throws(EventError) -> String? {

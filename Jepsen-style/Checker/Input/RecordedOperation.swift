@@ -25,6 +25,8 @@ package struct RecordedOperation: Equatable, Sendable {
     package var returnedTime: Int64?
     /// The revision of the state that produced the response.
     package var revision: Int64?
+    /// The member that answered, or that was asked in vain. Only reports use it.
+    package var member: String?
 
     package init(
         process: HistoryValue, function: String, key: HistoryValue? = nil, argument: HistoryValue = .null,

@@ -11,7 +11,7 @@ struct CheckResult {
     let history: History
     /// The name of the model or workload that the history was checked against.
     let subject: String
-    let properties: String
+    let properties: [TestedProperty]
     let verdict: Verdict
     let seconds: Double
     private(set) var summary: String?
@@ -26,7 +26,7 @@ struct CheckResult {
         let model: Model
         if let chosen { model = chosen } else { model = try Self.onlyModel(of: history) }
         subject = model.rawValue
-        properties = CheckedProperties.of(model)
+        properties = TestedProperty.all(of: model, in: history)
         let initial = initial ?? (model == .counter ? .int(0) : .null)
         verdict = Checker.check(
             history.operations(for: model, initial: initial), model: model, initial: initial,
@@ -40,7 +40,7 @@ struct CheckResult {
         let start = ContinuousClock.now
         history = try Self.history(in: file)
         subject = name
-        properties = CheckedProperties.of(workload: name)
+        properties = TestedProperty.all(of: workload, named: name, in: history)
         verdict = workload.check(history, limits: CheckLimits(seconds: seconds)).unlessEmpty(history)
         self.seconds = (ContinuousClock.now - start) / .seconds(1)
         summary = workload.summary(of: history)

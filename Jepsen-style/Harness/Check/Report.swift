@@ -10,7 +10,10 @@ enum Report {
         let what = "\(history.operations.count) operations of \(processes) processes, \(history.format.rawValue)"
         let time = String(format: "%.3f s", result.seconds)
         var head = "\(file.printable): \(result.verdict.label) as \(result.subject) (\(what), \(time))\n"
-        head += "Checked: \(result.properties).\n"
+        for property in result.properties {
+            let (label, text) = property.line(isValid: result.verdict == .valid)
+            head += "\(label.capitalized): \(text).\n"
+        }
         if let summary = result.summary { head += "Covered: \(summary).\n" }
         switch result.verdict {
         case .valid where history.operations.allSatisfy({ $0.outcome != .ok }):
@@ -28,17 +31,22 @@ enum Report {
     }
 
     private static func table(_ violation: Violation) -> String {
-        var table = TextTable([
+        let hasMembers = violation.operations.contains { $0.member != nil }
+        var columns: [(title: String, alignment: TextTable.Alignment)] = [
             ("begins", .right), ("ends", .right), ("process", .right), ("operation", .left), ("answer", .left),
-        ])
+        ]
+        if hasMembers { columns.insert(("member", .left), at: 3) }
+        var table = TextTable(columns)
         for operation in violation.operations.sorted(by: { $0.invoked < $1.invoked }) {
             var name = operation.function
             if let key = operation.key { name += " \(key)" }
             if operation.argument != .null { name += " \(operation.argument)" }
-            table.append([
+            var cells = [
                 "\(operation.invoked)", operation.returned == .max ? "…" : "\(operation.returned)",
                 "\(operation.process)".printable, shortened(name), shortened(answer(of: operation)),
-            ])
+            ]
+            if hasMembers { cells.insert(shortened(operation.member ?? ""), at: 3) }
+            table.append(cells)
         }
         return table.text()
     }

@@ -235,12 +235,21 @@ package final class LocalCluster: Sendable {
     }
 
     /// Like `hold`, but first sends SIGTERM and waits ten seconds, as a service manager would.
+    /// - Parameter isBusy: pauses the member briefly, so that it finds the signal together with new requests.
     /// - Returns: whether the member exited by itself.
-    func holdGracefully(_ index: Int, for fault: String) -> Bool {
+    func holdGracefully(_ index: Int, for fault: String, isBusy: Bool = false) -> Bool {
         allowExit(index, with: [0, 128 + SIGTERM], for: fault)
+        if isBusy {
+            pause(index)
+            Thread.sleep(forTimeInterval: 0.005)
+        }
         members.withLock { members in
             members[index].holdsCount += 1
             if let process = members[index].process { signal(process, SIGTERM) }
+        }
+        if isBusy {
+            Thread.sleep(forTimeInterval: 0.05)
+            resume(index)
         }
         eventually(within: .seconds(10)) { processID(index) == nil }
         kill([index])

@@ -35,7 +35,7 @@ struct ClockNemesis: Nemesis {
         }
         return InjectedFault(
             members: [target], description: "\(cluster.names([target])): \(description)",
-            duration: random.duration(1.5...4),
+            duration: random.duration(1.5...4), conditions: FaultConditions(),
             heal: {
                 eventually(within: .seconds(3)) { cluster.isServing(target) }
                 let effect = Self.effect(on: target, of: cluster)

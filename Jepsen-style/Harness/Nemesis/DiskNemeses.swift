@@ -8,9 +8,12 @@ struct StalledDiskNemesis: Nemesis {
         let cluster = context.cluster
         let targets = cluster.targets(.any, &random)
         try cluster.begin(fault, on: targets)
+        var conditions = FaultConditions(down: fault == .slow ? [] : targets)
+        conditions.writeTime = .seconds(2)
         return InjectedFault(
             members: targets, description: "\(fault == .slow ? "slow" : "hanging") disk on \(cluster.names(targets))",
-            duration: random.duration(1...6), heal: { evidence("syncs held", try cluster.end(fault, on: targets)) })
+            duration: random.duration(1...6), conditions: conditions,
+            heal: { evidence("syncs held", try cluster.end(fault, on: targets)) })
     }
 }
 
@@ -36,6 +39,7 @@ struct FullDiskNemesis: Nemesis {
         var fillers = 36
         return InjectedFault(
             members: targets, description: "full disk on \(cluster.names(targets))", duration: random.duration(3...6),
+            conditions: FaultConditions(down: targets),
             sustain: {
                 Thread.sleep(forTimeInterval: 0.03)
                 guard fillers > 0, isExhausting || cluster.disks[targets[0]].hits(.full) == 0 else { return }
@@ -64,7 +68,7 @@ struct FailedSyncNemesis: Nemesis {
         try cluster.begin(.fail, on: targets)
         return InjectedFault(
             members: targets, description: "failing syncs on \(cluster.names(targets))",
-            duration: random.duration(1...3),
+            duration: random.duration(1...3), conditions: FaultConditions(down: targets),
             heal: {
                 cluster.hold(targets)
                 let failed = try cluster.end(.fail, on: targets)
@@ -95,7 +99,7 @@ struct PowerCutNemesis: Nemesis {
         return InjectedFault(
             members: targets,
             description: "power cut of \(cluster.names(targets))\(isTorn ? ", with torn writes" : "")",
-            duration: duration,
+            duration: duration, conditions: FaultConditions(down: targets),
             heal: {
                 try cluster.release(targets)
                 return evidence("unsynced bytes lost", lost)

@@ -13,6 +13,8 @@ struct InjectedFault {
     var description: String
     /// How long to wait before healing.
     var duration: Duration
+    /// It is `nil` if Concord promises no progress during the fault.
+    var conditions: FaultConditions?
     /// Called repeatedly until then, for faults that take continuous work. It must not return at once.
     var sustain: (() throws -> Void)?
     /// Ends the fault, and returns the observed evidence that it took effect, if any.
@@ -40,12 +42,15 @@ final class FaultContext: Sendable {
     static let recoveryTime = Duration.seconds(60)
     /// How many further strikes a nemesis gets after the end of a run if none has shown an effect.
     private static let extraStrikesMax = 8
+    /// A briefer fault promises nothing, and is not prolonged, so that members also return before an election is over.
+    private static let judgedDurationMin = Duration.seconds(1)
 
     let cluster: LocalCluster
     let recorder: HistoryRecorder
     let options: RunOptions
     /// It is `nil` unless the workload is `jobs`.
     let jobs: JobSite?
+    let judge: PromiseJudge
     let end = RunSignal()
     let start = ContinuousClock.now
     /// Held from the destruction of a member's data until its recovery, since only a minority may lose data.
@@ -56,6 +61,7 @@ final class FaultContext: Sendable {
         self.recorder = recorder
         self.options = options
         self.jobs = jobs
+        judge = PromiseJudge(cluster: cluster)
     }
 
     /// Injects faults until `end` is set, and heals the last one before returning.
@@ -63,18 +69,20 @@ final class FaultContext: Sendable {
         var random = random
         // Inject the first fault early, so that even a short run has one.
         end.wait(for: random.duration(0.5...1.5))
+        try recorder.waitForStake { end.isSet }
         var extraStrikes = Self.extraStrikesMax
-        while cluster.unexpectedEnds.isEmpty {
+        while cluster.unexpectedEnds.isEmpty, judge.problems.isEmpty {
             if end.isSet {
                 guard extraStrikes > 0 else { return }
                 extraStrikes -= 1
-                eventually(within: .seconds(5)) { cluster.addresses.indices.allSatisfy(cluster.isServing) }
+                eventually(within: .seconds(5)) { cluster.addresses.indices.allSatisfy(judge.isServing) }
             }
+            judge.noteRecoveries()
             // Each strike has its own generator, so that what one finds in the cluster does not shift later choices.
             if try strike(kind, RunRandom(seed: random.next())) { extraStrikes = 0 }
             // On a slow machine, restarts would otherwise use up every pause. Some faults still hit a recovering member.
             if !random.oneIn(4) {
-                eventually(within: .seconds(5)) { end.isSet || cluster.addresses.indices.allSatisfy(cluster.isServing) }
+                eventually(within: .seconds(5)) { end.isSet || cluster.addresses.indices.allSatisfy(judge.isServing) }
             }
             // Pauses grow with the number of nemeses, so that the cluster is sometimes healthy.
             end.wait(for: random.duration(1...3) * options.nemeses.count)
@@ -88,8 +96,12 @@ final class FaultContext: Sendable {
         defer { if kind.destroysData { dataLoss.unlock() } }
         recorder.noteStrike(hasEnded: false)
         defer { recorder.noteStrike(hasEnded: true) }
+        var struck: [Int] = []
+        judge.set(nil, for: kind.name)
+        defer { judge.end(kind.name, on: struck) }
         let began = recorder.time
         guard let fault = try kind.nemesis.strike(self, &random) else { return false }
+        struck = fault.members
         var record = FaultRecord(
             name: kind.name, start: began, end: began, members: fault.members.sorted().map { cluster.names([$0]) },
             description: fault.description)
@@ -99,12 +111,22 @@ final class FaultContext: Sendable {
             record.end = recorder.time
             recorder.record(healed: record)
         }
+        try keep(fault, of: kind)
+        record.effect = try fault.heal()
+        return record.effect != nil
+    }
+
+    /// Keeps a fault up for its duration, and beyond that until its promises are judged.
+    private func keep(_ fault: InjectedFault, of kind: NemesisKind) throws {
+        judge.set(fault.conditions, for: kind.name)
+        defer { judge.set(nil, for: kind.name) }
+        let judgeLeader = fault.conditions?.keepsLeader == true ? judge.watchLeader(during: fault.description) : nil
         let injected = ContinuousClock.now
         while ContinuousClock.now - injected < (end.isSet ? min(fault.duration, .seconds(1.5)) : fault.duration) {
             if let sustain = fault.sustain { try sustain() } else { Thread.sleep(forTimeInterval: 0.05) }
         }
-        record.effect = try fault.heal()
-        return record.effect != nil
+        if fault.duration >= Self.judgedDurationMin { judge.requireProgress(during: fault.description) }
+        judgeLeader?()
     }
 
     /// Waits for something that other faults may delay, but that must happen once they have ended.

@@ -59,7 +59,7 @@ struct PartitionNemesis: Nemesis {
         let names = cuts.map { "\(cluster.names([$0.sender]))>\(cluster.names([$0.receiver]))" }.sorted()
         return InjectedFault(
             members: members, description: "\(shape.rawValue): \(link) \(names.joined(separator: " "))",
-            duration: random.duration(1...6),
+            duration: random.duration(1...6), conditions: FaultConditions(cuts: cuts),
             heal: { evidence("connections \(link)", cluster.proxy.heal(fault, closingHeld: closingHeld)) })
     }
 }
@@ -78,7 +78,7 @@ struct DeposingNemesis: Nemesis {
         let fault = cluster.proxy.inject(.cut, on: routes(between: [leader], others[...]))
         return InjectedFault(
             members: [leader], description: "paused and cut off \(cluster.names([leader]))",
-            duration: random.duration(1...2),
+            duration: random.duration(1...2), conditions: FaultConditions(down: [leader]),
             heal: {
                 cluster.resume(leader)
                 Thread.sleep(forTimeInterval: Self.ignoranceSeconds)

@@ -17,18 +17,8 @@ struct MembershipNemesis: Nemesis {
         cluster.forbidExit(target, for: Self.name)
         return InjectedFault(
             members: [target], description: "\(isDead ? "killed and " : "")removed \(cluster.names([target]))",
-            duration: random.duration(0...3), heal: { "the new member \(try context.joinAgain(target)) became a voter" }
-        )
-    }
-}
-
-/// Restarts the members one at a time.
-struct RestartNemesis: Nemesis {
-    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
-        let order = context.cluster.addresses.indices.shuffled(using: &random)
-        return InjectedFault(
-            members: order, description: "rolling restart", duration: .zero,
-            heal: { evidence("graceful exits", try context.roll(order, for: "restart") { _ in }) })
+            duration: random.duration(0...3), conditions: FaultConditions(down: [target]),
+            heal: { "the new member \(try context.joinAgain(target)) became a voter" })
     }
 }
 
@@ -41,17 +31,21 @@ struct UpgradeNemesis: Nemesis {
         let order = cluster.addresses.indices.shuffled(using: &random)
         let isFinal = ContinuousClock.now - context.start > context.options.time / 2
         let upgraded = isFinal ? order : Array(order.prefix(1 + random.below(order.count)))
-        let names = upgraded.map { cluster.addresses[$0].name }
         let before = try context.featureLevel()
         return InjectedFault(
             members: order,
             description: isFinal ? "complete upgrade" : "new build on \(cluster.names(upgraded)), old on any others",
             duration: .zero,
             heal: {
-                let exits = try context.roll(order, for: Self.name) { launch in
-                    let isNew = names.contains(launch.address.name)
-                    launch.program = isNew ? nil : context.options.oldProgram
-                    launch.featureLevelMax = isFinal || !isNew ? nil : before
+                let exits = try context.roll(order, for: Self.name) { member in
+                    let isNew = upgraded.contains(member)
+                    defer {
+                        cluster.configure(member) { launch in
+                            launch.program = isNew ? nil : context.options.oldProgram
+                            launch.featureLevelMax = isFinal || !isNew ? nil : before
+                        }
+                    }
+                    return cluster.holdGracefully(member, for: Self.name)
                 }
                 let after = try context.featureLevel()
                 return evidence("graceful exits", exits).map { "\($0), feature level \(before) to \(after)" }
@@ -90,13 +84,16 @@ extension FaultContext {
         return id
     }
 
-    /// - Returns: how many members exited by themselves after SIGTERM.
-    fileprivate func roll(_ order: [Int], for fault: String, _ change: (inout MemberLaunch) -> Void) throws -> Int {
+    /// Restarts members in turn, and requires progress of the others meanwhile.
+    /// - Parameter stop: holds a member, and returns whether it exited by itself after SIGTERM.
+    /// - Returns: how many did.
+    func roll(_ order: [Int], for fault: String, stop: (Int) -> Bool) throws -> Int {
         try order.count { member in
-            let wasGraceful = cluster.holdGracefully(member, for: fault)
-            cluster.configure(member, change)
+            judge.set(FaultConditions(down: [member]), for: fault)
+            let wasGraceful = stop(member)
+            judge.requireProgress(during: "the planned stop of \(cluster.names([member]))")
             try cluster.release([member])
-            try require("\(cluster.names([member])) served after its restart") { cluster.isServing(member) }
+            try require("\(cluster.names([member])) served after its restart") { judge.isServing(member) }
             return wasGraceful
         }
     }

@@ -10,6 +10,7 @@ struct KillNemesis: Nemesis {
         let killed = cluster.hold(targets)
         return InjectedFault(
             members: targets, description: "killed \(cluster.names(targets))", duration: random.duration(0...3),
+            conditions: FaultConditions(down: targets),
             heal: {
                 try cluster.release(targets)
                 return evidence("processes ended", killed)
@@ -26,6 +27,7 @@ struct PauseNemesis: Nemesis {
         // Pauses range from about one election timeout to longer than the workloads' lease TTLs.
         return InjectedFault(
             members: targets, description: "paused \(cluster.names(targets))", duration: random.duration(0.2...5),
+            conditions: FaultConditions(down: targets),
             heal: {
                 defer { targets.forEach(cluster.resume) }
                 return evidence("processes seen stopped", targets.count(where: cluster.isStopped))
@@ -80,7 +82,7 @@ struct DescriptorNemesis: Nemesis {
             }
         return InjectedFault(
             members: [target], description: "limited \(cluster.names([target])) to \(limit) descriptors",
-            duration: random.duration(1...5),
+            duration: random.duration(1...5), conditions: FaultConditions(down: [target]),
             heal: {
                 _ = prlimit("--nofile=\(original):")
                 idle.removeAll()

@@ -36,6 +36,7 @@ extension RunPage {
             if let match = operations.first(where: { $0.start == operation.start && $0.client == operation.client }) {
                 details += ", event \(match.recorded.invoked)"
             }
+            if let member = operation.recorded.member { details += " · member \(member)" }
             details += " · at \(operation.start.fixed(6)) s"
             if let latency = operation.latency { details += " for \(latency.durationText)" }
             if let revision = operation.recorded.revision { details += " · revision \(revision)" }
@@ -77,11 +78,12 @@ extension RunPage {
             let call: Markup = "<code>\(operation.request) → \(operation.answer)</code>"
             return [
                 starts.contains(operation.start) ? "<b class=\"violated\">\(call)</b>" : call, "\(operation.client)",
+                "\(operation.recorded.member ?? "")",
                 "<time>\(operation.start.fixed(6)) s</time>", "<time>\(operation.latency?.durationText ?? "")</time>",
                 "\(operation.recorded.revision?.description ?? "")",
             ]
         }
-        let table = Markup.table(["Operation", "Client", "Began at", "Took", "Revision"], rows)
+        let table = Markup.table(["Operation", "Client", "Member", "Began at", "Took", "Revision"], rows)
         return "<details><summary>All operations on the same keys around that time</summary>\(table)</details>"
     }
 }

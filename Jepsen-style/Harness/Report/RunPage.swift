@@ -48,7 +48,14 @@ package struct RunPage {
         ]
         let items: [Markup] = facts.map { "<div><dt>\($0.key)</dt><dd>\($0.value)</dd></div>" }
         var lines = run.verdict == .valid ? ["The checker found no violation in this history."] : run.findings
-        if !run.text("checked").isEmpty { lines.append("Checked: \(run.text("checked")).") }
+        for property in run.properties {
+            let (label, text) = property.line(isValid: run.verdict == .valid)
+            lines.append("\(label.capitalized): \(text).")
+        }
+        // The runs of earlier releases have no counts.
+        if run.properties.isEmpty, run.verdict == .valid, !run.text("checked").isEmpty {
+            lines.append("Checked: \(run.text("checked")).")
+        }
         if !run.text("summary").isEmpty { lines.append("Covered: \(run.text("summary")).") }
         lines += run.texts("skipped").map { "Skipped \($0)" }
         return """

@@ -49,6 +49,10 @@ struct StoredRun {
     func texts(_ name: String) -> [String] { fields[name]?.list?.compactMap(\.text) ?? [] }
     func count(_ outcome: String) -> Int { Int(fields["operations"]?[outcome]?.int ?? 0) }
 
+    var properties: [TestedProperty] {
+        (fields["properties"]?.list ?? []).map { TestedProperty($0["name"]?.text ?? "", Int($0["tests"]?.int ?? 0)) }
+    }
+
     /// When the clients began and ended their work. Recovery and the final reads follow.
     var began: Double { Double(nanoseconds: fields["began"]?.int ?? 0) }
     var ended: Double { max(began, Double(nanoseconds: fields["ended"]?.int ?? 0)) }

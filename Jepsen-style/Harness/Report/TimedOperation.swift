@@ -39,12 +39,13 @@ struct TimedOperation {
     /// Reads an operation of the counterexample in `run.json`.
     init(fields: HistoryValue, stride: Int64?) {
         let outcomes: [String?: RecordedOperation.Outcome] = ["ok": .ok, "fail": .fail]
-        let operation = RecordedOperation(
+        var operation = RecordedOperation(
             process: fields["process"] ?? .null, function: fields["f"]?.text ?? "", key: fields["key"],
             argument: fields["argument"] ?? .null, result: fields["result"] ?? .null,
             outcome: outcomes[fields["outcome"]?.text] ?? .unknown, invoked: 0, returned: 0,
             invokedTime: fields["invoked"]?.int, returnedTime: fields["returned"]?.int,
             revision: fields["revision"]?.int)
+        operation.member = fields["member"]?.text
         self.init(operation, stride: stride)
     }
 

@@ -10,6 +10,8 @@ package final class HistoryRecorder: Sendable {
         package var failed = 0
         package var unknown = 0
         package var deliveries = 0
+        /// The acknowledged changes, which are what a fault puts at stake.
+        package var changes = 0
         /// The number of faults injected, by nemesis name.
         package var faults: [String: Int] = [:]
     }
@@ -57,7 +59,9 @@ package final class HistoryRecorder: Sendable {
         switch event.kind {
         case .invoke: break
         case .ok where RecordedOperation.deliveryFunctions.contains(event.function): state.counts.deliveries += 1
-        case .ok: state.counts.ok += 1
+        case .ok:
+            state.counts.ok += 1
+            if event.isChange { state.counts.changes += 1 }
         case .fail: state.counts.failed += 1
         case .info: state.counts.unknown += 1
         }
@@ -82,6 +86,14 @@ package final class HistoryRecorder: Sendable {
     /// Called before a nemesis strikes, and again after it has healed its fault.
     func noteStrike(hasEnded: Bool) {
         state.withLock { if hasEnded { $0.strikesEnded += 1 } else { $0.strikesBegun += 1 } }
+    }
+
+    /// Waits until a change is acknowledged, since a fault that has nothing to destroy would prove nothing.
+    /// - Parameter isOver: whether the time for faults has passed. Slow clients get ten more seconds then.
+    func waitForStake(isOver: () -> Bool) throws {
+        while counts.changes == 0, !isOver() { Thread.sleep(forTimeInterval: 0.05) }
+        guard !eventually(within: .seconds(10), { counts.changes > 0 }) else { return }
+        throw RunError("nothing was at stake, because no change had been acknowledged")
     }
 
     /// The first member that the latest fault has hit. It lags during the fault, and for a while afterwards.
@@ -110,6 +122,20 @@ package final class HistoryRecorder: Sendable {
 }
 
 extension HistoryEvent {
+    private static let changingFunctions: Set = [
+        "write", "add", "enqueue", "put", "create-sequential", "acquire", "fenced-write", "publish", "register",
+        "session-create", "node-create", "token-change",
+    ]
+
+    /// Whether this `ok` acknowledges something that the workload's checker would miss if it were lost.
+    fileprivate var isChange: Bool {
+        switch function {
+        case "cas": value == .bool(true)
+        case "txn": value.list?.contains { $0.list?.first == .text("append") } == true
+        default: Self.changingFunctions.contains(function) && value["refused"] == nil
+        }
+    }
+
     /// The event as a JSON line in the format of docs/histories.md.
     fileprivate var line: String {
         var text =
@@ -118,6 +144,7 @@ extension HistoryEvent {
         text += ",\"value\":\(value.json)"
         if let time { text += ",\"time\":\(time)" }
         if let revision { text += ",\"revision\":\(revision)" }
+        if let member { text += ",\"member\":\(HistoryValue.text(member).json)" }
         if let error { text += ",\"error\":\(error.json)" }
         return text + "}\n"
     }

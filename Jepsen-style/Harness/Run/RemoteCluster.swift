@@ -9,8 +9,8 @@ package struct RemoteCluster: Sendable {
     /// The harness's own sockets have no TLS and no name lookup, so the program supplies the connections.
     package typealias Connect = @Sendable (_ endpoints: [EndpointURL], _ caFile: String?) throws -> Send
 
-    /// The workloads whose every trace in the cluster is a node below `root`.
-    static let workloads = ["register", "append", "counter", "set", "queue"]
+    /// The workloads whose every trace in the cluster is below `root`, or a lease that soon expires.
+    static let workloads = ["register", "append", "counter", "set", "queue", "lock"]
 
     let endpoints: [EndpointURL]
     /// The node below which this run works. It is new for each run, so that cleaning up deletes nothing else.

@@ -33,17 +33,30 @@ final class RemoteRun: Sendable {
         var report = RunReport(options: options, directory: directory, target: "concord")
         do {
             try cluster.prepare()
+            try workload.prepare(client(options.clientsCount))
             StandardStream.error.write("working     below \(cluster.root)\n")
             exercise(&report)
             // The thread that handles the interruption ends the process.
             while isInterrupted.isSet { Thread.sleep(forTimeInterval: 1) }
-            if !cluster.cleanUp(within: FaultContext.recoveryTime) { report.failures.append(leftover) }
+            if !cleanUp(within: FaultContext.recoveryTime) { report.failures.append(leftover) }
             report.check(recorder, with: workload)
         } catch {
             report.failures.append("\(error)")
-            _ = cluster.cleanUp(within: .zero)
+            _ = cleanUp(within: .zero)
         }
         return report
+    }
+
+    private func cleanUp(within time: Duration) -> Bool {
+        let client = client(options.clientsCount)
+        return eventually(within: time) { workload.cleanUp(client) } && cluster.cleanUp(within: time)
+    }
+
+    private func client(_ index: Int) -> WorkloadClient {
+        WorkloadClient(
+            index, of: options.clientsCount + 1, ports: cluster.endpoints.indices.map { UInt16($0) },
+            recorder: recorder, seed: options.seed,
+            pause: .seconds(Double(options.clientsCount) / Double(options.rate)), remote: cluster)
     }
 
     private var leftover: String { "\(cluster.root) could not be deleted; remove it with 'concord rm --recursive'" }
@@ -53,7 +66,7 @@ final class RemoteRun: Sendable {
         stepsEnd.set()
         do { try heal() } catch { StandardStream.error.write("\(error)\n") }
         clients.join()
-        if !cluster.cleanUp(within: .seconds(10)) { StandardStream.error.write(leftover + "\n") }
+        if !cleanUp(within: .seconds(10)) { StandardStream.error.write(leftover + "\n") }
         _ = recorder.finish()
         StandardStream.error.write("interrupted; the history so far is in \(directory)/history.jsonl\n")
     }
@@ -62,10 +75,7 @@ final class RemoteRun: Sendable {
         let recovered = RunSignal()
         report.began = recorder.time
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { [self] in
-            WorkloadClient(
-                $0, of: options.clientsCount + 1, ports: cluster.endpoints.indices.map { UInt16($0) },
-                recorder: recorder, seed: options.seed,
-                pause: .seconds(Double(options.clientsCount) / Double(options.rate)), remote: cluster)
+            client($0)
         }
         do {
             try injectFaults()
@@ -85,6 +95,7 @@ final class RemoteRun: Sendable {
         let end = ContinuousClock.now + options.time
         var random = RunRandom(seed: options.seed)
         stepsEnd.wait(for: options.time / 10)
+        if remote.fault != nil { try recorder.waitForStake { .now >= end || stepsEnd.isSet } }
         while let command = remote.fault, .now < end, !stepsEnd.isSet {
             try strike(command, member: random.below(cluster.endpoints.count), for: random.duration(2...5))
             // The next fault must not meet a member that is still down, or together they could cost the quorum.

@@ -45,7 +45,10 @@ enum RunDeclaration {
     static let prefix = Flag(
         "prefix", nodePath, default: "/", help: "With --endpoints: the existing node in which the run creates its own.")
     static let tokenFile = OptionalFlag(
-        "token-file", .path(), help: "With --endpoints: a token with the right kv:write below --prefix.")
+        "token-file", .path(),
+        help:
+            "With --endpoints: a token with kv:write below --prefix; lock also needs kv:admin, locks:write and leases:write."
+    )
     static let caFile = OptionalFlag("ca-file", .path(), help: "With --endpoints: the authorities that verify https.")
     static let fault = OptionalFlag(
         "fault", .path("COMMAND"),

@@ -1,4 +1,5 @@
 import ConcordChecker
+import ConcordCommandLine
 import Foundation
 
 extension RunReport {
@@ -18,6 +19,7 @@ extension RunReport {
             "ok": Self.number(counts.ok), "failed": Self.number(counts.failed), "unknown": Self.number(counts.unknown),
             "deliveries": Self.number(counts.deliveries),
         ])
+        let checked = properties.filter { $0.count > 0 }.map(\.name).joined(separator: "; ")
         let members = (1...options.membersCount).map { "m\($0)" }
         let document = HistoryValue.object([
             "target": .text(target), "workload": .text(options.workload), "nemeses": Self.list(options.nemeses),
@@ -27,7 +29,7 @@ extension RunReport {
             "began": .int(began), "ended": .int(ended), "verdict": .text(label.lowercased()), "operations": operations,
             "faults": .list(faults.map(Self.document)), "skipped": Self.list(skipped), "problems": Self.list(problems),
             "failures": Self.list(reasons), "violation": violation, "summary": summary.map(HistoryValue.text),
-            "checked": history == nil ? nil : .text(CheckedProperties.of(workload: options.workload)),
+            "checked": code == .success ? .text(checked) : nil, "properties": .list(properties.map(Self.document)),
         ])
         try Data((document.json + "\n").utf8).write(to: URL(fileURLWithPath: directory + "/run.json"), options: .atomic)
     }
@@ -40,13 +42,17 @@ extension RunReport {
         ])
     }
 
+    private static func document(_ property: TestedProperty) -> HistoryValue {
+        .object(["name": .text(property.name), "tests": number(property.count)])
+    }
+
     private static func document(_ operation: RecordedOperation) -> HistoryValue {
         .object([
             "process": operation.process, "f": .text(operation.function), "key": operation.key,
             "argument": operation.argument, "result": operation.result, "outcome": .text("\(operation.outcome)"),
             "invoked": operation.invokedTime.map(HistoryValue.int),
             "returned": operation.returnedTime.map(HistoryValue.int),
-            "revision": operation.revision.map(HistoryValue.int),
+            "revision": operation.revision.map(HistoryValue.int), "member": operation.member.map(HistoryValue.text),
         ])
     }
 

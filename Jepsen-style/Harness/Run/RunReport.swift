@@ -17,6 +17,8 @@ struct RunReport {
     var verdict = Verdict.unknown("the history was not checked")
     var history: History?
     var summary: String?
+    /// Those of the history, and then those that were judged during the faults.
+    var properties: [TestedProperty] = []
     /// Cluster failures that the history does not show, such as members that crashed or did not recover.
     var problems: [String] = []
     /// Harness failures that make the run inconclusive.
@@ -52,7 +54,10 @@ struct RunReport {
         for problem in problems { text += "problem     \(problem.printable)\n" }
         for failure in failures { text += "run         \(failure.printable)\n" }
         let logs = options.remote == nil ? "logs        \(directory)/m1.log and so on\n" : ""
-        if history != nil { text += "checked     \(CheckedProperties.of(workload: options.workload))\n" }
+        for property in properties {
+            let line = property.line(isValid: code == .success)
+            text += line.label.padding(toLength: 12, withPad: " ", startingAt: 0) + line.text + "\n"
+        }
         text += """
             command     \(options.command)
             history     \(directory)/history.jsonl

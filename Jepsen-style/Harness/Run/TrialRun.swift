@@ -93,7 +93,8 @@ struct TrialRun {
         report.began = recorder.time
         let clients = RunThreads()
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { client($0) }
-        for (name, error) in runNemeses() {
+        let context = FaultContext(cluster: cluster, recorder: recorder, options: options, jobs: jobs)
+        for (name, error) in runNemeses(context) {
             if let failure = error as? RecoveryFailure {
                 report.problems.append(failure.message)
             } else {
@@ -120,7 +121,8 @@ struct TrialRun {
         stepsEnd.set()
         report.ended = recorder.time
         clients.join()
-        report.problems += workload.problems
+        report.problems = context.judge.problems + report.problems + workload.problems
+        if cluster.target is ConcordTarget, !options.nemeses.isEmpty { report.properties = context.judge.properties }
         report.failures += jobs?.end() ?? []
     }
 
@@ -133,9 +135,8 @@ struct TrialRun {
 
     /// Injects faults for the duration of the run, then heals them.
     /// - Returns: the nemeses that failed.
-    private func runNemeses() -> [(name: String, error: any Error)] {
+    private func runNemeses(_ context: FaultContext) -> [(name: String, error: any Error)] {
         let threads = RunThreads()
-        let context = FaultContext(cluster: cluster, recorder: recorder, options: options, jobs: jobs)
         let errors = Mutex<[(name: String, error: any Error)]>([])
         for (number, kind) in NemesisKind.all.enumerated() where options.nemeses.contains(kind.name) {
             threads.start("nemesis \(kind.name)") {
@@ -146,10 +147,9 @@ struct TrialRun {
             }
         }
         if let sizes = ClusterSizes(options) { threads.start("ballast") { sizes.writeBallast(context) } }
-        eventually(within: options.time) { context.end.isSet || isBroken }
-        eventually(within: options.time * 3) {
-            context.end.isSet || isBroken || recorder.counts.ok >= options.operationsMin
-        }
+        var isOver: Bool { context.end.isSet || isBroken || !context.judge.problems.isEmpty }
+        eventually(within: options.time) { isOver }
+        eventually(within: options.time * 3) { isOver || recorder.counts.ok >= options.operationsMin }
         context.end.set()
         threads.join()
         return errors.withLock { $0 }
@@ -200,6 +200,7 @@ extension RunReport {
             verdict = result.verdict
             history = result.history
             summary = result.summary
+            properties = result.properties + properties
         } catch {
             failures.append("the history could not be read: \(error.message)")
         }

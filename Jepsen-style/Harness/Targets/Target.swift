@@ -89,12 +89,22 @@ struct ConcordTarget: Target {
         Self.get("/v1/status", port: port, within: .milliseconds(300))?.document["role"] == .text("leader")
     }
 
-    /// A write whose condition fails goes through the log, but changes nothing and takes no revision.
-    func probe(port: UInt16, bytes: Int) -> Bool {
-        let request = HTTPClient.Request(
-            "PUT", "/v1/kv/probe", headers: [("If-Match", "\"1\"")], body: [UInt8](repeating: 120, count: bytes))
-        guard case .refused = HTTPClient().send(request, to: port, within: .seconds(1)).effect else { return false }
+    func probe(port: UInt16, bytes: Int) -> Bool { Self.probe(port: port, bytes: bytes, within: .seconds(1)) }
+
+    static func probe(port: UInt16, bytes: Int, within time: Duration) -> Bool {
+        guard case .refused = HTTPClient().send(probe(bytes: bytes, time: time), to: port, within: time).effect else {
+            return false
+        }
         return true
+    }
+
+    /// A write whose condition fails goes through the log, but changes nothing and takes no revision.
+    static func probe(bytes: Int, time: Duration) -> HTTPClient.Request {
+        // By default a member gives up after 5 s, and it accepts at most 60 s.
+        let query = time > .seconds(5) ? "?timeout=\(min(time.components.seconds, 60))s" : ""
+        return HTTPClient.Request(
+            "PUT", "/v1/kv/probe" + query, headers: [("If-Match", "\"1\"")], body: [UInt8](repeating: 120, count: bytes)
+        )
     }
 
     /// - Returns: the response, if it is a success.

@@ -16,9 +16,17 @@ package final class LockWorkload: Workload {
 
     package func prepare(_ client: WorkloadClient) throws {
         try client.requireEndpoint("/v1/leases")
-        try client.requireEndpoint("/v1/locks")
-        try client.makeDirectory(Self.nodes)
-        for number in 0..<Self.locksCount { try client.makeGuard(Self.node(number), lock: Self.lock(number)) }
+        try client.requireEndpoint(client.root.isEmpty ? "/v1/locks" : "/v1/locks?prefix=\(client.root)/")
+        try client.makeDirectory(client.root + Self.nodes)
+        for number in 0..<Self.locksCount {
+            try client.makeGuard(client.root + Self.node(number), lock: client.root + Self.lock(number))
+        }
+    }
+
+    package func cleanUp(_ client: WorkloadClient) -> Bool {
+        (0..<Self.locksCount).allSatisfy {
+            client.removeGuard(client.root + Self.node($0), lock: client.root + Self.lock($0))
+        }
     }
 
     fileprivate static func lock(_ number: Int) -> String { "/jepsen/lock\(number)" }
@@ -94,7 +102,8 @@ private final class LockActor: WorkloadActor {
         let wait = HistoryValue.text("\(Int(waitTime / .milliseconds(1)))ms")
         let body = HistoryValue.object(["lease": .text(held.id), "wait": isWaiting ? wait : nil])
         let completion = client.perform("acquire", key: path, .object(["lease": .text(held.id)])) {
-            client.send("POST", "/v1/locks\(path)", body: body, within: waitTime + WorkloadClient.answerTime)
+            let limit = waitTime + WorkloadClient.answerTime
+            return client.send("POST", "/v1/locks\(client.root)\(path)", body: body, within: limit)
                 .completion { .object(["token": $0.document["token"]]) }
         }
         switch completion {
@@ -132,16 +141,16 @@ private final class LockActor: WorkloadActor {
     /// Writes to the guarded node, where the cluster itself must reject stale tokens.
     private func writeGuarded(_ number: Int, _ token: Int64, _ client: WorkloadClient) {
         let (node, lock) = (LockWorkload.node(number), LockWorkload.lock(number))
-        let header = (name: "Concord-Fencing-Token", value: "\(token); lock=\"\(lock)\"")
+        let header = WorkloadClient.fencingHeader(token, lock: client.root + lock)
         client.perform("fenced-write", key: node, .object(["token": .int(token), "lock": .text(lock)])) {
-            client.put("/v1/kv\(node)", "\(token)", headers: [header]).completion()
+            client.put("/v1/kv\(client.root)\(node)", "\(token)", headers: [header]).completion()
         }
     }
 
     private func release(_ path: String, _ token: Int64, _ client: WorkloadClient) {
         guard let held = lease else { return }
         let completion = client.perform("release", key: path, .object(["token": .int(token)])) {
-            client.send("DELETE", "/v1/locks\(path)?lease=\(held.id)&token=\(token)").completion()
+            client.send("DELETE", "/v1/locks\(client.root)\(path)?lease=\(held.id)&token=\(token)").completion()
         }
         if case .ok = completion { return }
         endLease(client)
@@ -161,7 +170,7 @@ private final class LockActor: WorkloadActor {
 
     private func read(_ path: String, _ client: WorkloadClient) {
         client.perform("lock", key: path) {
-            switch client.send("GET", "/v1/locks\(path)") {
+            switch client.send("GET", "/v1/locks\(client.root)\(path)") {
             case .done(let answer):
                 let document = answer.document
                 let holders = document["holder"].flatMap { $0 == .null ? nil : $0 }.map { holder in

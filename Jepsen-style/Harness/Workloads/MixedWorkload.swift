@@ -18,15 +18,11 @@ struct MixedWorkload: Workload {
     }
 
     func check(_ history: History, limits: CheckLimits) -> Verdict {
-        let roles = history.operations.filter { $0.function == "role" }
-        guard let stride = roles.first?.argument["process_stride"]?.int, stride > 0 else {
+        guard let histories = histories(in: history) else {
             return .unknown("the history does not say which client ran which workload")
         }
         var verdict = Verdict.valid
-        for (name, workload) in parts {
-            let clients = Set(roles.filter { $0.key == .text(name) }.compactMap(\.process.int))
-            var part = history
-            part.operations.removeAll { $0.function == "role" || !clients.contains(($0.process.int ?? -1) % stride) }
+        for (name, workload, part) in histories {
             switch workload.check(part, limits: limits) {
             case .valid: continue
             case .unknown(let reason): verdict = .unknown("\(name): \(reason)")
@@ -34,6 +30,18 @@ struct MixedWorkload: Workload {
             }
         }
         return verdict
+    }
+
+    /// Divides a history among the workloads, or returns `nil` if it has no roles.
+    func histories(in history: History) -> [(name: String, workload: any Workload, history: History)]? {
+        let roles = history.operations.filter { $0.function == "role" }
+        guard let stride = roles.first?.argument["process_stride"]?.int, stride > 0 else { return nil }
+        return parts.map { name, workload in
+            let clients = Set(roles.filter { $0.key == .text(name) }.compactMap(\.process.int))
+            var part = history
+            part.operations.removeAll { $0.function == "role" || !clients.contains(($0.process.int ?? -1) % stride) }
+            return (name, workload, part)
+        }
     }
 
     private final class Role: WorkloadActor {

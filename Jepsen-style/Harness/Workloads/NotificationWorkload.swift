@@ -103,11 +103,12 @@ private final class SessionWatcher: WorkloadActor {
     /// Sends a request, and records the notifications that arrive before its reply.
     private func call(_ request: Request, _ client: WorkloadClient) -> Response? {
         guard let connection else { return nil }
+        client.askedPort = member
         let result = Result { try connection.call(request, until: .now + WorkloadClient.answerTime) }
         for notification in connection.takeNotifications() {
             let (type, path) = (notification.type, notification.path)
             let value = HistoryValue.object(["session": session, "type": .text(type)])
-            client.deliver("notification", value, key: path, revision: notification.zxid)
+            client.deliver("notification", value, key: path, revision: notification.zxid, from: member)
             let used = type == "children" ? ["children"] : ["data", "absent"] + (type == "deleted" ? ["children"] : [])
             for kind in used { watches[kind]?.remove(path) }
         }

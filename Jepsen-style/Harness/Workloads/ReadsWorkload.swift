@@ -150,6 +150,7 @@ private final class ReadsActor: WorkloadActor {
         result: (ZooKeeperConnection.Response) throws(ZooKeeperConnection.Failure) -> Completion
     ) -> Completion {
         let deadline = ContinuousClock.now + Self.patience
+        client.askedPort = client.port(member)
         if sessions[member] == nil,
             let opened = try? ZooKeeperConnection(port: client.addresses[member].zooKeeperPort, until: deadline),
             (try? opened.handshake(.init(timeoutMilliseconds: Self.sessionMilliseconds), zxidSeen: 0, until: deadline))

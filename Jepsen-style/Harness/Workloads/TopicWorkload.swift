@@ -56,6 +56,8 @@ private final class Subscriber: WorkloadActor {
 
     private let workload: TopicWorkload
     private var stream: EventStream?
+    /// The port of the member that sends the stream.
+    private var member: UInt16 = 0
     private var topic = TopicWorkload.topics[0]
     /// The next offset of each topic, if the client knows it.
     private var offsets: [String: Int64] = [:]
@@ -95,16 +97,18 @@ private final class Subscriber: WorkloadActor {
         guard let stream else { return subscribe(client) }
         guard case .document(let document) = stream.next(within: Self.quietMax) else {
             // The checker reports this as malformed.
-            if let line = stream.invalidLine { client.deliver("message", .text(line), key: topic) }
+            if let line = stream.invalidLine { client.deliver("message", .text(line), key: topic, from: member) }
             return self.stream = nil
         }
         switch document["type"]?.text {
         case "message":
             let value = try? HistoryValue(json: Array((document["value"]?.text ?? "").utf8))
-            client.deliver("message", .object(["offset": document["offset"], "value": value]), key: topic)
+            client.deliver(
+                "message", .object(["offset": document["offset"], "value": value]), key: topic, from: member)
             offsets[topic] = document["offset"]?.int.map { $0 &+ 1 }
         case "progress":
-            client.deliver("message", .object(["type": .text("progress"), "next": document["next"]]), key: topic)
+            client.deliver(
+                "message", .object(["type": .text("progress"), "next": document["next"]]), key: topic, from: member)
             offsets[topic] = document["next"]?.int
         case "end": self.stream = nil
         default: break
@@ -118,7 +122,8 @@ private final class Subscriber: WorkloadActor {
         ]
         let target = "/v1/topics/\(topic)?from=\(start)&\(manners[client.random.below(manners.count)])"
         client.perform("subscribe", key: topic, .object(["from": offsets[topic].map { .int($0) }])) {
-            switch EventStream.open(target, port: client.anyPort(), within: WorkloadClient.answerTime) {
+            member = client.anyPort()
+            switch EventStream.open(target, port: member, within: WorkloadClient.answerTime) {
             case .open(let opened):
                 stream = opened
                 return .ok()

@@ -18,6 +18,8 @@ final class WatchActor: WorkloadActor {
     private let base: Int64
     private var watches: [Watch]
     private var stream: EventStream?
+    /// The port of the member that sends the stream.
+    private var member: UInt16 = 0
     private var lastHeard = ContinuousClock.now
     /// When the client leaves its stream; `nil` for never.
     private var departure: ContinuousClock.Instant?
@@ -84,7 +86,8 @@ final class WatchActor: WorkloadActor {
     private func open(_ client: WorkloadClient) {
         let options = watches.map { self.options(of: $0, &client.random) }
         let first = client.perform("watch", key: watches[0].path, options[0]) {
-            switch EventStream.open(request(options), port: client.anyPort(), within: WorkloadClient.answerTime) {
+            member = client.anyPort()
+            switch EventStream.open(request(options), port: member, within: WorkloadClient.answerTime) {
             case .open(let stream):
                 self.stream = stream
                 return .ok()
@@ -94,7 +97,10 @@ final class WatchActor: WorkloadActor {
         }
         for lane in watches.indices.dropFirst() {
             client.inLane(lane) {
-                client.perform("watch", key: watches[lane].path, options[lane], isPaced: false) { first }
+                client.perform("watch", key: watches[lane].path, options[lane], isPaced: false) {
+                    client.askedPort = member
+                    return first
+                }
             }
         }
         lastHeard = .now
@@ -141,7 +147,7 @@ final class WatchActor: WorkloadActor {
         guard document["type"] == .text("end"), let reason = document["reason"]?.text,
             reason == "stopping" || reason == "compacted", let revision = document["revision"]?.int
         else {
-            client.deliver("event", document)
+            client.deliver("event", document, from: member)
             let isWhole = document["part"] == nil || document["last"] == .bool(true)
             if let revision = document["revision"]?.int, isWhole { watches[lane].delivered = revision }
             return
@@ -149,13 +155,13 @@ final class WatchActor: WorkloadActor {
         stream = nil
         guard watches[lane].delivered != nil else { return }
         // The end names the last revision that was sent in full, as a progress notification does.
-        client.deliver("event", .object(["type": .text("progress"), "revision": .int(revision)]))
+        client.deliver("event", .object(["type": .text("progress"), "revision": .int(revision)]), from: member)
         watches[lane].delivered = reason == "stopping" ? revision : nil
         guard reason == "compacted" else { return }
         // The end does not say where the history begins. A read shows whether the revision is really gone.
         var first = revision + 2
         if case .done = client.send("GET", "/v1/kv\(WatchWorkload.root)?revision=\(revision)") { first = revision + 1 }
-        client.deliver("event", .object(["type": .text("compacted"), "first_available": .int(first)]))
+        client.deliver("event", .object(["type": .text("compacted"), "first_available": .int(first)]), from: member)
     }
 
     /// Reads a node, so that the checker can verify that reads are never older than a delivered event.

@@ -5,6 +5,9 @@ import Synchronization
 package protocol Workload: Sendable {
     /// Sets up the cluster for the clients, before the first fault.
     func prepare(_ client: WorkloadClient) throws
+    /// Undoes what `prepare` did to a user's cluster, other than creating nodes.
+    /// - Returns: whether that is done.
+    func cleanUp(_ client: WorkloadClient) -> Bool
     /// Returns the behaviour of client `index`. Only that client's thread uses the object.
     func actor(_ index: Int) -> any WorkloadActor
     func check(_ history: History, limits: CheckLimits) -> Verdict
@@ -16,6 +19,8 @@ package protocol Workload: Sendable {
 
 extension Workload {
     package var problems: [String] { [] }
+
+    package func cleanUp(_ client: WorkloadClient) -> Bool { true }
 
     package func summary(of history: History) -> String? { nil }
 }

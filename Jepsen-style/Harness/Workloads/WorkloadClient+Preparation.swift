@@ -16,11 +16,32 @@ extension WorkloadClient {
     func makeGuard(_ path: String, lock: String) throws {
         try prepare("the guard of \(path)") {
             switch send("PUT", "/v1/guards\(path)", body: .object(["lock": .text(lock)])) {
-            case .done, .refused("guarded", _): ()
+            case .done, .refused("guarded", _): return ()
+            case .refused("forbidden", let answer): throw RunError(answer.document["detail"]?.text ?? "forbidden")
             // Retry: just after startup, a member may not know yet that all members support guards.
-            case .refused, .none, .unknown: nil
+            case .refused, .none, .unknown: return nil
             }
         }
+    }
+
+    /// Removes a guard, which only the holder of its lock can do.
+    /// - Returns: whether it is gone.
+    func removeGuard(_ path: String, lock: String) -> Bool {
+        if case .refused = send("GET", "/v1/guards\(path)") { return true }
+        guard case .done(let grant) = send("POST", "/v1/leases", body: .object(["ttl": .text("10s")])),
+            let lease = grant.document["lease"]?.text
+        else { return false }
+        defer { _ = send("DELETE", "/v1/leases/\(lease)") }
+        let claim = HistoryValue.object(["lease": .text(lease), "wait": .text("5s")])
+        guard case .done(let held) = send("POST", "/v1/locks\(lock)", body: claim, within: .seconds(7)),
+            let token = held.document["token"]?.int,
+            case .done = send("DELETE", "/v1/guards\(path)", headers: [Self.fencingHeader(token, lock: lock)])
+        else { return false }
+        return true
+    }
+
+    static func fencingHeader(_ token: Int64, lock: String) -> (name: String, value: String) {
+        ("Concord-Fencing-Token", "\(token); lock=\"\(lock)\"")
     }
 
     /// Verifies that the server has the endpoint, because a history of nothing but refusals would pass the check.
@@ -28,6 +49,7 @@ extension WorkloadClient {
         try prepare(target) {
             switch send("GET", target) {
             case .done: return ()
+            case .refused("forbidden", let answer): throw RunError(answer.document["detail"]?.text ?? "forbidden")
             case .refused(let code, _): throw RunError("this server has no \(target): \(code)")
             case .none, .unknown: return nil
             }

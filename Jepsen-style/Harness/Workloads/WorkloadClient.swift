@@ -43,6 +43,8 @@ package final class WorkloadClient {
     private static let retryTime = Duration.seconds(60)
     /// Members are chosen by a generator of their own, so that retries do not shift the choice of operations.
     private var routing: RunRandom
+    /// A port of the member to which the current operation last went. The history names that member.
+    var askedPort: UInt16?
 
     /// - Parameter ports: the members' client ports.
     /// - Parameter pause: the mean pause before each operation.
@@ -68,7 +70,9 @@ package final class WorkloadClient {
     package func anyPort() -> UInt16 {
         let answering = ports.filter { silentSince[$0].map { .now - $0 > Self.avoidedTime } ?? true }
         let candidates = answering.isEmpty || routing.oneIn(20) ? ports : answering
-        return candidates[routing.below(candidates.count)]
+        let port = candidates[routing.below(candidates.count)]
+        askedPort = port
+        return port
     }
 
     package func port(_ member: Int) -> UInt16 { ports[member % ports.count] }
@@ -116,9 +120,10 @@ package final class WorkloadClient {
         var effect = send(request, to: anyPort(), within: Self.answerTime)
         if case .none = effect { return effect }
         if effect.isEvaluated, !routing.oneIn(20) { return effect }
+        let first = askedPort
         eventually(within: Self.retryTime) {
             let retry = send(request, to: anyPort(), within: Self.answerTime)
-            if retry.isEvaluated { effect = retry }
+            if retry.isEvaluated { effect = retry } else { askedPort = first }
             return effect.isEvaluated
         }
         return effect
@@ -132,6 +137,7 @@ package final class WorkloadClient {
 
     /// Sends a request of any API without retrying.
     func reply(to request: HTTPClient.Request, at port: UInt16, within time: Duration) -> Reply {
+        askedPort = port
         let reply = remote?.send(request, to: Int(port), within: time) ?? http.send(request, to: port, within: time)
         if case .answered = reply { silentSince[port] = nil } else { silentSince[port] = .now }
         return reply
@@ -147,17 +153,26 @@ package final class WorkloadClient {
         let key = key.map { HistoryValue.text($0) }
         let process = HistoryValue.int(Int64(process))
         recorder.record(HistoryEvent(.invoke, process: process, function, argument, key: key))
+        askedPort = nil
         let completion = body()
+        var event: HistoryEvent
         switch completion {
         case .ok(let value, let revision):
-            recorder.record(HistoryEvent(.ok, process: process, function, value, key: key, revision: revision))
+            event = HistoryEvent(.ok, process: process, function, value, key: key, revision: revision)
         case .fail(let reason):
-            recorder.record(HistoryEvent(.fail, process: process, function, argument, key: key, error: .text(reason)))
+            event = HistoryEvent(.fail, process: process, function, argument, key: key, error: .text(reason))
         case .info(let reason):
-            recorder.record(HistoryEvent(.info, process: process, function, argument, key: key, error: .text(reason)))
+            event = HistoryEvent(.info, process: process, function, argument, key: key, error: .text(reason))
             self.process += clientsCount
         }
+        event.member = askedPort.flatMap(member(at:))
+        recorder.record(event)
         return completion
+    }
+
+    private func member(at port: UInt16) -> String? {
+        let index = ports.firstIndex(of: port) ?? addresses.firstIndex { $0.consulPort == port }
+        return index.map { "m\($0 + 1)" }
     }
 
     /// Records what `body` does under another process ID, because a process has only one stream at a time.
@@ -171,10 +186,13 @@ package final class WorkloadClient {
     }
 
     /// Records a message received on a stream.
-    package func deliver(_ function: String, _ value: HistoryValue, key: String? = nil, revision: Int64? = nil) {
-        recorder.record(
-            HistoryEvent(
-                .ok, process: .int(Int64(process)), function, value, key: key.map { .text($0) }, revision: revision))
+    func deliver(
+        _ function: String, _ value: HistoryValue, key: String? = nil, revision: Int64? = nil, from port: UInt16
+    ) {
+        var event = HistoryEvent(
+            .ok, process: .int(Int64(process)), function, value, key: key.map { .text($0) }, revision: revision)
+        event.member = member(at: port)
+        recorder.record(event)
     }
 
     /// Names the period without a fault or an election in which a response has just arrived; `nil` during a fault.

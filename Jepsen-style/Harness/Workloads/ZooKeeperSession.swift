@@ -140,6 +140,7 @@ final class ZooKeeperSession {
     private func exchange(on used: Link, blamesMember: Bool = true, _ body: () throws(Failure) -> HistoryValue)
         -> WorkloadClient.Completion
     {
+        client.askedPort = used.member
         defer { zxidSeen = max(zxidSeen, used.connection.zxid) }
         do { return .ok(try body()) } catch {
             if used.number == link?.number { link = nil }

@@ -46,7 +46,7 @@ extension TestedProperty {
     static func all(of workload: any Workload, named name: String, in history: History) -> [TestedProperty] {
         guard name == "mix", let mixed = workload as? MixedWorkload else { return all(ofWorkload: name, in: history) }
         return (mixed.histories(in: history) ?? []).flatMap { part in
-            all(ofWorkload: part.name, in: part.history).map { .init("\(part.name): \($0.name)", $0.count) }
+            all(ofWorkload: part.name, in: part.history).map { .init("\($0.name) (\(part.name))", $0.count) }
         }
     }
 
@@ -127,6 +127,8 @@ extension TestedProperty {
         Rule("lifetime", "no container, TTL node or ephemeral node goes early", "node-read", "get"),
         Rule("lifetime", "each of them goes", "node-read", "get") { $0.isRefusal },
         Rule("zookeeper-watch", "a watch fires for exactly its changes, before any reply shows them", "notification"),
+        Rule("grpc", "a key's version counts each put once", "read"),
+        Rule("grpc", "a put that is sent again after GOAWAY is applied once", "put") { $0.result["resent"] != nil },
     ]
 }
 

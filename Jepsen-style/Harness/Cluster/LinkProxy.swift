@@ -21,6 +21,11 @@ package final class LinkProxy: Sendable {
         case slow(bytesPerSecond: Int)
         /// This share of the packets arrives in part, followed by a TCP reset.
         case resetting(percent: Int)
+        /// All connections share this bandwidth, and wait for it in one queue.
+        case narrow(bitsPerSecond: Int)
+        /// Data takes this long, and 1 % of its segments is lost. A loss stalls the stream for a retransmission timeout,
+        /// and a connection is only as fast as TCP can be at that loss and round trip.
+        case distant(Duration)
     }
 
     /// The direction from one member to another.
@@ -41,6 +46,8 @@ package final class LinkProxy: Sendable {
         let hits = Atomic<Int>(0)
         /// Whether to close the connections that the fault stalled, which simulates a TCP timeout.
         let isClosingHeld = Atomic<Bool>(false)
+        /// When each narrow link will have sent what is in its queue.
+        let queueEnds = Mutex<[Route: ContinuousClock.Instant]>([:])
 
         fileprivate init(_ link: Link, _ routes: Set<Route>) {
             self.link = link
@@ -52,10 +59,14 @@ package final class LinkProxy: Sendable {
         var faults: [Fault] = []
         var hasChanged = false
         var isStopping = false
+        var hasSmallBuffers = false
     }
 
     /// The poll timeout, which bounds how long a link change takes to apply.
-    private static let turnMilliseconds: Int32 = 10
+    private static let turnMilliseconds = 10.0
+
+    /// The payload of a TCP segment on Ethernet.
+    static let segmentBytes = 1448
 
     private let listeners: [LoopbackSocket]
     private let targets: [UInt16]
@@ -108,7 +119,10 @@ package final class LinkProxy: Sendable {
     }
 
     /// - Parameter seed: decides which packets are lost, and how long each is delayed.
-    package func start(seed: UInt64 = 0) {
+    /// - Parameter hasSmallBuffers: whether senders must feel a narrow or distant link as they would a real one.
+    package func start(seed: UInt64 = 0, hasSmallBuffers: Bool = false) {
+        state.withLock { $0.hasSmallBuffers = hasSmallBuffers }
+        if hasSmallBuffers { for listener in listeners { listener.shrinkBuffers() } }
         let thread = Thread { [self] in
             var connections: [ProxiedConnection] = []
             var random = RunRandom(seed: seed, stream: 999)
@@ -131,14 +145,18 @@ package final class LinkProxy: Sendable {
         connections.removeAll(where: \.isOver)
         var poll = SocketPoll()
         let accepting = listeners.map { poll.add($0, reading: true) }
-        for connection in connections { connection.register(in: &poll) }
-        poll.wait(milliseconds: Self.turnMilliseconds)
+        let now = ContinuousClock.now
+        for connection in connections { connection.register(in: &poll, at: now) }
+        let rest = connections.compactMap { $0.nextArrival(after: now) }.min().map { ($0 - now) / .milliseconds(1) }
+        poll.wait(milliseconds: Int32(min(Self.turnMilliseconds, rest ?? .infinity).rounded(.up)))
         for connection in connections { connection.move(poll, &random) }
         for (receiver, index) in accepting.enumerated() where poll.isReady(index) {
             // One connection per turn, so that a member that keeps dialling cannot stall the other links.
             if let socket = listeners[receiver].accepted() {
                 guard let sender = identify(socket) else { continue }
-                let connection = ProxiedConnection(socket, from: sender, to: receiver, port: targets[receiver])
+                let connection = ProxiedConnection(
+                    socket, from: sender, to: receiver, port: targets[receiver],
+                    hasSmallBuffers: current.hasSmallBuffers)
                 connection.apply(current.faults)
                 connections.append(connection)
             }

@@ -42,6 +42,7 @@ package final class LocalCluster: Sendable {
     package let proxy: LinkProxy
     let target: any Target
     let disks: [MemberDisk]
+    let syncDelay: SyncDelay?
     private let directory: String
     private let members: Mutex<[Member]>
     private let clock: MemberClock?
@@ -59,11 +60,13 @@ package final class LocalCluster: Sendable {
         _ count: Int, program: String, directory: String, clock: MemberClock? = nil, arguments: [String] = []
     ) throws {
         try self.init(
-            count, target: ConcordTarget(program: program, arguments: arguments), directory: directory, clock: clock,
-            hasFaultyDisks: false)
+            count, target: ConcordTarget(program: program, arguments: arguments), directory: directory, clock: clock)
     }
 
-    init(_ count: Int, target: any Target, directory: String, clock: MemberClock?, hasFaultyDisks: Bool) throws {
+    init(
+        _ count: Int, target: any Target, directory: String, clock: MemberClock? = nil, hasFaultyDisks: Bool = false,
+        hasSlowSyncs: Bool = false
+    ) throws {
         reservation = try LocalCluster.reservePorts(4 * count)
         let base = reservation.port
         addresses = (1...UInt16(count)).map { (number: UInt16) in
@@ -77,6 +80,7 @@ package final class LocalCluster: Sendable {
         self.hasFaultyDisks = hasFaultyDisks
         if hasFaultyDisks { try MemberDisk.buildLibrary(at: "\(directory)/\(Self.diskLibrary)") }
         disks = addresses.map { MemberDisk(data: "\(directory)/\($0.name)") }
+        syncDelay = hasSlowSyncs ? try SyncDelay(directory: directory) : nil
         let table = ProcessTable()
         self.table = table
         proxy = try LinkProxy(targets: addresses.map(\.peerPort)) { table.member(of: $0) }
@@ -119,7 +123,7 @@ package final class LocalCluster: Sendable {
         }
         let process = Process()
         process.environment = environment
-        let command = target.command(for: member.launch)
+        let command = (syncDelay?.prefix ?? []) + target.command(for: member.launch)
         reaper.prepare(process, command[0], Array(command.dropFirst()), log: try LocalCluster.appending(logFile(index)))
         return process
     }
@@ -161,6 +165,7 @@ package final class LocalCluster: Sendable {
     /// Removes the files that controlled faults. Call it after `end`.
     func removeFiles(includingData: Bool) {
         for address in addresses { try? FileManager.default.removeItem(atPath: address.adminSocket) }
+        syncDelay?.removeFiles()
         let suffixes = [".disk", ".clock"] + (includingData ? [""] : [])
         for name in addresses.flatMap({ address in suffixes.map { address.name + $0 } }) + [Self.diskLibrary] {
             try? FileManager.default.removeItem(atPath: "\(directory)/\(name)")

@@ -17,6 +17,38 @@ struct StalledDiskNemesis: Nemesis {
     }
 }
 
+/// Slows the syncs of all members, and then kills the leader, so that an election has to succeed on slow disks.
+enum SlowElectionNemesis: Nemesis {
+    case fixed, erratic
+
+    private static let fixedMilliseconds = [120, 250, 500, 1000, 2000]
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
+        let cluster = context.cluster
+        guard let delay = cluster.syncDelay else { return nil }
+        let fixed = Self.fixedMilliseconds[random.below(Self.fixedMilliseconds.count)]
+        let range = self == .fixed ? fixed...fixed : 10...500
+        let sync = Duration.milliseconds(range.upperBound)
+        eventually(within: .seconds(5)) { cluster.addresses.indices.allSatisfy(context.judge.isServing) }
+        try delay.begin(milliseconds: range)
+        Thread.sleep(forTimeInterval: (random.duration(0.5...2) + sync) / .seconds(1))
+        let victim = cluster.leader() ?? 0
+        cluster.hold([victim])
+        var conditions = FaultConditions(down: [victim])
+        conditions.patience = sync * 10 + .seconds(2)
+        conditions.writeTime = conditions.patience
+        let time = self == .fixed ? "\(fixed)" : "\(range.lowerBound) to \(range.upperBound)"
+        return InjectedFault(
+            members: [victim], description: "syncs of \(time) ms on all members, and killed \(cluster.names([victim]))",
+            duration: .zero, conditions: conditions,
+            heal: {
+                let delayed = delay.end()
+                try cluster.release([victim])
+                return evidence("syncs delayed", delayed)
+            })
+    }
+}
+
 /// Refuses to let files grow, and writes until the members need space.
 struct FullDiskNemesis: Nemesis {
     private static let name = "disk-full"

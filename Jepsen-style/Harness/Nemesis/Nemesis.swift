@@ -11,7 +11,7 @@ protocol Nemesis: Sendable {
 struct InjectedFault {
     var members: [Int]
     var description: String
-    /// How long to wait before healing.
+    /// How long to wait before healing. With zero, the fault lasts just until its promises are judged.
     var duration: Duration
     /// It is `nil` if Concord promises no progress during the fault.
     var conditions: FaultConditions?
@@ -125,7 +125,9 @@ final class FaultContext: Sendable {
         while ContinuousClock.now - injected < (end.isSet ? min(fault.duration, .seconds(1.5)) : fault.duration) {
             if let sustain = fault.sustain { try sustain() } else { Thread.sleep(forTimeInterval: 0.05) }
         }
-        if fault.duration >= Self.judgedDurationMin { judge.requireProgress(during: fault.description) }
+        if fault.duration == .zero || fault.duration >= Self.judgedDurationMin {
+            judge.requireProgress(during: fault.description)
+        }
         judgeLeader?()
     }
 

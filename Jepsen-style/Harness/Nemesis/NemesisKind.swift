@@ -1,7 +1,7 @@
 /// A fault that the command line can name.
 struct NemesisKind: Sendable {
     enum Need {
-        case fakeClock, faultyDisk, prlimit, concord, oldServer
+        case fakeClock, faultyDisk, slowSyncs, prlimit, concord, oldServer
         /// The other members must be a quorum, because the fault destroys one member's data.
         case spareMember
         /// The fault applies only to the workload `jobs`.
@@ -68,6 +68,16 @@ struct NemesisKind: Sendable {
             "rebuild", RebuildNemesis.rebuild, "jobs: an empty cluster takes over", .jobs, .holderProxy, .spareMember),
         .init("restore", RebuildNemesis.restore, "jobs: the same, with a raised revision", .jobs, .spareMember),
         .init("depose", DeposingNemesis(), "the leader is paused, and resumes cut off from its successor"),
+        .init("slow-syncs", SlowElectionNemesis.fixed, "all syncs take 0.12 to 2 s, and the leader dies", .slowSyncs),
+        .init("erratic-syncs", SlowElectionNemesis.erratic, "the same, with 10 to 500 ms at random", .slowSyncs),
+        .init("narrow-link", PoorLinkNemesis.narrow, "all links carry 3 to 20 Mbit/s, with large values"),
+        .init("distant-link", PoorLinkNemesis.distant, "all links have 30 to 150 ms and 1 % loss, with large values"),
+        .init(
+            "rollback", RollbackNemesis(movesLeader: false), "a follower's directory goes back in time", .concord,
+            .spareMember),
+        .init(
+            "rollback-new-leader", RollbackNemesis(movesLeader: true), "the same, while the leader changes", .concord,
+            .spareMember),
     ]
 
     static let names = all.map(\.name)
@@ -85,7 +95,9 @@ struct NemesisKind: Sendable {
             }
             switch need {
             case .fakeClock where MemberClock() == nil: return "needs libfaketime (apt install faketime)"
-            case .faultyDisk where MemberDisk.compiler == nil: return "needs a C compiler (apt install gcc)"
+            case .slowSyncs where SyncDelay.source == nil: return "needs Jepsen-style/disk/slow-syncs.c"
+            case .faultyDisk where MemberDisk.compiler == nil, .slowSyncs where MemberDisk.compiler == nil:
+                return "needs a C compiler (apt install gcc)"
             case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
             case .prlimit where Machine.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
             case .concord where adapter != nil, .jobs where adapter != nil: return "works only with Concord"

@@ -87,6 +87,62 @@ struct DeposingNemesis: Nemesis {
     }
 }
 
+/// Makes all links narrow, or long and lossy, and writes large values. The leader must stay, and the values must commit.
+enum PoorLinkNemesis: Nemesis {
+    case narrow, distant
+
+    /// A sudden delay looks like a frozen leader, so the members get this long to measure their links.
+    private static let settlingSeconds = 3.0
+    private static let largeWriteTime = Duration.seconds(30)
+
+    func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
+        let cluster = context.cluster
+        let members = Array(cluster.addresses.indices)
+        guard members.count > 1 else { return nil }
+        let megabits = [3, 10, 20][random.below(3)]
+        let milliseconds = [30, 70, 150][random.below(3)]
+        let link: LinkProxy.Link =
+            self == .narrow ? .narrow(bitsPerSecond: megabits * 1_000_000) : .distant(.milliseconds(milliseconds))
+        let description =
+            self == .narrow
+            ? "links of \(megabits) Mbit/s, and values of 1 MB"
+            : "links with \(milliseconds) ms and 1 % loss, and values of 100 kB"
+        eventually(within: .seconds(5)) { members.allSatisfy(context.judge.isServing) }
+        let fault = cluster.proxy.inject(link, on: cluster.routes)
+        if self == .distant { Thread.sleep(forTimeInterval: Self.settlingSeconds) }
+        var conditions = FaultConditions()
+        conditions.writeTime = .seconds(5)
+        conditions.keepsLeader = true
+        var writer = random.below(members.count)
+        return InjectedFault(
+            members: members, description: description, duration: random.duration(6...10), conditions: conditions,
+            sustain: {
+                writer = (writer + 1) % members.count
+                writeLargeValue(through: writer, during: description, context)
+                Thread.sleep(forTimeInterval: 2)
+            }, heal: { evidence("packets held back", cluster.proxy.heal(fault)) })
+    }
+
+    private func writeLargeValue(through member: Int, during description: String, _ context: FaultContext) {
+        let cluster = context.cluster
+        guard cluster.target is ConcordTarget else { return }
+        let period = context.judge.solitude
+        let isCommitted = ConcordTarget.probe(
+            port: cluster.addresses[member].clientPort, bytes: self == .narrow ? 1_000_000 : 100_000,
+            within: Self.largeWriteTime)
+        guard period != nil, context.judge.solitude == period else { return }
+        let problem = "a large value did not commit through \(cluster.names([member])) during: \(description)"
+        context.judge.note(.progress, problem: isCommitted ? nil : problem)
+    }
+}
+
+extension LocalCluster {
+    /// Both directions of every link.
+    var routes: [LinkProxy.Route] {
+        addresses.indices.flatMap { sender in addresses.indices.map { LinkProxy.Route(from: sender, to: $0) } }
+    }
+}
+
 /// Degrades all links of some members.
 enum LinkNemesis: Nemesis {
     case loss, delay, slow, reset

@@ -5,9 +5,10 @@ import Synchronization
 /// Judges what Concord promises while faults are active. It knows all of them, since one can void another's promise.
 final class PromiseJudge: Sendable {
     enum Promise: String, CaseIterable {
-        case progress = "during a fault, writes commit through each member that it leaves with a quorum"
+        case progress = "writes commit through each member that a fault leaves with a quorum"
         case stableLeader = "a narrow or lossy link deposes no leader"
         case plannedStop = "a planned stop costs no write its answer"
+        case rollback = "a member whose directory was rolled back serves, or says so and exits at each start"
     }
 
     private struct State {
@@ -85,11 +86,11 @@ final class PromiseJudge: Sendable {
 
     /// Counts one test of a promise.
     func note(_ promise: Promise, problem: String? = nil) {
-        state.withLock { $0.testsCounts[promise, default: 0] += 1 }
-        if let problem { report(problem) }
+        state.withLock { state in
+            state.testsCounts[promise, default: 0] += 1
+            if let problem { state.problems.append(problem) }
+        }
     }
-
-    func report(_ problem: String) { state.withLock { $0.problems.append(problem) } }
 
     /// Returns once a write has committed through each member that the active faults leave with a quorum, or has been
     /// waited for in vain. The caller must keep its fault up meanwhile.

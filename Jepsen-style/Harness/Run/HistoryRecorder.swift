@@ -22,6 +22,7 @@ package final class HistoryRecorder: Sendable {
         var strikesBegun = 0
         var strikesEnded = 0
         var struckMember: Int?
+        var aimedMember: Int?
         var text = ""
         /// Whether a write failed. A history truncated by a full disk must not pass as valid.
         var isBroken = false
@@ -100,6 +101,12 @@ package final class HistoryRecorder: Sendable {
     var struckMember: Int? {
         get { state.withLock { $0.struckMember } }
         set { state.withLock { $0.struckMember = newValue } }
+    }
+
+    /// The member to which a fault wants most requests sent, even if it has just failed to respond.
+    var aimedMember: Int? {
+        get { state.withLock { $0.aimedMember } }
+        set { state.withLock { $0.aimedMember = newValue } }
     }
 
     /// Numbers the periods without a fault; `nil` during one.

@@ -86,6 +86,13 @@ package struct RunCommand {
         guard !names.contains("upgrade") || !names.contains("rebuild") && !names.contains("restore") else {
             throw RunError("'upgrade' cannot be combined with a fault that replaces the cluster")
         }
+        // Another fault could silence every peer that remembers the member, and no cluster notices such a rollback.
+        if names.count > 1, let name = names.first(where: { $0.hasPrefix("rollback") }) {
+            throw RunError("'\(name)' cannot be combined with other faults")
+        }
+        guard !names.contains("slow-syncs") || !names.contains("erratic-syncs") else {
+            throw RunError("'slow-syncs' and 'erratic-syncs' cannot be combined")
+        }
         let clientsCount = arguments[RunDeclaration.clients] ?? RunOptions.defaultClients(of: workload)
         guard clientsCount >= Workloads.clientsMin(workload) else {
             throw RunError("the workload '\(workload)' needs at least \(Workloads.clientsMin(workload)) clients")

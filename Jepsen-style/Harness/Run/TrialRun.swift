@@ -21,7 +21,8 @@ struct TrialRun {
         let needs = options.kinds.flatMap(\.needs)
         cluster = try LocalCluster(
             options.membersCount, target: target, directory: directory,
-            clock: needs.contains(.fakeClock) ? MemberClock() : nil, hasFaultyDisks: needs.contains(.faultyDisk))
+            clock: needs.contains(.fakeClock) ? MemberClock() : nil, hasFaultyDisks: needs.contains(.faultyDisk),
+            hasSlowSyncs: needs.contains(.slowSyncs))
         recorder = try HistoryRecorder(path: directory + "/history.jsonl")
         jobs =
             workload is JobsWorkload
@@ -67,7 +68,8 @@ struct TrialRun {
     private var isBroken: Bool { adapterFailure != nil || !cluster.unexpectedEnds.isEmpty }
 
     private func start() throws {
-        cluster.proxy.start(seed: options.seed)
+        let hasSmallBuffers = options.kinds.contains { $0.nemesis is PoorLinkNemesis }
+        cluster.proxy.start(seed: options.seed, hasSmallBuffers: hasSmallBuffers)
         for index in cluster.addresses.indices { try cluster.start(index) }
         let absent = waitUntilServing()
         guard absent.isEmpty else {

@@ -43,8 +43,10 @@ package final class LoopbackSocket: Sendable {
     }
 
     /// Starts to connect. Once the socket is writable, `connectionError` gives the result.
-    package static func connecting(to port: UInt16) throws(SocketError) -> LoopbackSocket {
+    package static func connecting(to port: UInt16, hasSmallBuffers: Bool = false) throws(SocketError) -> LoopbackSocket
+    {
         let socket = try make()
+        if hasSmallBuffers { socket.shrinkBuffers() }
         var address = loopback(port)
         let size = socklen_t(MemoryLayout<sockaddr_in>.size)
         let result = unsafe withUnsafePointer(to: &address) { pointer in
@@ -150,6 +152,16 @@ package final class LoopbackSocket: Sendable {
         let count = unsafe bytes.withUnsafeBytes { unsafe Glibc.send(descriptor, $0.baseAddress, $0.count, flags) }
         if count >= 0 { return .moved(Array(bytes.dropFirst(count))) }
         return errno == EAGAIN || errno == EINTR ? .blocked : .failed(SocketError("send").description)
+    }
+
+    /// Asks for Ethernet's segments and a small window, so that a slow reader holds the sender back as a slow network
+    /// does. Loopback would buffer megabytes. It must precede the handshake, and a listener passes it on.
+    func shrinkBuffers() {
+        var segmentBytes = Int32(LinkProxy.segmentBytes)
+        var bufferBytes: Int32 = 32 << 10
+        let size = socklen_t(MemoryLayout<Int32>.size)
+        _ = unsafe setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_MAXSEG, &segmentBytes, size)
+        _ = unsafe setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &bufferBytes, size)
     }
 
     /// Makes closing the socket send a TCP reset.

@@ -17,8 +17,9 @@ enum SuiteDeclaration {
     static let command = CommandDeclaration(
         "suite", summary: "Runs every workload and every fault.",
         discussion: """
-            'quick' has a short run of each workload. 'full' runs each with two or three faults in turn, 40 random \
-            pairs of faults, and 'jobs' with each of its faults. Each result is printed with the command that repeats it.
+            'quick' has a short run of each workload but 'grpc'. 'full' runs each with several faults in turn, 40 random \
+            pairs of faults, 'jobs' with each of its faults, and slow syncs, poor links and rollbacks. Each result is \
+            printed with the command that repeats it.
             """,
         arguments: [name],
         flags: [

@@ -11,7 +11,7 @@ package enum SuitePlan {
         var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }
     }
 
-    /// Every workload once, and every specific fault at least once.
+    /// Every workload once, and every specific fault at least once, except for those of `lengthy`.
     private static let quick: KeyValuePairs = [
         "register": "leader-alone power-all", "tree": "membership delay", "append": "kill-majority loss",
         "counter": "upgrade reset", "set": "rot disk-slow", "queue": "fsync one-way", "lock": "pause clock-rate",
@@ -38,10 +38,16 @@ package enum SuitePlan {
         "zookeeper": "kill pause partition",
     ]
 
-    /// These workloads come last. The quick suite runs each briefly with its first fault, and the full suite with both.
+    /// The quick suite runs each of these workloads briefly with its first fault, and the full suite with both.
     private static let aimed: KeyValuePairs = [
         "reads": "depose kill", "poll": "kill-one partition", "rights": "leader-alone pause",
         "lifetime": "kill-one clock-jump", "zookeeper-watch": "kill-one partition",
+    ]
+
+    /// One strike of these takes ten seconds or needs a healthy cluster, so only the full suite has them, each alone.
+    private static let lengthy: KeyValuePairs = [
+        "register": "slow-syncs distant-link rollback", "set": "erratic-syncs narrow-link rollback-new-leader",
+        "lock": "rollback-new-leader", "grpc": "restart kill",
     ]
 
     private static let pairsCount = 40
@@ -62,15 +68,16 @@ package enum SuitePlan {
         for (workload, faults) in singles {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
-        let workloads = Workloads.names.filter { $0 != "jobs" }.shuffled(using: &random)
-        let faults = NemesisKind.all.filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
+        let workloads = Workloads.names.filter { $0 != "jobs" && $0 != "grpc" }.shuffled(using: &random)
+        let faults = NemesisKind.all.prefix { $0.name != "slow-syncs" }
+            .filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
         var pairs: Set<[String]> = []
         while pairs.count < pairsCount {
             let pair = faults.shuffled(using: &random).prefix(2).sorted()
             if pairs.insert(pair).inserted { add(workloads[pairs.count % workloads.count], pair) }
         }
         for faults in fullJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
-        for (workload, faults) in aimed {
+        for (workload, faults) in Array(aimed) + lengthy {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
         return runs

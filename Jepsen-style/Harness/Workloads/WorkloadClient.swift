@@ -70,7 +70,8 @@ package final class WorkloadClient {
     package func anyPort() -> UInt16 {
         let answering = ports.filter { silentSince[$0].map { .now - $0 > Self.avoidedTime } ?? true }
         let candidates = answering.isEmpty || routing.oneIn(20) ? ports : answering
-        let port = candidates[routing.below(candidates.count)]
+        var port = candidates[routing.below(candidates.count)]
+        if let aimed = recorder.aimedMember, !routing.oneIn(4) { port = ports[aimed] }
         askedPort = port
         return port
     }

@@ -20,6 +20,7 @@ enum Workloads {
         "rights": "tokens change, expire or are revoked while they are used",
         "lifetime": "containers, TTL nodes and ephemeral nodes live and go",
         "zookeeper-watch": "ZooKeeper sessions set watches, write, and reconnect with setWatches",
+        "grpc": "puts through etcd's API by gRPC, sent again when GOAWAY allows it",
     ]
 
     static let names = summaries.map(\.key)
@@ -30,6 +31,7 @@ enum Workloads {
         switch name {
         case "zookeeper", "zookeeper-watch": [.zooKeeper]
         case "rights": [.admin]
+        case "grpc": [.etcd]
         case "reads": [.zooKeeper, .etcd, .consul]
         default: []
         }
@@ -66,6 +68,7 @@ enum Workloads {
         case "rights": RightsWorkload()
         case "lifetime": MixedWorkload(parts: [("node", LifetimeWorkload()), ("lease", LeaseWorkload(ttl: 1...1.5))])
         case "zookeeper-watch": NotificationWorkload()
+        case "grpc": GRPCWorkload()
         default: RegisterWorkload()
         }
     }

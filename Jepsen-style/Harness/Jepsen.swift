@@ -15,6 +15,7 @@ package enum Jepsen {
                 switch parsed.command.first {
                 case "run": RunCommand(parsed, connect: connect).run()
                 case "suite": SuiteCommand(parsed).run()
+                case "compare": CompareCommand(parsed).run()
                 case "list": ListCommand(parsed).run()
                 case "serve": ServeCommand.run(parsed)
                 case "trial": await trial(parsed)

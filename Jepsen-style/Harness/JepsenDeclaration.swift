@@ -31,7 +31,7 @@ package enum JepsenDeclaration {
         version: Release.version,
         subcommands: [
             check, RunDeclaration.command, SuiteDeclaration.command, SuiteDeclaration.list, ServeCommand.declaration,
-            TrialDeclaration.command,
+            TrialDeclaration.command, CompareCommand.declaration,
         ])
 
     private static let check = CommandDeclaration(

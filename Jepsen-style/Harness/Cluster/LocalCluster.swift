@@ -103,7 +103,7 @@ package final class LocalCluster: Sendable {
             if let setting { members[index].clock = setting }
             guard members[index].holdsCount == 0 else { return }
             let process = try process(index, members[index])
-            try process.run()
+            try process.runAlone()
             members[index].process = process
             members[index].pausesCount = 0
             table.set(process.processIdentifier, for: index)
@@ -137,7 +137,7 @@ package final class LocalCluster: Sendable {
     func startClient(_ program: String, _ arguments: [String], log: FileHandle) throws -> Process {
         let process = Process()
         reaper.prepare(process, program, arguments, log: log)
-        try process.run()
+        try process.runAlone()
         return process
     }
 

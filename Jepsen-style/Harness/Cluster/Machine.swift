@@ -26,13 +26,13 @@ enum Machine {
     static func run(_ name: String, _ arguments: [String]) throws -> String {
         guard let path = name.hasPrefix("/") ? name : program(name) else { throw RunError("\(name) is not installed") }
         let process = Process()
-        let pipe = Pipe()
+        let pipe = Process.launching.withLock { Pipe() }
         process.executableURL = URL(fileURLWithPath: path)
         process.arguments = arguments
         process.environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("CONCORD_") }
         process.standardOutput = pipe
         process.standardError = pipe
-        try process.run()
+        try process.runAlone()
         let output = String(decoding: try pipe.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
         process.waitUntilExit()
         guard process.terminationStatus == 0 else { throw RunError("\(name) failed: \(output)") }
@@ -64,4 +64,12 @@ enum Machine {
     static func names(in directory: String) -> [String] {
         ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []).sorted()
     }
+}
+
+extension Process {
+    fileprivate static let launching = NSLock()
+
+    /// Starts the process while no other is being started. Foundation learns of an exit when a socket closes, and a
+    /// process that starts at the same moment can inherit that socket, so that `waitUntilExit` never returns.
+    func runAlone() throws { try Self.launching.withLock { try run() } }
 }

@@ -35,7 +35,7 @@ final class MemberReaper: Sendable {
         process.standardInput = pipe
         process.standardOutput = FileHandle.nullDevice
         process.standardError = FileHandle.nullDevice
-        try process.run()
+        try process.runAlone()
     }
 
     /// Configures `process` as a shell that registers with the reaper and then execs `program`, sending output to

@@ -43,7 +43,7 @@ final class JobHolder: Sendable {
         process.standardInput = FileHandle.nullDevice
         process.standardOutput = printed
         process.standardError = log
-        try process.run()
+        try process.runAlone()
         try printed.close()
     }
 

@@ -90,10 +90,10 @@ package final class HistoryRecorder: Sendable {
     }
 
     /// Waits until a change is acknowledged, since a fault that has nothing to destroy would prove nothing.
-    /// - Parameter isOver: whether the time for faults has passed. Slow clients get ten more seconds then.
+    /// - Parameter isOver: whether the time for faults has passed. Slow clients get five more seconds then.
     func waitForStake(isOver: () -> Bool) throws {
         while counts.changes == 0, !isOver() { Thread.sleep(forTimeInterval: 0.05) }
-        guard !eventually(within: .seconds(10), { counts.changes > 0 }) else { return }
+        guard !eventually(within: .seconds(5), { counts.changes > 0 }) else { return }
         throw RunError("nothing was at stake, because no change had been acknowledged")
     }
 

@@ -146,7 +146,7 @@ final class RemoteRun: Sendable {
             "MEMBER_INDEX": "\(member)", "MEMBER_HOST": endpoint.address.host, "MEMBER_URL": "\(endpoint)",
         ]) { $1 }
         process.standardInput = FileHandle.nullDevice
-        try process.run()
+        try process.runAlone()
         guard eventually(within: .seconds(300), { !process.isRunning }) else {
             kill(process.processIdentifier, SIGKILL)
             throw RunError("the command of \(flag) did not end within five minutes")

@@ -102,6 +102,15 @@ package final class LoopbackSocket: Sendable {
         return number >= 0 ? LoopbackSocket(owning: number) : nil
     }
 
+    /// Lets this process open as many sockets as its hard limit allows.
+    static func raiseLimit() {
+        var limit = rlimit()
+        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+        guard unsafe getrlimit(resource, &limit) == 0 else { return }
+        limit.rlim_cur = limit.rlim_max
+        _ = unsafe setrlimit(resource, &limit)
+    }
+
     private static func make(family: Int32 = AF_INET) throws(SocketError) -> LoopbackSocket {
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
         let number = socket(family, kind, 0)

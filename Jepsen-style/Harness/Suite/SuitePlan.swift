@@ -47,7 +47,7 @@ package enum SuitePlan {
     /// One strike of these takes ten seconds or needs a healthy cluster, so only the full suite has them, each alone.
     private static let lengthy: KeyValuePairs = [
         "register": "slow-syncs distant-link rollback", "set": "erratic-syncs narrow-link rollback-new-leader",
-        "lock": "rollback-new-leader", "grpc": "restart kill",
+        "lock": "rollback-new-leader", "grpc": "restart kill partition",
     ]
 
     private static let pairsCount = 40

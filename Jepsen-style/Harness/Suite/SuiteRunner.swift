@@ -65,7 +65,7 @@ final class SuiteRunner: Sendable {
             let log = try LocalCluster.appending(store + ".txt")
             reaper.prepare(process, program, run.options.arguments + ["--store", store], log: log)
             try state.withLock { state in
-                try process.run()
+                try process.runAlone()
                 state.processes.append(process)
             }
             process.waitUntilExit()

@@ -114,7 +114,7 @@ private final class AdapterProcess: Sendable {
         process.arguments = [command]
         process.standardInput = input
         process.standardOutput = output
-        do { try process.run() } catch {
+        do { try process.runAlone() } catch {
             throw RunError("cannot run \(program): it needs a valid #! line, without a byte-order mark or CRLF")
         }
     }

@@ -26,6 +26,8 @@ struct MemberLaunch: Sendable {
     /// Replaces the target's server.
     var program: String?
     var featureLevelMax: Int64?
+    /// Further flags of the server.
+    var arguments: [String] = []
 }
 
 struct ConcordTarget: Target {
@@ -41,8 +43,8 @@ struct ConcordTarget: Target {
     let name = "concord"
     let storageExits: Set = [Exit.storageFailed]
     let program: String
-    /// A low threshold makes even short runs take snapshots.
-    var snapshotAfter = "1MiB"
+    /// A low threshold makes even short runs take snapshots. It is `nil` for the server's default.
+    var snapshotAfter: String? = "1MiB"
     /// Only the workloads that need a listener ask for it, because older builds do not know its flags.
     var listeners: Set<Listener> = []
     /// The builds that are allowed to probe the workload's backends.
@@ -58,7 +60,7 @@ struct ConcordTarget: Target {
         var command = [
             member.program ?? program, "serve", "--name", member.address.name, "--data", member.data,
             "--listen", "127.0.0.1:\(member.address.clientPort)",
-            "--peer-listen", "127.0.0.1:\(member.address.peerPort)", "--snapshot-after", snapshotAfter,
+            "--peer-listen", "127.0.0.1:\(member.address.peerPort)",
             // Without this, a restarted member announces its own port, and its peers bypass the proxy.
             "--advertise-peer", "127.0.0.1:\(member.proxyPort)",
         ]
@@ -68,6 +70,7 @@ struct ConcordTarget: Target {
             let urls = member.joinPorts.map { "http://127.0.0.1:\($0)" }.joined(separator: ",")
             command += ["--join", urls]
         }
+        if let snapshotAfter { command += ["--snapshot-after", snapshotAfter] }
         if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }
         if listeners.contains(.admin) { command += ["--admin-socket", member.address.adminSocket] }
         if listeners.contains(.etcd) { command += ["--etcd"] }
@@ -80,7 +83,7 @@ struct ConcordTarget: Target {
             let ports = CheckedBackend.ports
             command += ["--probe-allow", "127.0.0.1/32:\(ports.lowerBound)-\(ports.upperBound)"]
         }
-        return command + arguments
+        return command + arguments + member.arguments
     }
 
     func isReady(port: UInt16) -> Bool { Self.get("/readyz", port: port) != nil }

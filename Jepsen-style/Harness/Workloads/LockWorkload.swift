@@ -16,7 +16,7 @@ package final class LockWorkload: Workload {
 
     package func prepare(_ client: WorkloadClient) throws {
         try client.requireEndpoint("/v1/leases")
-        try client.requireEndpoint(client.root.isEmpty ? "/v1/locks" : "/v1/locks?prefix=\(client.root)/")
+        try client.requireEndpoint(client.root.isEmpty ? "/v1/locks" : "/v1/locks?prefix=\(client.root)")
         try client.makeDirectory(client.root + Self.nodes)
         for number in 0..<Self.locksCount {
             try client.makeGuard(client.root + Self.node(number), lock: client.root + Self.lock(number))

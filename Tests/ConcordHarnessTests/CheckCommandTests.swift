@@ -56,6 +56,61 @@ import Testing
         }
     }
 
+    @Test func `only a valid verdict vouches for a property, and says how often it was tested`() throws {
+        try withFiles(["valid.jsonl": Self.valid, "stale.jsonl": Self.stale]) { directory in
+            let valid = try run("-m", "register", "\(directory)/valid.jsonl").output
+            #expect(valid.contains("Checked: 1 × reads and writes are linearizable."), "\(valid)")
+            let stale = try run("-m", "register", "\(directory)/stale.jsonl").output
+            #expect(!stale.contains("Checked") && stale.contains("Tested: 1 × whether reads"), "\(stale)")
+        }
+    }
+
+    /// Returns the two lines of an operation that `member` answers at once.
+    private func lines(_ function: String, _ key: String, _ argument: String, _ result: String, member: String = "m1")
+        -> String
+    {
+        let common = #""process":0,"f":"\#(function)","key":"\#(key)","time":1"#
+        return #"{"type":"invoke",\#(common),"value":\#(argument)}"#
+            + #"{"type":"ok",\#(common),"value":\#(result),"member":"\#(member)"}"#
+    }
+
+    @Test func `fencing counts as checked only if a stale token was sent to the guarded node`() throws {
+        let late = #"{"refused":"stale_token"}"#
+        let token = #"{"token":5,"lock":"/l"}"#
+        let held =
+            lines("acquire", "/l", #"{"ttl_ms":1000}"#, #"{"token":5,"lease":"a"}"#)
+            + lines("fenced-write", "/jepsen/guarded/0", token, "null")
+            + lines("release", "/l", #"{"token":5}"#, "null")
+            + lines("fenced-write", "/outside", #"{"token":5}"#, late)
+        let refused = held + lines("fenced-write", "/jepsen/guarded/0", token, late)
+        try withFiles(["held.jsonl": held, "refused.jsonl": refused]) { directory in
+            let without = try run("-w", "lock", "\(directory)/held.jsonl").output
+            #expect(without.contains("Untested: whether writes with a stale token are refused."), "\(without)")
+            let with = try run("-w", "lock", "\(directory)/refused.jsonl").output
+            #expect(with.contains("Checked: 1 × writes with a stale token are refused."), "\(with)")
+        }
+    }
+
+    @Test func `a counterexample names the member that answered`() throws {
+        let text = lines("write", "r", "1", "1", member: "m2") + lines("read", "r", "null", "null", member: "m3")
+        try withFiles(["stale.jsonl": text]) { directory in
+            let output = try run("-m", "register", "\(directory)/stale.jsonl").output
+            #expect(output.contains(#"m2      write "r""#) && output.contains(#"m3      read "r""#), "\(output)")
+        }
+    }
+
+    @Test(arguments: [
+        (0, ExitCode.failure, "an acknowledged write is missing"), (1, .success, "1 × a put that is sent again"),
+        (2, .failure, "a write was applied twice: 1 puts gave the key version 2"),
+    ])
+    func `a key's version must count a resent put once`(version: Int, code: ExitCode, message: String) throws {
+        let text = lines("put", "k", "null", #"{"resent":true}"#) + lines("read", "k", "null", "\(version)")
+        try withFiles(["puts.jsonl": text]) { directory in
+            let outcome = try run("-w", "grpc", "\(directory)/puts.jsonl")
+            #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)")
+        }
+    }
+
     @Test func `the --initial flag sets the value before the history`() throws {
         let text = #"{"type":"invoke","process":1,"f":"read"}{"type":"ok","process":1,"f":"read","value":5}"#
         try withFiles(["read.jsonl": text]) { directory in

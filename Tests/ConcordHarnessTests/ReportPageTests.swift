@@ -36,6 +36,17 @@ import Testing
         return directory
     }
 
+    @Test func `a violated report vouches for nothing, and names the member that answered`() throws {
+        let properties = #""checked":"reads are fresh","properties":[{"name":"reads are fresh","tests":7}],"faults""#
+        let record = Self.violated.replacing(#""faults""#, with: properties)
+            .replacing(#""f":"read","#, with: #""f":"read","member":"m3","#)
+        let html = try RunPage(directory: addRun("a", record)).html
+        #expect(!html.contains("Checked") && html.contains("Tested: 7 × whether reads are fresh."))
+        #expect(html.contains("member m3"))
+        let valid = try RunPage(directory: addRun("b", record.replacing("violated", with: "valid"))).html
+        #expect(valid.contains("Checked: 7 × reads are fresh."))
+    }
+
     @Test func `a report shows the violation, the fault and the recovery, and keeps text as text`() throws {
         let html = try RunPage(directory: addRun("a", Self.violated)).html
         let expected = [

@@ -11,16 +11,20 @@ import Testing
         return parsed
     }
 
-    @Test func `both suites cover every listed workload and fault`() throws {
+    @Test func `the full suite has every workload and fault, and the quick one all but the lengthy`() throws {
         let rows = ListCommand(try parse("list")).run().output.split(separator: "\n").filter { !$0.hasPrefix("-") }
         let listed = Set(rows.map { String($0.prefix { $0 != " " }) })
         let quick = SuitePlan.runs(of: "quick", seed: 1).flatMap { $0.nemeses + [$0.workload] }
         // This one picks among other faults.
-        #expect(Set(quick + ["clock"]) == listed)
+        let picking = "clock"
+        let lengthy = [
+            "slow-syncs", "erratic-syncs", "narrow-link", "distant-link", "rollback", "rollback-new-leader", "grpc",
+        ]
+        #expect(listed.subtracting(quick) == Set([picking] + lengthy))
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
-        #expect(Set(counts.filter { $0.key != "jobs" }.values) == [2, 3] && counts["jobs"] == 16)
+        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 75)
     }
 
     @Test func `the seed decides the forty different pairs`() {
@@ -29,7 +33,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("108", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("118", []), ("upgrade", []),
         ("jobs-release", ["80"]),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {
@@ -39,7 +43,7 @@ import Testing
         #expect(lines.compactMap(\.last) == numbers && (outcome.code == .usage) == numbers.isEmpty)
     }
 
-    @Test(arguments: ["zookeeper", "zookeeper-watch", "reads", "rights", "lifetime"])
+    @Test(arguments: ["zookeeper", "zookeeper-watch", "reads", "rights", "lifetime", "grpc"])
     func `a workload that needs a new build never runs with old ones`(workload: String) throws {
         let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) + SuitePlan.runs(of: "quick", seed: $0) }
         #expect(!runs.contains { $0.workload == workload && $0.nemeses.contains("upgrade") })
@@ -54,6 +58,12 @@ import Testing
             let outcome = RunCommand(try parse("run --workload lock \(flags)")).run()
             #expect(outcome.code == .usage && outcome.error.contains("needs the workload 'jobs'"))
         }
+    }
+
+    @Test(arguments: ["rollback,kill", "pause,rollback-new-leader", "slow-syncs,erratic-syncs"])
+    func `faults that would void each other's judgement are not combined`(faults: String) throws {
+        let outcome = RunCommand(try parse("run --nemesis \(faults)")).run()
+        #expect(outcome.code == .usage && outcome.error.contains("cannot be combined"))
     }
 
     @Test(arguments: 3...9) func `in a ring each member reaches a majority of its own`(count: Int) {

@@ -75,13 +75,29 @@ import Testing
         #expect(pair.proxy.heal(faults[1]) == 1 && pair.text(at: pair.acceptor) == "there")
     }
 
-    @Test(arguments: [LinkProxy.Link.delayed(.seconds(60)), .lossy(percent: 100), .slow(bytesPerSecond: 1)])
+    @Test(arguments: [
+        LinkProxy.Link.delayed(.seconds(60)), .lossy(percent: 100), .slow(bytesPerSecond: 1), .narrow(bitsPerSecond: 8),
+        .distant(.seconds(60)),
+    ])
     func `a degraded link holds data back until it is healed`(link: LinkProxy.Link) throws {
         let pair = try Pair()
         let fault = pair.proxy.inject(link, on: [.init(from: 0, to: 1)])
         #expect(pair.passesBackwards() && pair.dialer.sendAll("a long message") && pair.passesBackwards())
         #expect(pair.text(at: pair.acceptor, within: 100) == nil)
         #expect(pair.proxy.heal(fault) == 1 && pair.text(at: pair.acceptor) == "a long message")
+    }
+
+    @Test func `a narrow link delivers a large message bit by bit, at its bandwidth`() throws {
+        let pair = try Pair()
+        _ = pair.proxy.inject(.narrow(bitsPerSecond: 800_000), on: [.init(from: 0, to: 1)])
+        #expect(pair.passesBackwards())
+        let start = ContinuousClock.now
+        #expect(pair.dialer.sendAll(String(repeating: "x", count: 50_000)))
+        var received = 0
+        while received < 50_000 {
+            received += try #require(pair.text(at: pair.acceptor)).count
+            #expect(Double(received) <= (ContinuousClock.now - start) / .seconds(1) * 100_000)
+        }
     }
 
     @Test func `a closed link drops existing and new connections`() throws {

@@ -1,6 +1,7 @@
 import ConcordCommandLine
 import ConcordHarness
 import ConcordLinux
+import ConcordTrials
 import Foundation
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
         guard case .run(let parsed) = JepsenDeclaration.program.parse(["run"] + line) else {
             throw UsageError(command: "run", .rule("the line was refused: \(line)"))
         }
-        return RunCommand(parsed).run()
+        return RunCommand(parsed, connect: RemoteConnections.connect).run()
     }
 
     private func newDirectory() -> String {
@@ -25,10 +26,61 @@ import Testing
         ])
         #expect(outcome.code == .success, "\(outcome.output)\(outcome.error)")
         #expect(outcome.output.contains("× kill") && outcome.output.contains("× partition"), "\(outcome.output)")
+        let history = try String(contentsOfFile: "\(directory)/history.jsonl", encoding: .utf8)
+        let answers = history.split(separator: "\n").filter { $0.hasPrefix(#"{"type":"ok""#) }
+        #expect(!answers.isEmpty && answers.allSatisfy { $0.contains(#""member":"m"#) })
         let logs = try (1...3).map { try String(contentsOfFile: "\(directory)/m\($0).log", encoding: .utf8) }
         #expect(!logs.joined().contains("peer_address_moved"), "restarted members stay behind the proxy")
         let again = try run(["--store", directory])
         #expect(again.code == .usage && again.error.contains("not empty"), "an earlier history is kept")
+    }
+
+    @Test func `a rolling restart is judged while each member is down, also under a gRPC client`() throws {
+        let directory = newDirectory()
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let outcome = try run([
+            "-w", "grpc", "--nemesis", "restart", "--time", "2s", "--seed", "1", "--store", directory,
+        ])
+        #expect(outcome.code == .success, "\(outcome.output)\(outcome.error)")
+        for property in ["a key's version counts", "writes commit through each member", "a planned stop costs no"] {
+            #expect(outcome.output.contains(" × \(property)"), "\(outcome.output)")
+        }
+    }
+
+    @Test func `the lock workload runs on a user's cluster, and leaves no guarded node behind`() throws {
+        let directory = try RunCommand.newDirectory(newDirectory())
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let cluster = try LocalCluster(1, program: RunCommand.server(nil), directory: directory)
+        defer { cluster.end() }
+        cluster.proxy.start()
+        try cluster.start(0)
+        try #require(cluster.waitUntilReady(within: .seconds(60)).isEmpty)
+        let port = cluster.addresses[0].clientPort
+        let outcome = try run([
+            "--endpoints", "http://127.0.0.1:\(port)", "-w", "lock", "--time", "1s", "--store", directory + "/run",
+        ])
+        #expect(outcome.code == .success, "\(outcome.output)\(outcome.error)")
+        let listing = HTTPClient().send(.init("GET", "/v1/kv?children"), to: port, within: .seconds(10))
+        guard case .done(let answer) = listing.effect else { throw RunError("no listing: \(listing)") }
+        #expect(!String(decoding: answer.body, as: UTF8.self).contains("jepsen"))
+    }
+
+    /// The store forgets its counter at each start, and acknowledges no addition until the file `open` exists.
+    @Test(arguments: [
+        (#"(sleep 4; : >"$0.open") &"#, ExitCode.failure, "A read returned"), ("", .usage, "nothing was at stake"),
+    ])
+    func `a fault waits until something is at stake`(opening: String, code: ExitCode, message: String) throws {
+        let answer = #"""
+            case $line in
+                *'"read"'*) echo "{\"type\":\"ok\",\"value\":$(($(cat "$0.sum") 0))}" ;;
+                *) if [ -e "$0.open" ]; then
+                    amount=${line#*'"value":'}; echo "${amount%%,*} +" >>"$0.sum"; echo '{"type":"ok"}'
+                else echo '{"type":"fail"}'; fi ;;
+            esac
+            """#
+        let member = #": >"$0.sum"; [ -e "$0.begun" ] || { : >"$0.begun"; \#(opening) :; }; exec sleep 600"#
+        let outcome = try runMock(member: member, answer: answer, ["--nemesis", "kill-all", "--time", "2s"])
+        #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)\(outcome.error)")
     }
 
     @Test func `a run is inconclusive if a requested fault was never injected`() throws {
@@ -64,6 +116,11 @@ import Testing
     func `a wrong system violates a run, and a wrong adapter makes it inconclusive`(
         member: String, answer: String, code: ExitCode, message: String
     ) throws {
+        let outcome = try runMock(member: member, answer: answer, ["--time", "2s", "--operations-min", "20"])
+        #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)\(outcome.error)")
+    }
+
+    private func runMock(member: String, answer: String, _ flags: [String]) throws -> CheckCommand.Outcome {
         let directory = try RunCommand.newDirectory(newDirectory())
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let script = """
@@ -79,11 +136,8 @@ import Testing
         let adapter = directory + "/adapter"
         _ = FileManager.default.createFile(
             atPath: adapter, contents: Data(script.utf8), attributes: [.posixPermissions: 0o755])
-        let outcome = try run([
-            "--target", adapter, "-w", "counter", "--members", "1", "--clients", "1", "--time", "2s", "--seed", "1",
-            "--operations-min", "20", "--store", directory + "/run",
-        ])
-        #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)\(outcome.error)")
+        let common = ["--target", adapter, "-w", "counter", "--members", "1", "--clients", "1", "--seed", "1"]
+        return try run(common + flags + ["--store", directory + "/run"])
     }
 
     /// Returns the processes whose command line, or another of their files in `/proc`, contains `path`.

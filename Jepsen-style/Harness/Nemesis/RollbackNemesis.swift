@@ -83,7 +83,8 @@ struct RollbackNemesis: Nemesis {
             problem = "\(name) exited after its directory was rolled back, but did not log \(Self.event)"
         } else {
             logged = Machine.size(of: cluster.logFile(target))
-            try cluster.start(target)
+            cluster.hold([target])
+            try cluster.release([target])
             if !eventually(within: patience, hasRefused) {
                 problem = "\(name) refused its rolled-back directory at the first start, but not at the second"
             }

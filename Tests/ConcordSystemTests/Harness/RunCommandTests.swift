@@ -65,20 +65,22 @@ import Testing
         #expect(!String(decoding: answer.body, as: UTF8.self).contains("jepsen"))
     }
 
-    /// The store forgets its counter at each start, and acknowledges no addition until the file `open` exists.
+    /// The store forgets its counters at each start. It acknowledges additions only after the time for faults, or never.
     @Test(arguments: [
-        (#"(sleep 4; : >"$0.open") &"#, ExitCode.failure, "A read returned"), ("", .usage, "nothing was at stake"),
+        (#"[ -e "$0.open" ] || (sleep 4; : >"$0.open") &"#, ExitCode.failure, "A read returned"),
+        ("", .usage, "nothing was at stake"),
     ])
     func `a fault waits until something is at stake`(opening: String, code: ExitCode, message: String) throws {
         let answer = #"""
+            key=${line#*'"key":"'}; sum=$0.sum-${key%%'"'*}
             case $line in
-                *'"read"'*) echo "{\"type\":\"ok\",\"value\":$(($(cat "$0.sum") 0))}" ;;
-                *) if [ -e "$0.open" ]; then
-                    amount=${line#*'"value":'}; echo "${amount%%,*} +" >>"$0.sum"; echo '{"type":"ok"}'
+                *'"read"'*) echo "{\"type\":\"ok\",\"value\":$(($(cat "$sum" 2>/dev/null) 0))}" ;;
+                *) if [ -e "$0.open" ] && [ -e "/proc/$(cat "$0.pid")" ]; then
+                    amount=${line#*'"value":'}; echo "${amount%%,*} +" >>"$sum"; echo '{"type":"ok"}'
                 else echo '{"type":"fail"}'; fi ;;
             esac
             """#
-        let member = #": >"$0.sum"; [ -e "$0.begun" ] || { : >"$0.begun"; \#(opening) :; }; exec sleep 600"#
+        let member = #"rm -f "$0".sum*; echo $$ >"$0.pid"; \#(opening) exec sleep 600"#
         let outcome = try runMock(member: member, answer: answer, ["--nemesis", "kill-all", "--time", "2s"])
         #expect(outcome.code == code && outcome.output.contains(message), "\(outcome.output)\(outcome.error)")
     }

@@ -2072,7 +2072,7 @@ paths:
               example:
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 leader: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
-                feature_level: 4
+                feature_level: 5
                 members:
                   - id: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
                     name: one
@@ -2081,7 +2081,7 @@ paths:
                     peer_address: 127.0.0.1:7401
                     client_url: http://127.0.0.1:7400
                     build: 0.4.0
-                    feature_level: 4
+                    feature_level: 5
                     match_index: 91
                     lag: 0
                     silent_ms: 0
@@ -2098,7 +2098,7 @@ paths:
       summary: Transfer leadership
       description: |
         The leader pauses new writes, replicates its log to the target and hands over leadership. Writes wait during the
-        transfer, and reads continue. If the target does not take over within an election timeout, the old leader stays
+        transfer, and reads continue. If the target does not take over in time, the old leader stays
         in place. Nothing happens if the target is already the leader. The response is sent once the responding member
         sees the new leader.
       parameters:
@@ -2227,7 +2227,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Settings"}
-              example: {feature_level: 4, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
+              example: {feature_level: 5, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2373,7 +2373,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
-              example: {version: 0.4.0, build: 0.4.0, api: [v1], feature_level: 4, cluster_feature_level: 4}
+              example: {version: 0.4.0, build: 0.4.0, api: [v1], feature_level: 5, cluster_feature_level: 5}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}

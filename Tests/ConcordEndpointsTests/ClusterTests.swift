@@ -54,7 +54,7 @@ import Testing
     @Test func `the version, liveness and readiness endpoints return their documents`() {
         #expect(
             api.answer("GET /v1/version")?.text
-                == #"{"api":["v1"],"build":"test","cluster_feature_level":1,"feature_level":4,"version":"0.1.0"}"#)
+                == #"{"api":["v1"],"build":"test","cluster_feature_level":1,"feature_level":5,"version":"0.1.0"}"#)
         #expect(api.answer("GET /livez")?.text == #"{"status":"alive"}"#)
         #expect(api.answer("GET /readyz")?.text == #"{"status":"ready"}"#)
     }

@@ -73,7 +73,9 @@ import Testing
         ] + coordination + access + zooKeeper + [
             ("grant a lease to a process", .lease(.grant(ttlMilliseconds: 10_000, process: [0x70]))),
             ("evict a lease", .lease(.evict(LeaseID(258), ttlMilliseconds: 1000))),
-        ] + health + EtcdGoldenTests.operations + ConsulGoldenTests.operations
+        ] + health + EtcdGoldenTests.operations + ConsulGoldenTests.operations + [
+            ("prolong leases", .lease(.prolong([LeaseID(258)])))
+        ]
 
     static let registration: InstanceRegistration = {
         func probed(_ name: String, _ kind: Probe.Kind, _ tls: Probe.TLS? = nil) -> CheckDefinition {

@@ -164,6 +164,13 @@ import Testing
                 ProbeReport(round: ProbeID(9), result: .unanswered(.unreachable, reason: "")),
             ])
         ),
+        (
+            "recollection",
+            .recollection(
+                Recollection(
+                    sender: Run(boot: 1, number: 2), receiver: Run(boot: 3, number: 4),
+                    promise: DiskPromise(term: Term(5), matchIndex: LogIndex(7), committedIndex: LogIndex(6))))
+        ),
     ]
 
     @Test func `peer messages match their golden bytes`() throws {

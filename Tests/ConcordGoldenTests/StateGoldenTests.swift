@@ -5,6 +5,18 @@ import Testing
 
 /// Golden tests for every supported version of the state image.
 @Suite struct StateGoldenTests {
+    @Test func `an image with the deadline of a lease matches its golden bytes`() throws {
+        var state = StateMachine()
+        state.beginEntry(epoch: Epoch(1), clock: 1000)
+        let operations: [ConcordModel.Operation] = [
+            .raiseFeatureLevel(5), .lease(.grant(ttlMilliseconds: 2000)), .lease(.grant(ttlMilliseconds: 2000)),
+            .lease(.grant(ttlMilliseconds: 400_000)), .lease(.prolong([LeaseID(2), LeaseID(3)])),
+        ]
+        for operation in operations { _ = state.apply(Command(operation: operation)) }
+        #expect([1, 2, 3].map { state.leaseTerms(LeaseID($0))?.deadline } == [3061, 0, 468_001])
+        try GoldenFile("lease-image").verify(imageOf: state, named: "leases with deadlines")
+    }
+
     /// A state with every kind of record.
     static func state(level: UInt16) -> StateMachine {
         var machine = StateMachine(settings: [SettingValue(.historyRevisionsMax, 4)])

@@ -22,7 +22,9 @@ struct CheckQuorumTests {
     }
 
     @Test func `CheckQuorum measures from the start of a round, not from the arrival of its response`() {
-        var node = TestNode(1)
+        var settings = RaftSettings()
+        settings.marginMillisecondsMax = 0
+        var node = TestNode(1, settings: settings)
         let first = node.win(by: 2).to(2).rounds[0]
         let start = node.now
         node.turn(at: start + 100)

@@ -114,14 +114,17 @@ struct ReadBarrierTests {
         #expect(node.lost == [1, 2, 3, 4], "nobody to ask")
     }
 
-    @Test func `an unanswered barrier fails after an election timeout`() {
+    @Test func `an unanswered barrier is asked for again after an election timeout, and either answer counts`() {
         var node = TestNode(1)
         node.receive(message(2, 1, 3, heartbeat()))
         node.turn { $0.readBarrier(id: 1) }
         node.turn(at: 200) { $0.receive(message(2, 1, 3, heartbeat())) }
         #expect(node.raft.nextDeadline == 250 && node.lost.isEmpty)
-        node.turn(at: 250)
-        #expect(node.lost == [1] && node.leader == 2)
+        #expect(node.turn(at: 250) == [message(1, 2, 3, .barrierRequest(.init(id: 1)))])
+        for index in [4, 5] as [UInt64] {
+            node.receive(message(2, 1, 3, .barrierResponse(.init(id: 1, index: LogIndex(index)))))
+        }
+        #expect(node.lost.isEmpty && node.ready == [ReadyBarrier(id: 1, index: LogIndex(4))])
     }
 
     @Test func `a leader that steps down fails its own and its followers' barriers`() {

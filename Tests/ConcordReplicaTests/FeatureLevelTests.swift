@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordStorage
 import Testing
@@ -123,6 +124,9 @@ import Testing
         harness.pass(milliseconds: 200)
         harness.levels[3] = 2
         harness.eraseLog(2)
+        // A leader that remembers the erased entries would make the member halt for a rollback.
+        harness[leader].inputs.append(.resign)
+        harness.pass(milliseconds: 200)
         harness.restart(2)
         harness.unreachable = []
         harness.connect()

@@ -25,6 +25,10 @@ import Testing
             ])),
         .stateReport(StateReport(points: [], isStateDiverged: true)),
         .snapshotRequest(from: LogIndex(900)),
+        .recollection(
+            Recollection(
+                sender: Run(boot: 1, number: 2), receiver: Run(boot: 3, number: 4),
+                promise: DiskPromise(term: Term(5), matchIndex: LogIndex(7), committedIndex: LogIndex(6)))),
         .probeRequests([
             ProbeRequest(round: ProbeID(7), probe: Probe(kind: .tcp, host: "h", port: 80, timeoutMilliseconds: 50))
         ]),

@@ -147,6 +147,6 @@ import Testing
                 == (coverage[.sevenMembers] == 0))
         #expect(
             Coverage().gaps.count == Sometimes.allCases.count
-                - (Sometimes.ofTenants + Sometimes.ofEtcd + Sometimes.ofConsul).count)
+                - (Sometimes.ofTenants + Sometimes.ofEtcd + Sometimes.ofConsul + Sometimes.ofBadWorld).count)
     }
 }

@@ -45,6 +45,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_050)).problems == [])
     }
 
+    @Test func `a local backup without a leader takes its rights from entries that commit later`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_004)).problems == [])
+    }
+
     @Test func `a batch names the routes and outcomes that it has missed`() {
         var summary = SwarmSummary()
         summary.add(SeedResult.run(SimulationPlan(seed: SimulationPlan.apiSeeds.lowerBound + 3)))

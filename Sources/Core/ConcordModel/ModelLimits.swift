@@ -3,7 +3,13 @@ package enum ModelLimits {
     package static let envelopeVersion: UInt8 = 1
     /// The highest feature level that this build supports. See `Operation.featureLevel` and `StateImage.version(at:)`
     /// for what each level adds.
-    package static let featureLevel: UInt16 = 4
+    package static let featureLevel: UInt16 = 5
+    /// The feature level from which a lease has a deadline on the cluster clock.
+    package static let leaseDeadlinesFeatureLevel: UInt16 = 5
+    /// A lease with a longer TTL keeps its deadline when it is renewed. Its renewals are rare enough to be logged.
+    package static let shortLeaseMillisecondsMax: UInt64 = 300_000
+    /// How far such a deadline is set beyond what a renewal needs. With the time to expire it, that is under a minute.
+    package static let leaseDeadlineSlackMilliseconds: UInt64 = 55_000
     /// The feature level from which leases can be evicted and name their process, and locks record when they were
     /// granted.
     package static let holdersFeatureLevel: UInt16 = 4
@@ -26,7 +32,7 @@ package enum ModelLimits {
     package static let nodeTTLMillisecondsMax: UInt64 = 1 << 40 - 1
     /// A client can wait longer than this by repeating its lock request.
     package static let lockWaitMillisecondsMax: UInt64 = 3_600_000
-    /// The maximum number of leases, or of lock waits, that one command expires.
+    /// The maximum number of leases, or of lock waits, that one command expires or prolongs.
     package static let leasesPerExpiryMax = 1000
     package static let waitsPerExpiryMax = 1000
     /// The maximum number of nested operations in one command, which bounds the size of its stored outcome.

@@ -13,7 +13,8 @@ extension Raft {
     ///   case in which a member yields its pre-vote.
     /// - The leader's deadlines for CheckQuorum, the disk watchdog, transfers and unresponsive followers. The driver
     ///   never lets an election timeout pass on a leader.
-    /// - The request times of read barriers. The driver either leaves the clock alone or expires them all.
+    /// - The request times of read barriers. The driver either leaves the clock alone or repeats them all.
+    /// - The margins of the timeouts, which the driver turns off, and what is only reported to peers or to people.
     ///
     /// Write sequence numbers are hashed relative to the last completed write, because only their order matters.
     package func digest(into hash: inout SipHashStream) {
@@ -35,8 +36,10 @@ extension Raft {
         hash.add(now < timer.leaderActiveUntil ? UInt64(1) : 0)
         log.digest(into: &hash)
         persistence.digest(into: &hash)
-        hash.add(UInt64(votes.count))
-        for voter in votes.sorted() { hash.add(voter.rawValue) }
+        for voters in [campaign.preVotes, campaign.votes ?? []] {
+            hash.add(UInt64(voters.count))
+            for voter in voters.sorted() { hash.add(voter.rawValue) }
+        }
         hash.add(UInt64(pendingBarriers.requests.count))
         for barrier in pendingBarriers.requests { hash.add(barrier.id) }
         if role == .leader {

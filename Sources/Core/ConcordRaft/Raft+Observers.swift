@@ -32,6 +32,7 @@ package struct RaftPosition: Sendable {
     package var mayHaveLogLoss = false
     /// Whether `readUndeliveredEntries`, `evictEntries` or `takeLogReads` may have anything to do.
     package var hasCacheWork = false
+    package var leaderlessCause: LeaderlessCause?
 
     /// The position of a member without a cluster.
     package static var none: RaftPosition { RaftPosition() }
@@ -48,7 +49,8 @@ extension Raft {
             hasLaggingPeers: role == .leader && leaderState.peers.contains(where: \.needsSnapshot),
             mayHaveLogLoss: hardState.possibleLogLoss != nil,
             hasCacheWork: deliveredIndex < commitIndex || !pendingReads.isEmpty || log.hasReloadedEntries
-                || log.cachedBytes > settings.cachedLogBytes)
+                || log.cachedBytes > settings.cachedLogBytes,
+            leaderlessCause: leader == nil ? leaderlessCause : nil)
     }
 
     package var raftStatus: RaftStatus { RaftStatus(role: role, term: term, leader: leader) }
@@ -64,6 +66,9 @@ extension Raft {
         let barriers = pendingBarriers.oldestRequestedAt.map { $0 + settings.electionTimeoutMilliseconds }
         return min(timer.deadline, barriers ?? .max)
     }
+
+    /// The election timeout with the margin that this member adds to it as a follower.
+    package var electionTimeoutMilliseconds: UInt64 { settings.electionTimeoutMilliseconds + timer.margin.milliseconds }
 
     package var lastIndex: LogIndex { log.lastIndex }
 
@@ -95,7 +100,7 @@ extension Raft {
             let peer = leaderState.peers[position]
             return MemberProgress(
                 id: member.id, matchIndex: peer.match, nextIndex: peer.next,
-                silentMilliseconds: now < peer.lastContactAt ? 0 : now - peer.lastContactAt,
+                silentMilliseconds: now < peer.contact.heardAt ? 0 : now - peer.contact.heardAt,
                 needsSnapshot: peer.needsSnapshot)
         }
     }

@@ -20,8 +20,16 @@ package struct Raft: Sendable {
     var timer: ElectionTimer
     /// What this follower's latest acknowledgement told its leader.
     var acknowledged: (term: Term, index: LogIndex, round: UInt64) = (.zero, .zero, 0)
-    /// The members that have granted this member's current pre-vote or vote request.
-    var votes: [MemberID] = []
+    var campaign = Campaign()
+    var contest = Contest()
+    /// The leader of this term, even if its silence has set `leader` to `nil`, unless it is known to be gone.
+    var termLeader: MemberID?
+    /// Why this member last lost its leader, or its leadership.
+    package internal(set) var leaderLoss: LeaderLoss?
+    /// Whether this member has left the protocol, because nothing that it writes is durable any more.
+    private(set) var isRetired = false
+    /// What the peers have shown to be on their disks, except to this member's current leadership.
+    var promises: [MemberID: DiskPromise] = [:]
     var leaderState = LeaderState()
     var pendingBarriers = FollowerBarriers()
     var logLossInquiry = LogLossInquiry()
@@ -54,7 +62,7 @@ package struct Raft: Sendable {
         // Mix in the id, so that members with the same seed get different timeouts.
         var ownRandom = SeededRandom(seed: UInt64(truncatingIfNeeded: id.rawValue ^ id.rawValue >> 64))
         let ownSeed = seed ^ ownRandom.next()
-        timer = ElectionTimer(timeout: settings.electionTimeoutMilliseconds, seed: ownSeed)
+        timer = ElectionTimer(settings, seed: ownSeed)
         reportedStatus = RaftStatus(role: .follower, term: restored.hardState.term, leader: nil)
         if log.configuration.isQuorum(id) {
             timer.startAtOnce(now: now)
@@ -77,7 +85,6 @@ package struct Raft: Sendable {
     /// Advances the clock and fires due timers, but leaves CheckQuorum to `takeOutput`. Call it first in every turn.
     package mutating func tick(now time: UInt64) {
         now = max(now, time)
-        expirePendingBarriers()
         requestLastEntries()
         switch role {
         case .leader:
@@ -88,11 +95,12 @@ package struct Raft: Sendable {
             giveUpIfQuorumHangs()
         case .follower, .preCandidate, .candidate:
             if now >= timer.deadline { beginPreVote() }
+            if !pendingBarriers.requests.isEmpty { repeatPendingBarriers() }
         }
     }
 
     package mutating func receive(_ message: Message) {
-        guard message.to == id, message.from != id, message.isWellFormed else { return }
+        guard message.to == id, message.from != id, !isRetired, message.isWellFormed else { return }
         switch message.body {
         case .preVoteRequest(let request):
             handlePreVoteRequest(message, request)
@@ -140,7 +148,7 @@ package struct Raft: Sendable {
         case .barrierResponse(let response):
             handleBarrierResponse(from: message.from, response)
         case .leaderResigned:
-            leaderIsGone(message.from)
+            leaderIsGone(message.from, .leaderResigned)
         case .lastEntryRequest:
             handleLastEntryRequest(of: message.from)
         case .lastEntryResponse(let answer):
@@ -176,26 +184,37 @@ package struct Raft: Sendable {
 
     /// Records that every write up to and including `sequence` is durable.
     package mutating func persisted(_ sequence: WriteSequence) {
-        persistence.finish(sequence)
-        switch role {
-        case .leader: advanceCommitAsLeader()
-        case .candidate: countOwnVote()
-        case .follower, .preCandidate: break
-        }
+        let wasStoringVote = isStoringVote
+        persistence.finish(sequence, now: now)
+        if role == .leader { advanceCommitAsLeader() } else if wasStoringVote, !isStoringVote { voteStored() }
     }
 
     /// Reports that the leader's process is gone: its connection closed, and a reconnect was refused or reached a
     /// restarted process.
     package mutating func leaderConnectionLost(_ member: MemberID) {
-        leaderIsGone(member)
+        leaderIsGone(member, .leaderStopped)
+    }
+
+    /// Reports that a part of a message has arrived. On a narrow link, the whole may take many election timeouts, and
+    /// heartbeats or their responses wait behind it.
+    package mutating func receivingMessage(from member: MemberID) {
+        if role == .leader { followerCarriesData(member) } else if !isRetired { leaderMaySendData(member) }
     }
 
     /// Steps down for a planned shutdown and notifies the followers, so that they elect a new leader quickly.
     package mutating func resign() {
         guard role == .leader else { return }
         replicate(roundBegan: false)
-        giveUpLeadership()
+        giveUpLeadership(.shutdown)
         timer.resigned(now: now)
+    }
+
+    /// Takes no further part in elections or replication. The log stays readable.
+    package mutating func retire() {
+        if role == .leader { giveUpLeadership(.directoryLost) }
+        noteLeaderLoss(.directoryLost)
+        becomeFollower(of: nil)
+        isRetired = true
     }
 
     /// Ends the turn and returns all output produced since the last call.
@@ -235,6 +254,9 @@ extension Raft {
     /// Moves to a higher term as a follower with no known leader.
     mutating func adoptTerm(_ newer: Term) {
         precondition(newer > term, "a member would go back to a term that it has left")
+        noteLeaderLoss(leaderState.transfer == nil ? .newerTerm : .transfer)
+        rememberFollowers()
+        termLeader = nil
         hardState = HardState(
             term: newer, votedFor: nil, possibleLogLoss: hasPossibleLogLoss ? hardState.possibleLogLoss : nil)
         persistence.hardStateChanged()
@@ -252,6 +274,7 @@ extension Raft {
 
     mutating func becomeFollower(of newLeader: MemberID?) {
         if role == .leader { endLeadership() }
+        if role != .follower { campaign = Campaign() }
         role = .follower
         setLeader(newLeader)
     }

@@ -4,8 +4,12 @@
 /// The timing and flow-control settings of Raft.
 package struct RaftSettings: Equatable, Sendable {
     package var heartbeatMilliseconds: UInt64
-    /// The election timeout, T. A follower that hears no leader starts a pre-vote after T to 2T.
+    /// The election timeout, T. A follower that hears no leader starts a pre-vote after T to 2T, plus its margin.
     package var electionTimeoutMilliseconds: UInt64
+    /// The most that a member adds to T after late messages.
+    package var marginMillisecondsMax: UInt64
+    /// The most that it adds to a wait for disks because its own writes are slow.
+    package var diskAllowanceMillisecondsMax = RaftLimits.diskAllowanceMillisecondsMax
     /// Entries in one append message, at most `RaftLimits.appendEntriesMax`.
     package var appendEntriesMax: Int
     /// The limit on unacknowledged append messages per follower, at most `RaftLimits.inflightMessagesMax`.
@@ -27,6 +31,7 @@ package struct RaftSettings: Equatable, Sendable {
             "append limits must be positive and within the protocol's limits")
         self.heartbeatMilliseconds = heartbeatMilliseconds
         self.electionTimeoutMilliseconds = electionTimeoutMilliseconds
+        marginMillisecondsMax = RaftLimits.marginTimeoutsMax * electionTimeoutMilliseconds
         self.appendEntriesMax = appendEntriesMax
         self.inflightMessagesMax = inflightMessagesMax
         self.cachedLogBytes = cachedLogBytes

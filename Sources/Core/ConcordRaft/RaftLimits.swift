@@ -20,6 +20,11 @@ package enum RaftLimits {
     package static let memberTextBytesMax = 512
     /// The maximum size of a leader's uncommitted entries. Further proposals are rejected as overload.
     package static let uncommittedBytesMax = 64 << 20
+    /// The largest margin, in election timeouts. With the two of a follower's timer, it leaves two more for the election
+    /// within the ten that availability is promised in.
+    package static let marginTimeoutsMax: UInt64 = 6
+    /// The most that is added to a wait for disks because writes are slow: four writes of two seconds.
+    package static let diskAllowanceMillisecondsMax: UInt64 = 8000
     /// The maximum number of pending read barriers.
     package static let barriersMax = 65_536
 }

@@ -28,6 +28,7 @@ extension PeerMessage {
         static let memberMet: UInt8 = 23
         static let probeRequests: UInt8 = 24
         static let probeReports: UInt8 = 25
+        static let recollection: UInt8 = 26
     }
 
     private var tag: UInt8 {
@@ -54,6 +55,7 @@ extension PeerMessage {
         case .memberMet: Tag.memberMet
         case .probeRequests: Tag.probeRequests
         case .probeReports: Tag.probeReports
+        case .recollection: Tag.recollection
         }
     }
 
@@ -114,6 +116,8 @@ extension PeerMessage {
             ProbeRequest.encode(requests, into: &writer)
         case .probeReports(let reports):
             ProbeReport.encode(reports, into: &writer)
+        case .recollection(let recollection):
+            recollection.encode(into: &writer)
         }
     }
 
@@ -159,6 +163,7 @@ extension PeerMessage {
         case Tag.memberMet: self = .memberMet(try MemberInfoOperation(decoding: &reader))
         case Tag.probeRequests: self = .probeRequests(try ProbeRequest.decodeList(&reader))
         case Tag.probeReports: self = .probeReports(try ProbeReport.decodeList(&reader))
+        case Tag.recollection: self = .recollection(try Recollection(decoding: &reader))
         default: throw .invalid
         }
         try reader.finish()

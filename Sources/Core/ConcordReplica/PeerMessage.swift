@@ -43,6 +43,8 @@ package enum PeerMessage: Equatable, Sendable {
     /// Asks a voter to repeat probes that got no answer at the leader. Requires feature level 4.
     case probeRequests([ProbeRequest])
     case probeReports([ProbeReport])
+    /// Follows each handshake between members that both support feature level 5.
+    indirect case recollection(Recollection)
 }
 
 /// A member's replication progress as seen by the leader.

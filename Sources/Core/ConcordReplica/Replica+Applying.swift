@@ -112,7 +112,9 @@ extension Replica {
 
     @inline(__always) private mutating func apply(_ put: PlainPut, in payload: [UInt8]) {
         if put.origin.member == record.id.rawValue, put.origin.boot == record.boot {
-            if let outcome = state.apply(put, in: payload) { return answerWrite(put.origin.sequence, outcome) }
+            if let outcome = state.apply(put, in: payload) {
+                return answerWrite(put.origin.sequence, wallMilliseconds: put.wallMilliseconds, outcome)
+            }
         } else if state.applyUnanswered(put, in: payload) {
             return
         }
@@ -157,7 +159,9 @@ extension Replica {
         if case .zooKeeper(let operation) = command.operation { sessionsChanged(operation, outcome) }
         if case .etcd(let operation) = command.operation { etcdLeasesChanged(operation, outcome) }
         if case .consul(let operation) = command.operation { sessionsChanged(operation, outcome) }
-        if isOwn, let origin = command.origin { answerWrite(origin.sequence, outcome) }
+        if isOwn, let origin = command.origin {
+            answerWrite(origin.sequence, wallMilliseconds: command.wallMilliseconds, outcome)
+        }
     }
 
     /// Decodes an entry's commands. If this build cannot interpret them, halts the member and returns false.

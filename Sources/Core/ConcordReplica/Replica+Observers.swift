@@ -36,6 +36,14 @@ extension Replica {
 
     package var raftTerm: Term { raft?.raftStatus.term ?? raftStatus.term }
 
+    /// Why this member last lost its leader, or its leadership.
+    package var leaderLoss: LeaderLoss? { raft?.leaderLoss }
+
+    /// How long this member would wait for a silent leader, at the least.
+    package var electionTimeoutMilliseconds: UInt64 {
+        raft?.electionTimeoutMilliseconds ?? start.raft.electionTimeoutMilliseconds
+    }
+
     /// The target of the leadership transfer in progress, if any.
     package var transferTarget: MemberID? { raft?.transferTarget }
 

@@ -29,6 +29,7 @@ extension Replica {
         status.clusterID = record.clusterID
         status.raftStatus = raftStatus
         if status.leaderClientURL != leaderClientURL { status.leaderClientURL = leaderClientURL }
+        status.leaderlessCause = position.leaderlessCause
         status.commitIndex = position.commitIndex
         status.lastIndex = position.lastIndex
         status.clusterClock = position.clusterClock

@@ -46,7 +46,10 @@ extension Replica {
     /// keep-alives share it.
     private mutating func submitRequests() {
         if keepAlives.count > 0 { dispatchKeepAlives() }
-        if tracksLeases, mayHaveExpiries { proposeExpiries() }
+        if tracksLeases {
+            if !leaseExpiry.toProlong.isEmpty { proposeProlonging() }
+            if mayHaveExpiries { proposeExpiries() }
+        }
         if hasHealthMonitor { proposeHealthChanges() }
         writes.follow(raftStatus.term)
         if writes.hasUnsent { dispatchWrites() }

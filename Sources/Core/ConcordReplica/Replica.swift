@@ -53,12 +53,14 @@ package struct Replica: Sendable {
     var raftStatus: RaftStatus
     var outage: Outage
     var peers = PeerDirectory()
+    var runs: RunDirectory
+    var stalls = StallWatch()
     /// The client URL of `raftStatus.leader`. Whatever changes the leader or a member's info calls `noteLeaderURL`.
     var leaderClientURL: String?
     var effects = ReplicaEffects()
 
     // Writes.
-    var writes = WriteDispatcher()
+    var writes: WriteDispatcher
     /// Only the simulator lowers this limit.
     package var pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
 
@@ -148,6 +150,8 @@ package struct Replica: Sendable {
         appliedIndex = start.snapshot?.snapshot.identity.index ?? .zero
         snapshots = SnapshotTracker(start.snapshot)
         consistencyCheck = StateConsistencyCheck(start)
+        runs = RunDirectory(boot: start.record.boot, seed: start.seed, now: start.now)
+        writes = WriteDispatcher(firstSequence: runs.firstSequence)
         reads = ReadTable(boot: start.record.boot)
         transfers = TransferTable(boot: start.record.boot)
         keepAlives = KeepAliveTable(boot: start.record.boot)
@@ -174,6 +178,7 @@ package struct Replica: Sendable {
         case .peerConnected(let peer): connected(peer)
         case .peerMessage(let sender, let message): receive(message, from: sender)
         case .peerLost(let peer): raft?.leaderConnectionLost(peer)
+        case .peerSending(let peer): raft?.receivingMessage(from: peer)
         case .logDurable(let sequence): logDurable(sequence)
         case .logRead(let first, let entries): logRead(from: first, entries)
         case .logUnreadable(let first): logUnreadable(from: first)
@@ -183,6 +188,7 @@ package struct Replica: Sendable {
         case .jobFinished(let result): jobFinished(result)
         case .probed(let id, let result): probed(id, result)
         case .diskSpace(let isFull): diskSpace(isFull: isFull)
+        case .directoryLost: leaveConsensus()
         case .resign: raft?.resign()
         case .stepDown: stepDown()
         case .endWaits:
@@ -227,7 +233,6 @@ package struct Replica: Sendable {
             nextRequestCheck = self.now + 50
             endOverdueRequests()
             let silentSince = self.now - min(self.now, ReplicaLimits.resendMilliseconds)
-            reads.giveUp(begunUntil: silentSince)
             askPositionsAgain(askedUntil: silentSince)
             askForTransfersAgain(askedUntil: silentSince)
             keepAlives.askAgain(askedUntil: silentSince)
@@ -236,6 +241,8 @@ package struct Replica: Sendable {
             askWhetherMember()
             lookForMovedMembers()
             beginLogBackup()
+            if runs.wantsPosition { askOwnPosition() }
+            if self.now >= stalls.nextCheck { reportStalledMembers() }
         }
         writes.tick(now: self.now)
         if let at = nextBarrierAt, at <= self.now { nextBarrierAt = nil }
@@ -301,64 +308,6 @@ package struct Replica: Sendable {
         transfers.abandon(requests)
         _ = keepAlives.remove { requests.contains($0.request) }
         logBackup?.reads.removeAll { requests.contains($0.request) }
-    }
-
-    private mutating func connected(_ peer: PeerIdentity) {
-        guard peer.id != record.id else { return }
-        recordContact(of: peer)
-        notifyIfRemoved(peer.id)
-        if formation != nil {
-            handleListedPeer(peer)
-        } else if peer.clusterID == nil, let cluster = record.clusterID,
-            let configuration = record.initialConfiguration
-        {
-            send(.formed(cluster, configuration), to: peer.id)
-        }
-        if raftStatus.leader == peer.id { writes.resendAll() }
-    }
-
-    /// The same as `step(.peerMessage(from: sender, message))`, without wrapping the message.
-    package mutating func receive(_ message: PeerMessage, from sender: MemberID) {
-        if !abandoned.isEmpty { dropAbandoned() }
-        recordContact(from: sender)
-        guard !peers.isInOtherCluster(sender, than: record.clusterID) else { return }
-        guard case .raft(let message) = message else { return receive(other: message, from: sender) }
-        guard message.from == sender, message.to == record.id else { return }
-        notifyIfRemoved(sender)
-        raft?.receive(message)
-    }
-
-    @inline(never) private mutating func receive(other message: PeerMessage, from sender: MemberID) {
-        switch message {
-        case .raft: preconditionFailure("a message of Raft was not passed to it")
-        case .forward(let command): receive(forwarded: command, from: sender)
-        case .forwardRefused(let boot, let sequence, let overloaded):
-            guard boot == record.boot else { return }
-            refused(sequence, overloaded ? .overloaded : .notAppended)
-        case .announce(let cluster):
-            formation?.received(announce: cluster, from: sender)
-            continueFormation()
-        case .formed(let cluster, let configuration): receive(formed: cluster, configuration, from: sender)
-        case .positionsRequest(let id): sendPositions(id: id, to: sender)
-        case .positionsResponse(let id, let positions): answerCluster(id: id, positions: positions)
-        case .snapshotChunk(let chunk): receive(chunk, from: sender)
-        case .snapshotStatus(let status): receive(status, from: sender)
-        case .transferRequest(let id, let target): receiveTransferRequest(id: id, target: target, from: sender)
-        case .transferResponse(let id, let answer): handleTransferAnswer(id, answer, from: sender)
-        case .removed(let index): receive(removedAt: index)
-        case .membershipRequest: notifyIfRemoved(sender)
-        case .diskSpace(let isFull): space.reported(by: sender, isFull: isFull, now: now)
-        case .forwardRefusedForSpace(let boot, let sequence):
-            if boot == record.boot { refused(sequence, .noSpace) }
-        case .stateReport(let report): receive(report, from: sender)
-        case .snapshotRequest(let index): receiveSnapshotRequest(from: index, of: sender)
-        case .keepAliveRequest(let id, let keepAlive): enqueueKeepAlive(id: id, keepAlive, from: sender)
-        case .keepAliveResponse(let id, let renewals, let revision, let epoch):
-            keepAliveAnswered(id, renewals, revision, epoch)
-        case .memberMet(let report): receive(met: report)
-        case .probeRequests(let requests): receive(requests, from: sender)
-        case .probeReports(let reports): receive(reports, from: sender)
-        }
     }
 
     private mutating func logDurable(_ sequence: WriteSequence) {

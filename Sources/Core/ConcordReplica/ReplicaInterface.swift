@@ -163,6 +163,8 @@ package enum ReplicaInput: Sendable {
     indirect case peerMessage(from: MemberID, PeerMessage)
     /// The peer's inbound connection closed, and a redial was refused or found that the peer had restarted.
     case peerLost(MemberID)
+    /// Bytes have arrived from the peer that complete no message yet.
+    case peerSending(MemberID)
     /// Every log write up to this one is durable.
     case logDurable(WriteSequence)
     /// The answer to one of `ReplicaEffects.logReads`.
@@ -181,6 +183,8 @@ package enum ReplicaInput: Sendable {
     indirect case probed(ProbeID, ProbeResult)
     /// Reports whether the disk is too full for the next log segment.
     case diskSpace(isFull: Bool)
+    /// The data directory has been removed, so no write is durable any more.
+    case directoryLost
     /// Gives up leadership immediately, without choosing a successor.
     case resign
     /// Answers all long polls and lock waits before shutdown, so that their clients can retry elsewhere.
@@ -199,6 +203,8 @@ package enum Notice: Equatable, Sendable {
     case diskHangs(milliseconds: UInt64)
     /// This member stepped down because it had a quorum only with these followers, whose disks hang.
     case followerDisksHang([MemberID])
+    /// This follower is behind, and has stored no entry and no part of a snapshot for the given time.
+    indirect case memberStalled(MemberProgress, milliseconds: UInt64)
     /// The disk was too full to write or receive a snapshot. It is retried after the given delay.
     case snapshotPostponed(milliseconds: UInt64)
     /// A listed peer was started with different member names or addresses, so the cluster cannot form.
@@ -236,6 +242,8 @@ package enum HaltReason: Equatable, Sendable {
     case removed(LogIndex)
     /// The in-memory state is corrupt and there is no other voter to copy from. A restart rebuilds it from disk.
     case corruptState
+    /// The data directory is older than one that this member had before.
+    indirect case rolledBack(RollbackEvidence)
 }
 
 /// The actions the caller must carry out at the end of a turn.
@@ -332,7 +340,7 @@ package struct ReplicaStart: Sendable {
     /// An entry or read that is estimated to touch more records than this becomes a `ReplicaJob`. With `nil`, there are
     /// no jobs, and a turn takes as long as its work does.
     package var jobThreshold: Int?
-    /// The seed for randomized election timeouts.
+    /// The seed for election timeouts and for the number of this run. It must differ from start to start.
     package var seed: UInt64
     package var now: UInt64
 

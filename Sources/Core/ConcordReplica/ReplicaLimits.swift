@@ -35,8 +35,14 @@ package enum ReplicaLimits {
     /// The maximum number of read barriers in flight. Reads that arrive in the meantime share the next barrier, so
     /// batches grow with load.
     package static let barriersInFlightMax = 2
-    /// How long a follower waits for a response to a forwarded write or a read barrier before resending it.
+    /// How long a member waits for a response to a forwarded write or another request before resending it.
     package static let resendMilliseconds: UInt64 = 1000
+    /// Forwarded writes get that time again for each this many of their bytes, which even a long and lossy link carries
+    /// there and back. Copies would only fill it further, and a connection that loses a write ends, which repeats it.
+    static let forwardedBytesPerResend = 10_000
+    /// For how long a member may stay behind without progress until the leader reports it, and until it does so again.
+    package static let stalledMilliseconds: UInt64 = 10_000
+    static let stalledRepeatMilliseconds: UInt64 = 60_000
     /// The delay before a rejected forwarded write or read barrier is retried.
     package static let refusedRetryMilliseconds: UInt64 = 20
     /// That delay doubles this often for a write, because a leader can refuse all writes for seconds.
@@ -91,6 +97,8 @@ package enum ReplicaLimits {
     static let featureLevelAnswerMilliseconds: UInt64 = 200
     /// The feature level that introduces the `memberMet` message.
     package static let memberMetFeatureLevel: UInt16 = 3
+    /// The feature level that introduces the `recollection` message.
+    static let recollectionsFeatureLevel: UInt16 = 5
     /// The maximum number of leases in one keep-alive request.
     package static let leasesPerKeepAliveMax = 10_000
     /// The resolution of the event loop's timers.

@@ -65,6 +65,9 @@ extension StateMachine {
                 record.ttlMilliseconds = Swift.min(record.ttlMilliseconds, ttlMilliseconds)
             }
             return outcome(.leaseEnded, number: 0)
+        case .prolong(let leases):
+            for lease in leases { tree.leases.prolong(lease, clock: clock) }
+            return outcome(.leaseGranted, number: nil)
         }
     }
 

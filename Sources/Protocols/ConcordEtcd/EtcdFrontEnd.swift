@@ -30,6 +30,9 @@ package final class EtcdFrontEnd: FrontEnd {
     private var leaderlessSince: UInt64?
     private var connections = SlotTable<any EtcdConnection>()
     private(set) var connectionsCount = 0
+    /// The gRPC connections that get no answer until the member is ready, so that their clients choose another.
+    private var unwelcomed: [(channel: Channel, since: UInt64)] = []
+    private var leaseIDsCount: UInt64 = 0
     private var runnable: ArraySlice<any EtcdConnection> = []
     private var workEnd: UInt64 = 0
     private var sweptAt: UInt64 = 0
@@ -80,6 +83,18 @@ package final class EtcdFrontEnd: FrontEnd {
             term: gateway.member.status.epoch.rawValue)
     }
 
+    /// Returns an id for a lease that no other cluster has granted. A client that outlives its cluster keeps renewing
+    /// its id, and would otherwise take a stranger's lease for its own.
+    func newLeaseID() -> Int64 {
+        leaseIDsCount += 1
+        var hash = SipHashStream()
+        hash.add(gateway.member.id)
+        hash.add(gateway.member.status.boot)
+        hash.add(gateway.wallMilliseconds)
+        hash.add(leaseIDsCount)
+        return Int64(UInt64(truncatingIfNeeded: hash.finish()) >> 2 | 1 << 62)
+    }
+
     // MARK: Channels
 
     /// Whether a request is one for etcd's gateway.
@@ -111,6 +126,11 @@ package final class EtcdFrontEnd: FrontEnd {
 
     package func wake(_ channel: Channel) -> Bool {
         guard channel.stage == .open else { return false }
+        if connections[channel.slot] == nil, !gateway.member.hasBeenReady {
+            if channel.wantsInput { unwelcomed.append((channel, gateway.now)) }
+            channel.wantsInput = false
+            return false
+        }
         if connections[channel.slot] == nil, let connection = GRPCConnection(channel, self) {
             connections.insert(connection, at: channel.slot)
         }
@@ -135,6 +155,7 @@ package final class EtcdFrontEnd: FrontEnd {
     package func stop(_ phase: StopPhase) {
         isStopping = true
         for connection in connections.elements { connection.stop() }
+        for (channel, _) in exchange(&unwelcomed, with: []) where channel.stage == .open { gateway.close(channel) }
         guard phase == .ended else { return }
         let status = gateway.member.status
         let unknown = ReplicaReply(
@@ -179,6 +200,7 @@ package final class EtcdFrontEnd: FrontEnd {
         sweepSteps = CallLimits.sweepStepsPerTurn
         guard !isIdle else { return leaderlessSince = nil }
         leaderlessSince = gateway.member.hasLeader ? nil : leaderlessSince ?? gateway.now
+        if !unwelcomed.isEmpty { welcomeConnections() }
         sweep()
         watches.serve(state)
         beginStep()
@@ -187,6 +209,17 @@ package final class EtcdFrontEnd: FrontEnd {
         passwords.serve(state)
         runConnections(state)
         requestRenewals()
+    }
+
+    private func welcomeConnections() {
+        let isReady = gateway.member.hasBeenReady
+        let count = unwelcomed.prefix { isReady || gateway.now >= $0.since + OverloadLimits.callMilliseconds }.count
+        let due = unwelcomed.prefix(count)
+        unwelcomed.removeFirst(count)
+        for (channel, _) in due where channel.stage == .open {
+            channel.wantsInput = true
+            if isReady { _ = wake(channel) } else { gateway.close(channel, because: "this member has no leader yet") }
+        }
     }
 
     var mayWork: Bool { gateway.environment.nanoseconds() <= workEnd }

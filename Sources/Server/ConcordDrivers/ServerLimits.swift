@@ -3,6 +3,8 @@ internal import ConcordRaft
 package enum ServerLimits {
     /// How often a member with a full disk checks whether space has been freed.
     static let fullDiskRetryMilliseconds: Int32 = 500
+    /// How often a member checks that its data directory is still there.
+    static let directoryCheckMilliseconds: Int32 = 500
     /// How many connections beyond the limit are kept in case they carry a health check. A new one evicts the oldest,
     /// so this covers two turns of accepts, enough for a request to be read first.
     package static let reserveConnectionsMax = 128
@@ -22,6 +24,8 @@ package enum ServerLimits {
     /// The size of the send queue per peer. On overflow the connection is dropped, and Raft retransmits as needed.
     package static let peerQueueBytesMax = 64 << 20
     package static let connectMilliseconds: UInt64 = 1000
+    /// How long a peer may leave data unacknowledged until its connection is closed. The most is for slow links.
+    static let unacknowledgedMilliseconds: ClosedRange<UInt64> = 1500...10_000
     package static let redialMillisecondsMin: UInt64 = 20
     package static let redialMillisecondsMax: UInt64 = 1000
     /// The maximum number of resolver threads, enough for one per name in all but the largest clusters.

@@ -36,6 +36,26 @@ extension Server {
                 + "directory forms a new cluster only without --cluster-id")
     }
 
+    /// Refuses the first start of a restored directory as one of several listed members. Each restore creates a cluster
+    /// of its own, and they would grant the same locks. An operator who names this one's id knows that.
+    static func checkRestored(
+        _ directory: DataDirectory<FileDisk>, against configuration: ServerConfiguration
+    ) throws(StartFailure) {
+        let record = directory.member.record
+        // A sole voter votes as soon as it starts.
+        guard configuration.clusterID == nil, let listed = configuration.cluster, listed.count > 1,
+            let cluster = record.clusterID, record.initialConfiguration?.members.map(\.id) == [record.id],
+            directory.snapshot?.header.base.configuration.members.count == 1,
+            directory.recovered.entries.isEmpty, directory.recovered.hardState.votedFor == nil
+        else { return }
+        throw StartFailure(
+            exit: .configuration,
+            reason:
+                "the data directory was restored as a new cluster of one member, and --cluster lists \(listed.count)",
+            advice: "restore on one machine only, and start that one with --cluster-id \(cluster); start the others "
+                + "with that id, an empty data directory and --join instead of --cluster")
+    }
+
     /// Checks the configured name and addresses against the member record.
     static func check(
         _ record: MemberRecord, against configuration: ServerConfiguration, addresses: Addresses,

@@ -37,6 +37,11 @@ package enum Server {
             checkSecrets(configuration, log: log)
             checkIgnoredSettings(configuration, log: log)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
+            guard !RollbackMark.exists(in: configuration.dataDirectory) else {
+                let reason = "the data directory is an older copy, as its file \(RollbackMark.fileName) says"
+                RollbackMark.report(reason, name: configuration.name, peerURL: nil, log: log)
+                return .configuration
+            }
             let components = try makeComponents(configuration, lock: lock, log: log)
             checkDescriptorLimit(descriptorLimit, for: components, log: log)
             return try run(components, signals: signals)
@@ -132,6 +137,7 @@ package enum Server {
         let joins = configuration.join != nil
         let listed =
             joins ? [] : configuration.cluster ?? [ListedMember(name: record.name, peerAddress: addresses.peer)]
+        try checkRestored(directory, against: configuration)
         try check(record, against: configuration, addresses: addresses, listed: listed, log: log)
         let tls = try loadTLS(configuration, name: record.name, waking: poller.wakeup, log: log)
 
@@ -148,12 +154,14 @@ package enum Server {
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
         return try system { () throws(SystemError) in
-            ServerLoop.Components(
+            let watch = try DirectoryWatch(helperDisk, waking: poller.wakeup)
+            return ServerLoop.Components(
                 poller: poller, log: log, tls: tls,
                 storage: try StorageThread(
-                    directory, lock: lock, helperDisk: helperDisk, waking: poller.wakeup, log: log),
+                    directory, lock: lock, helperDisk: helperDisk, watch: watch, waking: poller.wakeup, log: log),
                 snapshots: try SnapshotThread(
-                    directory.snapshots, on: snapshotDisk, waking: poller.wakeup, log: log),
+                    directory.snapshots, on: snapshotDisk, watch: watch, waking: poller.wakeup, log: log),
+                directoryWatch: watch, dataDirectory: configuration.dataDirectory,
                 peers: try PeerNetwork(
                     poller: poller,
                     credentials: PeerCredentials(

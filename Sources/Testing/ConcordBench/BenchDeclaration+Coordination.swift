@@ -63,8 +63,8 @@ extension BenchDeclaration {
         "leases", summary: "Measures the leader's CPU cost of keeping many leases alive.",
         discussion: """
             Renews leases in batches on a temporary cluster, three times per TTL, and reports the leader's CPU usage \
-            with and without them. Exits with 1 if a lease expires or the Raft log grows, because keep-alives must not \
-            cause writes.
+            with and without them. Exits with 1 if a lease expires or the Raft log grows, because only the first \
+            keep-alive of a lease may cause a write.
             """,
         flags: [leasesCount, ttl, batch, leaseSeconds],
         examples: [.init("leases --leases 100000 --ttl 60s", "Keep 100,000 one-minute leases alive")])

@@ -248,7 +248,7 @@ extension ScriptedMember: MemberOwner {
         guard interference.isDiverged else { return }
         var status = gateway.member.status
         status.agreement = .diverged
-        gateway.member = MemberView(status: status)
+        gateway.member = MemberView(status: status, hasBeenReady: gateway.member.hasBeenReady)
     }
 
     package func flushPorts() { port.flush() }

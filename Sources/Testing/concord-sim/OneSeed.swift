@@ -65,6 +65,7 @@ struct OneSeed {
         report.write(
             "\(plan.members) members, \(plan.workload.clients) clients, faults for \(plan.faultyMicroseconds / 1000) ms: "
                 + "\(classes.isEmpty ? "none" : classes)\n")
+        if let world = plan.worldText { report.write(world + "\n") }
         for (number, fault) in plan.faults.enumerated() {
             report.write("fault \(number + 1): \(fault.faultClass) at \(fault.time) µs\n")
         }

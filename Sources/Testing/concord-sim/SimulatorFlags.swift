@@ -41,6 +41,7 @@ enum SimulatorFlags {
             .init("--seeds 1000000001..1000002000", "Seeds from a billion on test transactions, topics and tokens"),
             .init("--seeds 4000000001..4000001000", "From four billion on, clients use the whole API, as bytes"),
             .init("--seeds 5000000001..5000000300", "From five billion on, scenarios predict every answer"),
+            .init("--seeds 12000000001..12000001000", "From twelve billion on, links are narrow and disks slow"),
             .init("--seed 4711 --trace", "What happens in one of them"),
             .init("--seed 4711 --faults 3,8 --faulty 900ms", "The same with two of its faults"),
         ])

@@ -138,7 +138,8 @@ struct SampleCommands {
     private mutating func version() -> Int32 { Int32(truncatingIfNeeded: number()) &- 1 }
 
     private mutating func leaseOperation() -> LeaseOperation {
-        switch random.below(5) {
+        switch random.below(6) {
+        case 5: .prolong((0..<Int(random.below(5))).map { _ in lease() })
         case 0: .grant(ttlMilliseconds: number())
         case 2: .grant(ttlMilliseconds: number(), process: [UInt8](repeating: 7, count: 1 + Int(random.below(1024))))
         case 3: .evict(lease(), ttlMilliseconds: number())

@@ -79,7 +79,7 @@ extension ServerCluster {
     func waitForLeases() throws {
         for (index, slot) in slots.enumerated() {
             try eventually("\(slot.name) has leases", within: 60_000) {
-                try client(index).request("GET", "/v1/version").number("cluster_feature_level") == 4
+                try client(index).request("GET", "/v1/version").number("cluster_feature_level") == 5
                     && client(index).request("GET", "/readyz").status == 200
             }
         }

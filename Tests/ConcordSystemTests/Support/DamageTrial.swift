@@ -86,7 +86,8 @@ struct AcknowledgedWrites {
 ///
 /// Raft does not allow rolling a member's disk back, so the other members must not rely on its earlier
 /// acknowledgements. The trial therefore moves leadership before each start and writes only while the member is down.
-/// Before killing the member, it makes sure that both others have the latest term and entry.
+/// Before killing the member, it makes sure that both others have the latest term and entry. The cluster is held at
+/// level 4, since from level 5 the others remember a member's starts and would refuse every copy but the first.
 final class DamageTrial {
     let cluster: ServerCluster
     /// The index of the member under test.
@@ -104,7 +105,8 @@ final class DamageTrial {
     /// Prepares a directory with two snapshots and further writes after them. In a three-member cluster, the member
     /// receives the older snapshot from the leader, so that its log has a base record.
     init(members: Int) throws {
-        cluster = try ServerCluster(members, adding: ["--snapshot-after", "16KiB"])
+        let held = members > 1 ? ["--feature-level-max", "4"] : []
+        cluster = try ServerCluster(members, adding: ["--snapshot-after", "16KiB"] + held)
         try cluster.waitUntilReady()
         let leader = try cluster.leader()
         let chosen = (leader + 1) % members

@@ -59,6 +59,9 @@ package struct EncodedCommand: Equatable, Sendable {
         self.origin = origin
     }
 
+    /// The wall time in the envelope, which follows the version, the feature level and the fields.
+    @inline(__always) package var wallMilliseconds: UInt64 { ByteReader(bytes).integer(at: 5) }
+
     package var decoded: Command {
         var reader = ByteReader(bytes)
         guard let command = try? Command(decoding: &reader) else {

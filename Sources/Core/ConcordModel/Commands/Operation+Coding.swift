@@ -46,7 +46,7 @@ extension Operation {
         case 20:
             _ = try Operation.readFlags(&reader, known: 0)
             self = .memberInfo(try MemberInfoOperation(decoding: &reader))
-        case 32...34, 54: self = .lease(try LeaseOperation(kind: kind, decoding: &reader))
+        case 32...34, 54, 58: self = .lease(try LeaseOperation(kind: kind, decoding: &reader))
         case 35...37: self = .lock(try LockOperation(kind: kind, decoding: &reader))
         case 38...39: self = .pathGuard(try GuardOperation(kind: kind, decoding: &reader))
         case 40...42, 55...57: self = .service(try ServiceOperation(kind: kind, decoding: &reader))

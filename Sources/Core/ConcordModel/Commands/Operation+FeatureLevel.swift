@@ -11,6 +11,7 @@ extension Operation {
         case .memberInfo: 2
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
+        case .lease(.prolong): ModelLimits.leaseDeadlinesFeatureLevel
         case .service(.registerWithHealth), .service(.report), .service(.changeHealth),
             .service(.setDraining(_, nil, _)), .service(.deregister(_, nil)):
             HealthLimits.featureLevel
@@ -34,7 +35,7 @@ extension Operation {
     package var isLeaderOnly: Bool {
         switch self {
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire),
-            .expireNodes, .service(.changeHealth):
+            .expireNodes, .service(.changeHealth), .lease(.prolong):
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
             .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul:

@@ -11,7 +11,8 @@ package struct OperationResult: Equatable, Sendable {
         case memberChangeCancelled = 6
         /// A member's self-reported information was recorded.
         case memberInfoChanged = 7
-        /// The lease id is the command's revision; `number` is the TTL in milliseconds.
+        /// The lease id is the command's revision; `number` is the TTL in milliseconds. Without one, leases were
+        /// prolonged.
         case leaseGranted = 8
         /// `number` is the count of leases that were revoked or expired.
         case leaseEnded = 9

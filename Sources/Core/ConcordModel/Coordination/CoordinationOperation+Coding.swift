@@ -10,6 +10,7 @@ extension LeaseOperation {
         case .revoke: 33
         case .expire: 34
         case .evict: 54
+        case .prolong: 58
         }
     }
 
@@ -26,8 +27,8 @@ extension LeaseOperation {
         case .evict(let lease, let ttlMilliseconds):
             writer.write(lease.rawValue)
             writer.write(ttlMilliseconds)
-        case .expire(let leases):
-            precondition(leases.count <= ModelLimits.leasesPerExpiryMax, "too many expired leases to encode")
+        case .expire(let leases), .prolong(let leases):
+            precondition(leases.count <= ModelLimits.leasesPerExpiryMax, "too many leases to encode")
             writer.write(UInt32(leases.count))
             for lease in leases { writer.write(lease.rawValue) }
         }
@@ -42,12 +43,12 @@ extension LeaseOperation {
             guard flags == 0 || !process.isEmpty else { throw .invalid }
             self = .grant(ttlMilliseconds: ttlMilliseconds, process: process)
         case 33: self = .revoke(LeaseID(try reader.readUInt64()))
-        case 34:
+        case 34, 58:
             let count = try reader.readCount(limit: ModelLimits.leasesPerExpiryMax, bytesEach: 8)
             var leases: [LeaseID] = []
             leases.reserveCapacity(count)
             for _ in 0..<count { leases.append(LeaseID(try reader.readUInt64())) }
-            self = .expire(leases)
+            self = kind == 34 ? .expire(leases) : .prolong(leases)
         case 54: self = .evict(LeaseID(try reader.readUInt64()), ttlMilliseconds: try reader.readUInt64())
         default: throw .invalid
         }

@@ -1,5 +1,5 @@
 /// An operation on a lease. A lease tracks a process's liveness: its nodes, locks and service instances are removed
-/// when it ends. Keep-alives are not operations, because they never enter the log.
+/// when it ends. Keep-alives are not operations, because most of them never enter the log.
 package enum LeaseOperation: Equatable, Sendable {
     /// The lease's id is the revision of this grant. `process` describes the owner to people, and may be empty.
     case grant(ttlMilliseconds: UInt64, process: [UInt8] = [])
@@ -10,6 +10,13 @@ package enum LeaseOperation: Equatable, Sendable {
     /// Refuses all further renewals, so that the lease keeps what it holds until its owner revokes it or it expires.
     /// It expires after at most `ttlMilliseconds`, and never later than it would have.
     case evict(LeaseID, ttlMilliseconds: UInt64 = ModelLimits.leaseTTLMillisecondsMax)
+    /// Moves the deadlines of leases whose renewal they do not cover, or drops those of short ones. Never proposed by a
+    /// client.
+    case prolong([LeaseID])
+
+    /// How long a lease is kept for a TTL. The 3% margin allows for clock drift: 1% for the leader's clock, 1% for the
+    /// client's and 1% in reserve.
+    package static func lifetime(ofTTL milliseconds: UInt64) -> UInt64 { milliseconds + milliseconds * 3 / 100 + 1 }
 }
 
 /// The owner of a node after a write.

@@ -2,7 +2,8 @@ import ConcordBytes
 
 /// Decides when a member starts an election, and for how long it considers its leader active.
 ///
-/// T is the election timeout. When the leader is known to be gone, a *fast election* skips that timeout.
+/// T is the election timeout, to which a follower adds a margin if its leader's messages have been late. When the leader
+/// is known to be gone, a *fast election* skips both.
 struct ElectionTimer: Sendable {
     /// The interval between attempts in a fast election.
     static let fastRetryMilliseconds: UInt64 = 10
@@ -18,13 +19,24 @@ struct ElectionTimer: Sendable {
     private var hasYielded = false
     private var mayAllowForStall = false
     private var quietUntil: UInt64 = 0
+    /// How much longer than usual a candidate may wait, because its elections keep failing.
+    private var backoff: UInt64 = 0
+    private(set) var margin = TimeoutMargin()
+    private var heardAt: UInt64 = 0
+    /// When the leader was last told that its data is arriving.
+    private var reportedDataAt: UInt64?
+    private var refusedAt: UInt64?
+    /// When this member's latest vote became durable.
+    private(set) var voteStoredAt: UInt64 = 0
     private var random: SeededRandom
-    private let timeout: UInt64
+    private let settings: RaftSettings
 
-    init(timeout: UInt64, seed: UInt64) {
-        self.timeout = timeout
+    init(_ settings: RaftSettings, seed: UInt64) {
+        self.settings = settings
         random = SeededRandom(seed: seed)
     }
+
+    @inline(__always) private var timeout: UInt64 { settings.electionTimeoutMilliseconds }
 
     private mutating func randomDelay(from low: UInt64, to high: UInt64) -> UInt64 {
         low + random.below(high - low + 1)
@@ -45,11 +57,33 @@ struct ElectionTimer: Sendable {
     }
 
     /// Records a message from the leader.
-    mutating func heardLeader(now: UInt64) {
+    /// - Parameter isSameLeader: whether the previous one came from this leader in this term.
+    mutating func heardLeader(now: UInt64, isSameLeader: Bool) {
+        margin.record(gap: isSameLeader ? now - heardAt : 0, now: now, settings)
+        trustLeader(now: now, margin: margin.milliseconds)
+    }
+
+    /// Records a part of a message from the leader. A loaded link is the likeliest to stall, so the rest gets the largest
+    /// margin.
+    mutating func heardLeaderInPart(now: UInt64) {
+        margin.record(gap: now - heardAt, now: now, settings)
+        trustLeader(now: now, margin: settings.marginMillisecondsMax)
+    }
+
+    @inline(__always) private mutating func trustLeader(now: UInt64, margin: UInt64) {
+        heardAt = now
         fastUntil = 0
+        backoff = 0
         mayAllowForStall = true
-        leaderActiveUntil = now + timeout
-        restart(now: now)
+        leaderActiveUntil = now + timeout + margin
+        restart(now: now + margin)
+    }
+
+    /// Returns whether to tell the leader that its data is arriving, which is due once in a heartbeat interval.
+    mutating func takeDataReport(now: UInt64) -> Bool {
+        if let reportedDataAt, now < reportedDataAt + settings.heartbeatMilliseconds { return false }
+        reportedDataAt = now
+        return true
     }
 
     /// Postpones a deadline that passed during a stall, because the leader's messages may be waiting to be read.
@@ -107,11 +141,21 @@ struct ElectionTimer: Sendable {
         }
     }
 
-    /// Schedules the timeout of an election. Fast elections may split the vote, so their timeout starts short. It
-    /// doubles on each attempt, in case the votes are merely delayed by a slow disk.
-    mutating func electionStarted(now: UInt64) {
+    mutating func preVoteRefused(now: UInt64) { refusedAt = now }
+
+    /// Whether a voter has refused this member's latest pre-vote, or the one before.
+    func wasRefused(now: UInt64) -> Bool { refusedAt.map { now < $0 + 2 * timeout } ?? false }
+
+    mutating func voteStored(now: UInt64) { voteStoredAt = now }
+
+    /// Schedules the timeout of an election, once the candidate's own vote is durable and its requests leave.
+    ///
+    /// Fast elections may split the vote, so their timeout starts short. Each attempt doubles the range of the next
+    /// timeout, until it is wider than the round trip in which two candidates collide.
+    mutating func awaitVotes(now: UInt64) {
         guard now < fastUntil else {
-            restart(now: now)
+            set(now + randomDelay(from: timeout, to: 2 * timeout + backoff))
+            backoff = min(2 * backoff + timeout, settings.marginMillisecondsMax / 2)
             return
         }
         let retry = ElectionTimer.fastRetryMilliseconds
@@ -119,6 +163,8 @@ struct ElectionTimer: Sendable {
         fastCandidacies += 1
         set(now + min(wait, randomDelay(from: timeout, to: 2 * timeout)))
     }
+
+    mutating func won() { backoff = 0 }
 
     /// Delays the next campaign after a voluntary step-down, so that another member wins.
     mutating func resigned(now: UInt64) {

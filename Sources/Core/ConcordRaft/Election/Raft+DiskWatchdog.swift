@@ -11,6 +11,17 @@ extension RaftSettings {
 }
 
 extension Raft {
+    /// What is added to a wait for any member's disk, which is probably as slow as this one's: the time of four writes,
+    /// because a vote takes two syncs, and each write may have to wait for the one before.
+    @inline(__always) var diskAllowance: UInt64 {
+        min(4 * persistence.writeMilliseconds, settings.diskAllowanceMillisecondsMax)
+    }
+
+    /// A disk that is always slow does not hang.
+    @inline(__always) private var diskHangTimeout: UInt64 {
+        settings.diskHangTimeoutMilliseconds + diskAllowance
+    }
+
     /// Whether this leader's oldest write has timed out while another voter has persisted newer entries. If all disks
     /// hang, changing the leader would not help.
     ///
@@ -18,10 +29,7 @@ extension Raft {
     /// followers keeps that follower from voting for the other, yet cannot commit without its own disk
     /// (docs/decisions/0021).
     @inline(__always) private var isHeldUpByItsDisk: Bool {
-        guard let oldest = persistence.pending.first, now >= oldest.issuedAt + settings.diskHangTimeoutMilliseconds
-        else {
-            return false
-        }
+        guard let oldest = persistence.pending.first, now >= oldest.issuedAt + diskHangTimeout else { return false }
         return log.configuration.members.contains { member in
             guard member.role != .learner, let position = leaderState.position(of: member.id) else { return false }
             return leaderState.peers[position].match > persistence.durableIndex
@@ -35,7 +43,7 @@ extension Raft {
         guard !awaitsQuorumAfterStall else { return }
         output.hungWriteMilliseconds = now - oldest.issuedAt
         hungWrite = oldest.sequence
-        giveUpLeadership()
+        giveUpLeadership(.diskHangs)
     }
 
     /// Steps down if a live voter waits for entries that the disk does not deliver. Such a voter cannot get ahead.
@@ -46,16 +54,16 @@ extension Raft {
             })
         else { return }
         output.hungWriteMilliseconds = now - read.issuedAt
-        giveUpLeadership()
+        giveUpLeadership(.diskHangs)
     }
 
     private func isHung(_ read: PendingLogRead) -> Bool {
-        !read.hasFailed && now >= read.issuedAt + settings.diskHangTimeoutMilliseconds
+        !read.hasFailed && now >= read.issuedAt + diskHangTimeout
     }
 
     private var votersInContact: [Progress] {
         leaderState.peers.filter {
-            log.configuration.isVoter($0.id) && now < $0.lastContactAt + settings.electionTimeoutMilliseconds
+            log.configuration.isVoter($0.id) && now < $0.contact.heardAt + settings.electionTimeoutMilliseconds
         }
     }
 
@@ -73,17 +81,18 @@ extension Raft {
     /// Steps down if this leader has a quorum only with followers that cannot write, while voters that it cannot reach
     /// are campaigning. They need the votes of the followers that this leader holds (docs/decisions/0021).
     mutating func giveUpIfQuorumHangs() {
-        let timeout = settings.diskHangTimeoutMilliseconds
-        guard role == .leader, let campaign = leaderState.lastCampaignAt, now < campaign + timeout else { return }
+        guard role == .leader, let campaignAt = leaderState.lastCampaignAt,
+            now < campaignAt + settings.diskHangTimeoutMilliseconds
+        else { return }
         let inContact = votersInContact
-        let hung = inContact.filter { $0.isDiskHung(timeout: timeout) }.map(\.id)
+        let hung = inContact.filter { $0.contact.isDiskHung(timeout: diskHangTimeout) }.map(\.id)
         let working = inContact.map(\.id).filter { !hung.contains($0) }
         guard !hung.isEmpty, !working.isEmpty, !awaitsQuorumAfterStall,
             !log.configuration.hasQuorum(where: { $0 == id || working.contains($0) }),
             log.configuration.hasQuorum(where: { !hung.contains($0) })
         else { return }
         output.hungFollowers = hung
-        giveUpLeadership()
+        giveUpLeadership(.diskHangs)
     }
 
     /// Whether the write that made this member step down is still pending, or a read hangs. If so, the member does not

@@ -20,47 +20,78 @@ extension Raft {
     /// Whether this member may campaign. A voter in the committed configuration or any later one qualifies, because a
     /// member whose removal is uncommitted may be the only one able to win (dissertation §4.2.2).
     var canCampaign: Bool {
-        guard !isDiskHung, let least = minimumLogForVote, lastEntry >= least else { return false }
+        guard !isRetired, !isDiskHung, let least = minimumLogForVote, lastEntry >= least else { return false }
         let current = log.configurationHistory.lastIndex { $0.index <= commitIndex } ?? 0
         return log.configurationHistory[current...].contains { $0.configuration.isVoter(id) }
     }
 
+    /// Whether an election waits for this member's disk, or for those of the members that have encouraged it to
+    /// campaign. That election has not had its chance yet, so this member neither starts nor supports another one.
+    private var awaitsDisks: Bool {
+        isStoringVote || !campaign.awaited.isEmpty && now < timer.voteStoredAt + 2 * diskAllowance
+    }
+
+    /// The rival needs up to two timeouts and a round trip to try again, and must then store its vote.
+    private var defersToRival: Bool {
+        guard let since = contest.deferringSince(id, in: term) else { return false }
+        return now < max(since, timer.voteStoredAt) + settings.marginMillisecondsMax / 2 + 2 * diskAllowance
+    }
+
+    @inline(__always) var isStoringVote: Bool {
+        persistence.finished < persistence.hardStateSequence && hardState.votedFor != nil
+    }
+
     /// Starts a fast election if `member`, which is known to have stopped leading, was this member's leader.
-    mutating func leaderIsGone(_ member: MemberID) {
+    mutating func leaderIsGone(_ member: MemberID, _ reason: LeaderLoss) {
+        if termLeader == member { termLeader = nil }
         guard role == .follower, leader == member else { return }
+        noteLeaderLoss(reason)
         setLeader(nil)
         timer.leaderIsGone(now: now)
     }
 
     /// Asks the voters whether this member could win an election, without raising any term (dissertation §9.6).
     mutating func beginPreVote() {
+        noteLeaderLoss(.leaderSilent)
+        setLeader(nil)
+        guard !awaitsDisks, !defersToRival else {
+            if !isStoringVote { repeatVoteRequests() }
+            return timer.preVoteBegan(now: now)
+        }
         guard canCampaign else {
             becomeFollower(of: nil)
             timer.restart(now: now)
             return
         }
         role = .preCandidate
-        setLeader(nil)
-        votes = [id]
+        campaign.preVotes = [id]
         timer.preVoteBegan(now: now)
-        guard !hasWon else {
+        guard !isQuorum(campaign.preVotes) else {
             startElection()
             return
         }
         askVoters(in: term.next) { .preVoteRequest($0) }
     }
 
-    /// - Parameter byTransfer: whether the leader requested this election as part of a leadership transfer.
-    mutating func startElection(byTransfer: Bool = false) {
+    /// - Parameter requester: the leader, if it has asked for this election as part of a leadership transfer.
+    mutating func startElection(for requester: MemberID? = nil) {
         role = .candidate
-        votes = []
+        campaign = Campaign(votes: [], awaited: requester.map { [$0] } ?? campaign.preVotes.filter { $0 != id })
+        termLeader = nil
         vote(for: id, in: term.next)
-        timer.electionStarted(now: now)
+        contest.add(id, last: lastEntry, in: term, now: now)
+        timer.restart(now: now)
         askVoters(in: term) { request in
             var request = request
-            request.isByTransfer = byTransfer
+            request.isByTransfer = requester != nil
             return .voteRequest(request)
         }
+    }
+
+    /// A request or its answer may have been lost, and a member that has just started ignores it.
+    private mutating func repeatVoteRequests() {
+        let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
+        for member in campaign.awaited { send(.voteRequest(request), to: member) }
     }
 
     private mutating func askVoters(in requested: Term, _ body: (Message.VoteRequest) -> Message.Body) {
@@ -70,35 +101,51 @@ extension Raft {
         }
     }
 
-    private var hasWon: Bool {
-        log.configuration.hasQuorum { votes.contains($0) }
+    private func isQuorum(_ members: [MemberID]) -> Bool {
+        log.configuration.hasQuorum { members.contains($0) }
     }
 
-    /// A candidate's own vote, like any other, counts only once it is durable.
-    mutating func countOwnVote() {
-        guard persistence.finished >= persistence.hardStateSequence, !votes.contains(id) else { return }
-        votes.append(id)
-        if hasWon { becomeLeader() }
+    /// Starts the wait for the election's result. A candidate's own vote, like any other, counts only from now on.
+    mutating func voteStored() {
+        timer.voteStored(now: now)
+        if role == .candidate {
+            timer.awaitVotes(now: now)
+            addVote(of: id)
+        } else if leader == nil {
+            timer.votedForOther(now: now)
+        }
     }
 
     mutating func countPreVote(from member: MemberID, _ response: Message.VoteResponse) {
-        guard role == .preCandidate, response.granted, response.requestedTerm == term.next else { return }
-        guard !votes.contains(member) else { return }
-        votes.append(member)
-        if hasWon { startElection() }
+        if response.granted, response.requestedTerm == term, campaign.votes?.contains(member) == false,
+            !campaign.awaited.contains(member)
+        {
+            campaign.awaited.append(member)
+        }
+        guard role == .preCandidate, response.requestedTerm == term.next else { return }
+        guard response.granted else { return timer.preVoteRefused(now: now) }
+        guard !campaign.preVotes.contains(member) else { return }
+        campaign.preVotes.append(member)
+        if isQuorum(campaign.preVotes) { startElection() }
     }
 
     mutating func countVote(from member: MemberID, _ response: Message.VoteResponse) {
-        guard role == .candidate, response.granted, response.requestedTerm == term else { return }
-        guard !votes.contains(member) else { return }
-        votes.append(member)
-        if hasWon { becomeLeader() }
+        rememberPromise(of: member)
+        guard response.requestedTerm == term else { return }
+        campaign.awaited.removeAll { $0 == member }
+        if response.granted { addVote(of: member) }
+    }
+
+    private mutating func addVote(of member: MemberID) {
+        guard let votes = campaign.votes, !votes.contains(member) else { return }
+        campaign.votes = votes + [member]
+        if isQuorum(votes + [member]) { becomeLeader() }
     }
 
     /// Answers a pre-vote request. Apart from `yieldPreVote`, this changes no state and resets no timer. Otherwise a
     /// member that can never win could keep the others from campaigning.
     mutating func handlePreVoteRequest(_ message: Message, _ request: Message.VoteRequest) {
-        let granted = message.term > term && !hasActiveLeader && isUpToDate(request)
+        let granted = message.term > term && !hasActiveLeader && !awaitsDisks && isUpToDate(request)
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)
         if role == .leader { leaderState.lastCampaignAt = now }
@@ -120,6 +167,11 @@ extension Raft {
     }
 
     mutating func handleVoteRequest(_ candidate: MemberID, _ request: Message.VoteRequest) {
+        rememberPromise(of: candidate)
+        if termLeader == nil, role != .leader {
+            contest.add(
+                candidate, last: LastEntry(term: request.lastTerm, index: request.lastIndex), in: term, now: now)
+        }
         if hardState.votedFor == nil, isUpToDate(request) {
             vote(for: candidate, in: term)
             becomeFollower(of: leader)

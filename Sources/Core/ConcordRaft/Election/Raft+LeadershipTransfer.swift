@@ -23,7 +23,7 @@ package enum TransferResult: Equatable, Sendable {
 /// A failed leadership transfer. This member remains the leader and accepts proposals again.
 package struct AbandonedTransfer: Equatable, Sendable {
     package enum Reason: Equatable, Sendable {
-        /// The transfer did not finish within the election timeout.
+        /// The transfer did not finish in time.
         case timeIsOver
         /// The target has not responded for an election timeout.
         case silent
@@ -49,8 +49,8 @@ struct LeadershipTransfer: Sendable {
 }
 
 extension Raft {
-    /// Starts a leadership transfer. Proposals are rejected until it finishes or is abandoned after one election
-    /// timeout. Read barriers are served for as long as this member leads.
+    /// Starts a leadership transfer. Proposals are rejected until it finishes or is abandoned after the target's
+    /// `replicationTimeout`. Read barriers are served for as long as this member leads.
     /// - Parameter target: the new leader, or `nil` to pick the most up-to-date voter.
     package mutating func transferLeadership(to target: MemberID?) -> TransferResult {
         guard role == .leader else { return .notLeader }
@@ -71,7 +71,8 @@ extension Raft {
             guard let best = mostCaughtUp(of: candidates.filter { !isSilent($0) }) else { return .unresponsive }
             chosen = best
         }
-        leaderState.transfer = LeadershipTransfer(target: chosen, deadline: now + settings.electionTimeoutMilliseconds)
+        guard let position = leaderState.position(of: chosen) else { return .unresponsive }
+        leaderState.transfer = LeadershipTransfer(target: chosen, deadline: now + replicationTimeout(of: position))
         return .underWay(chosen)
     }
 
@@ -87,14 +88,14 @@ extension Raft {
     }
 
     private func isSilent(_ position: Int) -> Bool {
-        now >= leaderState.peers[position].lastContactAt + settings.electionTimeoutMilliseconds
+        now >= leaderState.peers[position].contact.heardAt + settings.electionTimeoutMilliseconds
     }
 
     /// Returns the peer with the highest match index. Ties go to the most recent contact, then to the lowest id.
     private func mostCaughtUp(of positions: [Int]) -> MemberID? {
         let best = positions.max { left, right in
             let (one, other) = (leaderState.peers[left], leaderState.peers[right])
-            return (one.match, one.lastContactAt, other.id) < (other.match, other.lastContactAt, one.id)
+            return (one.match, one.contact.heardAt, other.id) < (other.match, other.contact.heardAt, one.id)
         }
         return best.map { leaderState.peers[$0].id }
     }
@@ -127,8 +128,9 @@ extension Raft {
     mutating func handleTimeoutNow(from member: MemberID, _ order: Message.TimeoutNow) {
         guard role == .follower || role == .preCandidate, leader == nil || leader == member else { return }
         guard canCampaign, order.lastIndex == log.lastIndex else { return }
+        noteLeaderLoss(.transfer)
         setLeader(nil)
         timer.receivedTimeoutNow(now: now)
-        startElection(byTransfer: true)
+        startElection(for: member)
     }
 }

@@ -22,6 +22,8 @@ struct PersistenceTracker: Sendable {
     private var unwrittenBase: LogPosition?
     private var firstUnwritten: LogIndex
     private(set) var pending: [Pending] = []
+    /// The moving average of the time from issuing a write to its completion.
+    private(set) var writeMilliseconds: UInt64 = 0
 
     init(durableIndex: LogIndex) {
         self.durableIndex = durableIndex
@@ -76,12 +78,14 @@ struct PersistenceTracker: Sendable {
         return write
     }
 
-    mutating func finish(_ sequence: WriteSequence) {
+    mutating func finish(_ sequence: WriteSequence, now: UInt64) {
         precondition(sequence <= lastIssued, "a write that was never issued was reported durable")
         guard sequence > finished else { return }
         finished = sequence
         let count = pending.prefix { $0.sequence <= sequence }.count
-        if count > 0 { durableIndex = max(durableIndex, pending[count - 1].reach) }
+        guard count > 0 else { return }
+        durableIndex = max(durableIndex, pending[count - 1].reach)
+        writeMilliseconds = (3 * writeMilliseconds + now - pending[0].issuedAt) / 4
         pending.removeFirst(count)
     }
 }

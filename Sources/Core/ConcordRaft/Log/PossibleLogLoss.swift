@@ -123,6 +123,7 @@ extension Raft {
     mutating func requestLastEntries() {
         guard hasPossibleLogLoss, now >= logLossInquiry.askAgainAt else { return }
         logLossInquiry.asked(now: now, again: settings.heartbeatMilliseconds)
+        guard !isRetired else { return }
         for member in log.configuration.members where member.id != id { send(.lastEntryRequest, to: member.id) }
     }
 

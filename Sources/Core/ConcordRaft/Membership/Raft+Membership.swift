@@ -36,7 +36,7 @@ struct CatchUp: Sendable {
     /// Records the learner's progress, and starts another round if this one took too long.
     /// - Parameter match: the learner's match index.
     /// - Parameter last: the leader's last index, which becomes the target of the next round.
-    /// - Parameter timeout: the election timeout in milliseconds.
+    /// - Parameter timeout: how long a round may take, in milliseconds.
     mutating func reached(_ match: LogIndex, last: LogIndex, now: UInt64, timeout: UInt64) {
         guard !isDone, match >= target else { return }
         if now < beganAt + timeout {
@@ -92,7 +92,9 @@ extension LeaderState {
         }
         let staying = configuration.members.compactMap { member -> Progress? in
             guard member.id != leader else { return nil }
-            var peer = peers.first { $0.id == member.id } ?? Progress(id: member.id, next: index, now: now)
+            var peer =
+                peers.first { $0.id == member.id }
+                ?? Progress(id: member.id, next: index, margin: firstMargin, now: now)
             if member.role == .learner, peer.catchUp == nil { peer.catchUp = CatchUp(target: index, now: now) }
             return peer
         }
@@ -163,6 +165,6 @@ extension Raft {
     }
 
     private func isRecentlyActive(_ peer: Progress) -> Bool {
-        now < peer.lastContactAt + settings.electionTimeoutMilliseconds
+        now < peer.contact.heardAt + settings.electionTimeoutMilliseconds
     }
 }

@@ -116,6 +116,9 @@ package struct Message: Equatable, Sendable {
         package init(round: UInt64) {
             self.round = round
         }
+
+        /// Sent unasked while a large message arrives. No round has this number, so it confirms none.
+        package static var dataIsArriving: HeartbeatResponse { HeartbeatResponse(round: 0) }
     }
 
     package struct LastEntryResponse: Equatable, Sendable {

@@ -19,6 +19,8 @@ struct LeaderState: Sendable {
     var isQuorumOverdue = false
     /// When a pre-vote request last arrived, which shows that some voter is alive and does not hear this leader.
     var lastCampaignAt: UInt64?
+    /// The margin with which a follower starts.
+    private(set) var firstMargin = TimeoutMargin()
     private var roundClock = RoundClock()
     private var clockAtStart: UInt64 = 0
     private var startedAt: UInt64 = 0
@@ -26,7 +28,8 @@ struct LeaderState: Sendable {
     /// Creates the placeholder used while the member is not the leader.
     init() {}
 
-    init(firstIndex: LogIndex, clusterClock: UInt64, uncommittedBytes: Int, now: UInt64) {
+    init(firstIndex: LogIndex, clusterClock: UInt64, uncommittedBytes: Int, firstMargin: TimeoutMargin, now: UInt64) {
+        self.firstMargin = firstMargin
         self.firstIndex = firstIndex
         self.uncommittedBytes = uncommittedBytes
         clockAtStart = clusterClock
@@ -43,16 +46,24 @@ struct LeaderState: Sendable {
         peers.firstIndex { $0.id == id }
     }
 
-    mutating func beginRound(now: UInt64, heartbeat: UInt64, window: UInt64) {
+    mutating func beginRound(now: UInt64, _ settings: RaftSettings) {
         round += 1
-        roundClock.began(round, now: now, window: window)
-        heartbeatDueAt = now + heartbeat
+        roundClock.began(round, now: now, window: settings.electionTimeoutMilliseconds + settings.marginMillisecondsMax)
+        heartbeatDueAt = now + settings.heartbeatMilliseconds
     }
 
     /// - Returns: the peer's position in `peers`, or `nil` if the sender is unknown or the round has not begun.
-    mutating func recordResponse(from id: MemberID, round answered: UInt64, now: UInt64) -> Int? {
+    mutating func recordResponse(from id: MemberID, round answered: UInt64, now: UInt64, _ settings: RaftSettings)
+        -> Int?
+    {
         guard let position = position(of: id), answered <= round else { return nil }
-        peers[position].recordResponse(round: answered, roundBeganAt: roundClock.start(of: answered), now: now)
+        if answered > peers[position].confirmedRound {
+            peers[position].confirmedRound = answered
+            if let began = roundClock.start(of: answered) {
+                peers[position].contact.confirmed(roundBeganAt: began, now: now, settings)
+            }
+        }
+        peers[position].contact.heard(now: now)
         return position
     }
 

@@ -28,15 +28,10 @@ struct Progress: Sendable {
     /// to detect when a snapshot has been installed.
     private(set) var needsSnapshot = false
     /// The latest heartbeat round that the follower has answered.
-    private(set) var confirmedRound: UInt64 = 0
-    /// When `confirmedRound` began. CheckQuorum measures from this time.
-    private(set) var confirmedRoundBeganAt: UInt64
-    /// When the follower's last response arrived.
-    private(set) var lastContactAt: UInt64
+    var confirmedRound: UInt64 = 0
+    var contact: FollowerContact
     /// When the last append was sent or `match` last advanced.
     private var lastProgressAt: UInt64
-    /// Since when the follower has answered heartbeats without a pause, but no append. Only appends wait for its disk.
-    private var onlyHeartbeatsSince: UInt64?
     private(set) var inflight: [Inflight] = []
     private var inflightBytes = 0
     /// The catch-up progress, if the peer is a learner.
@@ -44,11 +39,10 @@ struct Progress: Sendable {
     /// Set once the peer has been removed from the configuration.
     var pendingRemoval: PendingRemoval?
 
-    init(id: MemberID, next: LogIndex, now: UInt64) {
+    init(id: MemberID, next: LogIndex, margin: TimeoutMargin, now: UInt64) {
         self.id = id
         self.next = next
-        confirmedRoundBeganAt = now
-        lastContactAt = now
+        contact = FollowerContact(margin: margin, now: now)
         lastProgressAt = now
     }
 
@@ -77,27 +71,6 @@ struct Progress: Sendable {
 
     mutating func recordSentCommit(_ index: LogIndex) {
         sentCommit = max(sentCommit, index)
-    }
-
-    /// - Parameter roundBeganAt: `nil` when the round is too old to count as contact.
-    mutating func recordResponse(round: UInt64, roundBeganAt: UInt64?, now: UInt64) {
-        lastContactAt = now
-        confirmedRound = max(confirmedRound, round)
-        if let began = roundBeganAt { confirmedRoundBeganAt = max(confirmedRoundBeganAt, began) }
-    }
-
-    /// Call this before `recordResponse`.
-    /// - Parameter silence: a pause this long means that the appends may have been lost.
-    mutating func answeredHeartbeat(now: UInt64, silence: UInt64) {
-        if onlyHeartbeatsSince == nil || now >= lastContactAt + silence { onlyHeartbeatsSince = now }
-    }
-
-    mutating func answeredAppend() { onlyHeartbeatsSince = nil }
-
-    /// Whether the follower is in contact, but has left the appends of `timeout` milliseconds unanswered.
-    func isDiskHung(timeout: UInt64) -> Bool {
-        guard let onlyHeartbeatsSince else { return false }
-        return lastContactAt >= onlyHeartbeatsSince + timeout
     }
 
     mutating func matched(_ index: LogIndex, now: UInt64) {
@@ -132,27 +105,5 @@ struct Progress: Sendable {
         sentCommit = .zero
         inflight.removeAll(keepingCapacity: true)
         inflightBytes = 0
-    }
-}
-
-/// The start times of recent heartbeat rounds.
-struct RoundClock: Sendable {
-    private struct Start: Sendable {
-        var firstRound: UInt64
-        var time: UInt64
-    }
-
-    /// One element per millisecond in which a round began, so the window's length bounds the count.
-    private var starts: [Start] = []
-
-    mutating func began(_ round: UInt64, now: UInt64, window: UInt64) {
-        let outdated = starts.prefix { $0.time + window <= now }.count
-        starts.removeFirst(outdated)
-        if starts.last?.time != now { starts.append(Start(firstRound: round, time: now)) }
-    }
-
-    /// Returns when `round` began, or `nil` if that was before the window.
-    func start(of round: UInt64) -> UInt64? {
-        starts.last { $0.firstRound <= round }?.time
     }
 }

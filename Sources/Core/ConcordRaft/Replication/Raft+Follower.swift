@@ -9,9 +9,26 @@ extension Raft {
             return false
         }
         becomeFollower(of: member)
-        timer.heardLeader(now: now)
+        let isSameLeader = termLeader == member
+        timer.heardLeader(now: now, isSameLeader: isSameLeader)
+        if !isSameLeader {
+            termLeader = member
+            contest.end()
+            rememberPromise(of: member)
+        }
         clock.advance(to: clusterClock, in: term, log)
         return true
+    }
+
+    /// Takes a part of a message as a sign of life if it comes from the leader, and tells the sender that it arrives. A
+    /// member that knows no leader of its term tells any sender, because the leader's first message may be the large one.
+    mutating func leaderMaySendData(_ member: MemberID) {
+        guard termLeader ?? member == member, term > .zero else { return }
+        if termLeader != nil {
+            becomeFollower(of: member)
+            timer.heardLeaderInPart(now: now)
+        }
+        if timer.takeDataReport(now: now) { send(.heartbeatResponse(.dataIsArriving), to: member) }
     }
 
     mutating func handleHeartbeat(_ member: MemberID, _ heartbeat: Message.Heartbeat) {

@@ -2,13 +2,19 @@
 
 extension Raft {
     mutating func becomeLeader() {
-        precondition(role == .candidate, "only a candidate can win")
+        precondition(hardState.votedFor == id && leader == nil, "only the candidate of a term can win it")
         role = .leader
         setLeader(id)
-        votes = []
+        campaign = Campaign()
+        contest.end()
+        timer.won()
+        // The first responses may take as long as the votes did.
+        var margin = timer.margin
+        margin.record(gap: 0, now: now, settings)
+        margin.allow(forDelay: now - timer.voteStoredAt, now: now, settings)
         leaderState = LeaderState(
             firstIndex: log.lastIndex.next, clusterClock: clock.start(after: log), uncommittedBytes: uncommittedBytes,
-            now: now)
+            firstMargin: margin, now: now)
         trackUncommittedConfigurations()
         _ = appendAsLeader([], kind: .noop)
     }
@@ -33,33 +39,36 @@ extension Raft {
 
     /// Runs at the end of a turn. Starts a heartbeat round if one is due, and replicates to each follower.
     mutating func actAsLeader() {
-        if leaderState.isQuorumOverdue, !recheckQuorum() { return giveUpLeadership() }
+        if leaderState.isQuorumOverdue, !recheckQuorum() { return giveUpLeadership(.quorumSilent) }
         let barriersMayBegin = !leaderState.barriers.waiting.isEmpty && commitIndex >= leaderState.firstIndex
         let roundBegins = barriersMayBegin || now >= leaderState.heartbeatDueAt
-        if roundBegins {
-            leaderState.beginRound(
-                now: now, heartbeat: settings.heartbeatMilliseconds, window: settings.electionTimeoutMilliseconds)
-        }
+        if roundBegins { leaderState.beginRound(now: now, settings) }
         if barriersMayBegin { leaderState.barriers.begin(round: leaderState.round, index: commitIndex) }
         replicate(roundBegan: roundBegins)
         continueTransfer(roundBegan: roundBegins)
         leaderState.dropRemovedPeers(now: now)
         answerConfirmedBarriers()
-        if leadsAsNonVoter { giveUpLeadership() }
+        if leadsAsNonVoter { giveUpLeadership(.removed) }
     }
 
-    /// When this leader must step down unless more responses arrive: one election timeout after the *start* of the
-    /// latest round that a quorum answered (CheckQuorum, dissertation §6.2), or after its own stall.
+    /// When this leader must step down unless more responses arrive: one election timeout and the follower's margin after
+    /// the *start* of the latest round that a quorum answered (CheckQuorum, dissertation §6.2), or after its own stall.
     var quorumContactEnd: UInt64 {
-        let contact = quorumContact.map { max($0, leaderState.resumedAt) }
-        return (contact ?? 0) + settings.electionTimeoutMilliseconds
+        let end = log.configuration.quorumValue { member in
+            if member == id { return now + settings.electionTimeoutMilliseconds + settings.marginMillisecondsMax }
+            return leaderState.position(of: member).map { position in
+                let peer = leaderState.peers[position].contact
+                return max(peer.confirmedAt, leaderState.resumedAt) + peer.timeout(settings)
+            }
+        }
+        return end ?? settings.electionTimeoutMilliseconds
     }
 
     /// A bound that `quorumContactEnd` is not below, and that is quick to compute: the same for all peers, not a quorum.
     @inline(__always) var earliestContactEnd: UInt64 {
         var contact = now
         for position in leaderState.peers.indices {
-            contact = min(contact, leaderState.peers[position].confirmedRoundBeganAt)
+            contact = min(contact, leaderState.peers[position].contact.confirmedAt)
         }
         return contact + settings.electionTimeoutMilliseconds
     }
@@ -68,12 +77,14 @@ extension Raft {
     var quorumContact: UInt64? {
         log.configuration.quorumValue { member in
             if member == id { return now }
-            return leaderState.position(of: member).map { leaderState.peers[$0].confirmedRoundBeganAt }
+            return leaderState.position(of: member).map { leaderState.peers[$0].contact.confirmedAt }
         }
     }
 
     /// Steps down without changing the term, and notifies the peers so that they can skip their election timeout.
-    mutating func giveUpLeadership() {
+    mutating func giveUpLeadership(_ reason: LeaderLoss) {
+        noteLeaderLoss(reason)
+        rememberFollowers()
         for peer in leaderState.peers { send(.leaderResigned, to: peer.id) }
         becomeFollower(of: nil)
     }

@@ -25,9 +25,11 @@ struct FollowerBarriers: Sendable {
         return true
     }
 
-    mutating func takeOlder(than time: UInt64) -> [UInt64] {
+    /// Returns the barriers that were last requested at or before `time`, and counts them as requested now.
+    mutating func renew(requestedUntil time: UInt64, now: UInt64) -> [UInt64] {
         let older = requests.prefix { $0.at <= time }.map(\.id)
         requests.removeFirst(older.count)
+        for id in older { add(id, now: now) }
         return older
     }
 
@@ -80,11 +82,13 @@ extension Raft {
         }
     }
 
-    /// Fails barriers that are older than the election timeout, since the request or response may have been lost.
-    mutating func expirePendingBarriers() {
-        guard now >= settings.electionTimeoutMilliseconds, pendingBarriers.oldestRequestedAt != nil else { return }
-        let lost = pendingBarriers.takeOlder(than: now - settings.electionTimeoutMilliseconds)
-        output.lostBarriers.append(contentsOf: lost)
+    /// Asks again for barriers that are older than the election timeout, since the request or response may have been
+    /// lost. Either response counts, because they may also just be slow.
+    mutating func repeatPendingBarriers() {
+        guard now >= settings.electionTimeoutMilliseconds, let leader else { return }
+        for barrier in pendingBarriers.renew(requestedUntil: now - settings.electionTimeoutMilliseconds, now: now) {
+            send(.barrierRequest(.init(id: barrier)), to: leader)
+        }
     }
 
     /// Answers every barrier whose round a quorum has answered.

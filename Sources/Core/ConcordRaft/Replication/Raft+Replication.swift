@@ -3,8 +3,10 @@
 extension Raft {
     mutating func handleAppendResponse(from member: MemberID, _ response: Message.AppendResponse) {
         guard role == .leader else { return }
-        guard let position = leaderState.recordResponse(from: member, round: response.round, now: now) else { return }
-        leaderState.peers[position].answeredAppend()
+        guard let position = leaderState.recordResponse(from: member, round: response.round, now: now, settings) else {
+            return
+        }
+        leaderState.peers[position].contact.answeredAppend()
         switch response.result {
         case .matched(let index):
             guard index <= log.lastIndex else {
@@ -12,8 +14,10 @@ extension Raft {
                 return
             }
             leaderState.peers[position].matched(index, now: now)
-            leaderState.peers[position].catchUp?.reached(
-                index, last: log.lastIndex, now: now, timeout: settings.electionTimeoutMilliseconds)
+            if leaderState.peers[position].catchUp?.isDone == false {
+                let timeout = replicationTimeout(of: position)
+                leaderState.peers[position].catchUp?.reached(index, last: log.lastIndex, now: now, timeout: timeout)
+            }
             advanceCommitAsLeader()
         case .conflict(let previousIndex, let hintIndex, let hintTerm):
             handleConflict(position, previousIndex: previousIndex, hintIndex: hintIndex, hintTerm: hintTerm)
@@ -23,9 +27,23 @@ extension Raft {
 
     mutating func handleHeartbeatResponse(from member: MemberID, _ response: Message.HeartbeatResponse) {
         guard role == .leader, let position = leaderState.position(of: member) else { return }
-        leaderState.peers[position].answeredHeartbeat(now: now, silence: settings.electionTimeoutMilliseconds)
-        guard leaderState.recordResponse(from: member, round: response.round, now: now) != nil else { return }
+        guard response != .dataIsArriving else { return followerCarriesData(member) }
+        leaderState.peers[position].contact.answeredHeartbeat(now: now, settings)
+        guard leaderState.recordResponse(from: member, round: response.round, now: now, settings) != nil else { return }
         answerConfirmedBarriers()
+    }
+
+    mutating func followerCarriesData(_ member: MemberID) {
+        guard let position = leaderState.position(of: member) else { return }
+        leaderState.peers[position].contact.dataMoved(now: now)
+    }
+
+    /// How long a follower that keeps up may need to store the latest entries and then a vote: an election timeout, and
+    /// what the link and disks like this member's are known to take.
+    func replicationTimeout(of position: Int) -> UInt64 {
+        let roundTrips = min(
+            2 * leaderState.peers[position].contact.roundTripMilliseconds, settings.marginMillisecondsMax)
+        return settings.electionTimeoutMilliseconds + roundTrips + diskAllowance
     }
 
     /// Moves the follower's next index back to where the logs may match. A rejection is stale, and ignored, if its
@@ -63,22 +81,21 @@ extension Raft {
     /// Stops pipelining entries to a follower that has not responded for an election timeout.
     private mutating func probeIfSilent(_ position: Int) {
         let peer = leaderState.peers[position]
-        guard peer.mode == .replicating, now >= peer.lastContactAt + settings.electionTimeoutMilliseconds else {
-            return
-        }
+        guard peer.mode == .replicating, peer.contact.isSilent(now: now, settings) else { return }
         leaderState.peers[position].probe(from: peer.match.next)
     }
 
     /// Sends a probe. The first one carries entries, because it usually matches, and retries are empty. The response
-    /// may wait for the follower's disk, so each round also sends a separate heartbeat.
+    /// may wait for the follower's disk, so each round also sends a separate heartbeat. That goes first, so that the
+    /// follower knows its leader while the entries arrive.
     private mutating func sendProbe(_ position: Int, roundBegan: Bool) {
         let peer = leaderState.peers[position]
+        if roundBegan { sendHeartbeat(position) }
         if !peer.isProbeInFlight {
             sendAppend(position, entries: log.batch(from: peer.next, entriesMax: settings.appendEntriesMax))
         } else if roundBegan, peer.isStalled(now: now, patience: settings.heartbeatMilliseconds) {
             sendAppend(position, entries: [])
         }
-        if roundBegan { sendHeartbeat(position) }
     }
 
     private mutating func sendPipelined(_ position: Int, roundBegan: Bool) {

@@ -1,7 +1,7 @@
 import ConcordModel
 
-/// The leader's lease expiry deadlines. They are not replicated: a new leader gives every lease its full TTL, so a
-/// leader change can only extend a lease.
+/// The leader's lease expiry deadlines. They are not replicated: a new leader gives a lease its full TTL, or what is
+/// left until its logged deadline, so a leader change can only extend a lease.
 struct LeaseDeadlines: Sendable {
     /// Lease time in milliseconds. It pauses while the process is stalled, because a stalled leader has not read the
     /// keep-alives sent in the meantime.
@@ -34,21 +34,19 @@ struct LeaseDeadlines: Sendable {
     }
 
     /// Starts tracking a lease, or resets it to its full TTL.
-    mutating func renew(_ lease: LeaseID, ttlMilliseconds: UInt64) {
-        let deadline = deadline(after: ttlMilliseconds)
+    /// - Parameter left: the most time that a lease gets which is not tracked yet.
+    mutating func renew(_ lease: LeaseID, ttlMilliseconds: UInt64, atMost left: UInt64 = .max) {
+        let deadline = time + min(LeaseOperation.lifetime(ofTTL: ttlMilliseconds), left)
         if deadlines.updateValue(deadline, forKey: lease) == nil { queue.insert(deadline, lease.rawValue) }
     }
 
     /// Moves a lease's deadline forward if it has more time left. The lease must not be renewed afterwards.
     mutating func shorten(_ lease: LeaseID, toMilliseconds: UInt64) {
-        let deadline = deadline(after: min(toMilliseconds, ModelLimits.leaseTTLMillisecondsMax))
+        let deadline = time + LeaseOperation.lifetime(ofTTL: min(toMilliseconds, ModelLimits.leaseTTLMillisecondsMax))
         guard let present = deadlines[lease], deadline < present else { return }
         deadlines[lease] = deadline
         queue.insert(deadline, lease.rawValue)
     }
-
-    /// The 3% margin allows for clock drift: 1% for this clock, 1% for the client's and 1% in reserve.
-    private func deadline(after milliseconds: UInt64) -> UInt64 { time + milliseconds + milliseconds * 3 / 100 + 1 }
 
     /// Takes overdue leases from the queue, earliest first, looking at no more than a turn's worth of entries.
     mutating func takeOverdue() -> [LeaseID] {

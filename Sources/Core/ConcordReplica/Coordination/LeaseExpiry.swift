@@ -7,6 +7,7 @@ import ConcordRaft
 /// - The deadlines and `expiring` are valid only in `term`. A leader starts afresh in each term.
 /// - At most one expiry entry per term is proposed but not applied, and `expiring` holds its leases.
 /// - A lease in `expiring` is neither renewed nor proposed again.
+/// - A lease is in `prolonging` from the renewal that needs its deadline moved until that is applied.
 struct LeaseExpiry: Sendable {
     /// `nil` unless this member is the leader and has applied the first entry of its term.
     private var term: Term?
@@ -14,6 +15,10 @@ struct LeaseExpiry: Sendable {
     /// Leases from this id on may have no deadline yet; `nil` once all have one.
     private(set) var firstUntracked: LeaseID?
     private var expiring: Set<LeaseID> = []
+    /// The entry that prolongs each lease and its cluster clock, or `nil` until it is proposed.
+    private var prolonging: [LeaseID: (index: LogIndex, clock: UInt64)?] = [:]
+    /// Those of `prolonging` that are not in the log yet.
+    private(set) var toProlong: [LeaseID] = []
     private var lastProposal = (term: Term.zero, index: LogIndex.zero)
 
     // MARK: Terms and time
@@ -28,12 +33,19 @@ struct LeaseExpiry: Sendable {
         deadlines.advance(to: now)
         firstUntracked = LeaseID(0)
         expiring = []
+        prolonging = [:]
+        toProlong = []
     }
 
-    /// Gives the next leases of earlier terms their full TTL, unless a keep-alive has already done so.
-    mutating func track(_ leases: [(lease: LeaseID, ttlMilliseconds: UInt64)], areLast: Bool) {
-        for (lease, ttlMilliseconds) in leases where deadlines.remaining(lease) == nil {
-            deadlines.renew(lease, ttlMilliseconds: ttlMilliseconds)
+    /// Gives the next leases of earlier terms their full TTL, or the time until their logged deadlines if that is less,
+    /// unless a keep-alive has come first.
+    /// - Parameter clock: the cluster clock.
+    mutating func track(
+        _ leases: [(lease: LeaseID, ttlMilliseconds: UInt64, deadline: UInt64)], areLast: Bool, clock: UInt64
+    ) {
+        for (lease, ttlMilliseconds, deadline) in leases where deadlines.remaining(lease) == nil {
+            let left = deadline == 0 ? .max : deadline - min(deadline, clock)
+            deadlines.renew(lease, ttlMilliseconds: ttlMilliseconds, atMost: left)
         }
         firstUntracked = areLast ? nil : leases.last.map { LeaseID($0.lease.rawValue + 1) }
     }
@@ -66,6 +78,32 @@ struct LeaseExpiry: Sendable {
 
     mutating func remove(_ lease: LeaseID) { deadlines.remove(lease) }
 
+    // MARK: Logged deadlines
+
+    mutating func prolong(_ leases: [LeaseID]) {
+        for lease in leases {
+            if case .some(nil) = prolonging.updateValue(nil, forKey: lease) { continue }
+            toProlong.append(lease)
+        }
+    }
+
+    /// Records that the last `count` leases of `toProlong` are in an entry.
+    mutating func proposedProlonging(count: Int, index: LogIndex, clock: UInt64) {
+        for lease in toProlong.suffix(count) { prolonging[lease] = (index, clock) }
+        toProlong.removeLast(count)
+    }
+
+    /// Whether an entry that is not yet applied covers a renewal of the lease. Once that is committed, the renewal need
+    /// not wait for a job that applies an earlier one.
+    func isProlonged(_ lease: LeaseID, at clock: UInt64) -> Bool {
+        guard case let entry?? = prolonging[lease] else { return false }
+        return clock <= entry.clock + ModelLimits.leaseDeadlineSlackMilliseconds
+    }
+
+    mutating func prolonged(_ leases: [LeaseID], by index: LogIndex) {
+        for lease in leases where prolonging[lease]??.index == index { prolonging.removeValue(forKey: lease) }
+    }
+
     // MARK: Expiry
 
     func mayPropose(in term: Term, applied: LogIndex) -> Bool {
@@ -90,8 +128,14 @@ struct LeaseExpiry: Sendable {
         expiring.formUnion(leases)
     }
 
-    /// Whether the expiry of one of the leases is proposed but not yet applied.
-    func isExpiring(anyOf leases: [LeaseID]) -> Bool { !expiring.isEmpty && leases.contains(where: expiring.contains) }
+    /// Whether the expiry of one of the leases has yet to be applied, or its prolonging to be committed.
+    func awaitsEntry(forAnyOf leases: [LeaseID], committed: LogIndex) -> Bool {
+        guard !expiring.isEmpty || !prolonging.isEmpty else { return false }
+        return leases.contains { lease in
+            guard let entry = prolonging[lease], !expiring.contains(lease) else { return expiring.contains(lease) }
+            return entry.map { $0.index > committed } ?? true
+        }
+    }
 
     /// Records that a lease's expiry has been applied.
     mutating func expired(_ lease: LeaseID) {
@@ -101,6 +145,9 @@ struct LeaseExpiry: Sendable {
 
     /// See `Replica.leftovers`; valid only when all leases have ended.
     var leftovers: [(name: String, size: Int)] {
-        [("expired leases", expiring.count), ("deadlines of ended leases", deadlines.count)]
+        [
+            ("expired leases", expiring.count), ("prolonged leases", prolonging.count),
+            ("deadlines of ended leases", deadlines.count),
+        ]
     }
 }

@@ -3,8 +3,8 @@ import ConcordRaft
 import ConcordState
 import ConcordStorage
 
-// Lease renewal and expiry. Keep-alives go to the leader and are never logged. Only the leader expires leases, with a
-// command that is valid only in its own term.
+// Lease renewal and expiry. Keep-alives go to the leader, which logs something only if a lease's deadline is in the way
+// (docs/decisions/0054). Only the leader expires leases, with a command that is valid only in its own term.
 
 extension Replica {
     // MARK: Clients
@@ -58,8 +58,8 @@ extension Replica {
     /// Whether this member is the leader and has started tracking lease deadlines in this term.
     @inline(__always) var tracksLeases: Bool { isLeader && leaseExpiry.isTracking(in: raftStatus.term) }
 
-    /// Starts tracking deadlines once the first entry of the term is applied, giving every lease its full TTL. With
-    /// jobs, that is spread over several turns. A lease cannot expire before its turn has come.
+    /// Starts tracking deadlines once the first entry of the term is applied. With jobs, that is spread over several
+    /// turns. A lease cannot expire before its turn has come.
     mutating func startTrackingLeases() {
         guard isLeader else { return leaseExpiry.end() }
         if !tracksLeases, let start = raft?.leadershipStart, appliedIndex >= start {
@@ -68,7 +68,7 @@ extension Replica {
         guard tracksLeases, let first = leaseExpiry.firstUntracked else { return }
         let limit = start.jobThreshold.map { max($0, 1) } ?? .max
         let leases = state.leaseTTLs(from: first, limit: limit)
-        leaseExpiry.track(leases, areLast: leases.count < limit)
+        leaseExpiry.track(leases, areLast: leases.count < limit, clock: raftPosition.clusterClock)
     }
 
     var leaseStepMax: UInt64 { start.raft.heartbeatMilliseconds + 2 * ReplicaLimits.tickMilliseconds }
@@ -87,6 +87,7 @@ extension Replica {
         case .evict(let lease, let ttlMilliseconds): leaseExpiry.shorten(lease, toMilliseconds: ttlMilliseconds)
         case .expire(let leases):
             for lease in leases { leaseExpiry.expired(lease) }
+        case .prolong(let leases): leaseExpiry.prolonged(leases, by: appliedIndex)
         }
     }
 
@@ -122,14 +123,21 @@ extension Replica {
     }
 
     /// Answers a keep-alive whose read barrier has completed.
-    /// - Returns: false if the answer must wait because an expiry of one of its leases is proposed but not applied.
+    /// - Returns: false if the answer must wait for an entry that ends or prolongs one of its leases.
     mutating func answerKeepAlive(id: UInt64, _ keepAlive: KeepAlive, from member: MemberID?) -> Bool {
         guard tracksLeases else {
             // Retry with the next leader.
             if member == nil { keepAlives.askAgain(askedUntil: .max) }
             return true
         }
-        if leaseExpiry.isExpiring(anyOf: keepAlive.leases) { return false }
+        if leaseExpiry.awaitsEntry(forAnyOf: keepAlive.leases, committed: raftPosition.commitIndex) { return false }
+        let uncovered = keepAlive.renews ? keepAlive.leases.filter { needsProlonging($0, keepAlive) } : []
+        guard uncovered.isEmpty else {
+            leaseExpiry.prolong(uncovered)
+            // This turn has made its proposals already, so another must follow at once.
+            writes.retry(at: now)
+            return false
+        }
         let renewals = keepAlive.leases.map { refusal(of: keepAlive, for: $0) ?? renew($0, keepAlive.renews) }
         if let member {
             send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
@@ -137,6 +145,23 @@ extension Replica {
             keepAliveAnswered(id, renewals, state.revision, state.epoch)
         }
         return true
+    }
+
+    /// As a mutating method, this reads the state in place.
+    private mutating func needsProlonging(_ lease: LeaseID, _ keepAlive: KeepAlive) -> Bool {
+        guard !lease.isHidden, let terms = state.leaseTerms(lease), terms.isRenewable else { return false }
+        let clock = raftPosition.clusterClock
+        return !terms.coversRenewal(at: clock, featureLevel: state.featureLevel)
+            && !leaseExpiry.isProlonged(lease, at: clock) && refusal(of: keepAlive, for: lease) == nil
+    }
+
+    /// Logs that leases are renewed beyond their deadlines. Like an expiry, this needs no free disk space.
+    mutating func proposeProlonging() {
+        while !leaseExpiry.toProlong.isEmpty, mayShareState {
+            let leases = Array(leaseExpiry.toProlong.suffix(ModelLimits.leasesPerExpiryMax))
+            guard case .accepted(let index, _) = proposeAsLeader([.lease(.prolong(leases))]) else { return }
+            leaseExpiry.proposedProlonging(count: leases.count, index: index, clock: raftPosition.clusterClock)
+        }
     }
 
     private mutating func renew(_ lease: LeaseID, _ renews: Bool) -> LeaseRenewal {
@@ -177,15 +202,7 @@ extension Replica {
         if let due = state.nextMessageDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.topic(.expire)) }
         if let due = state.nextNodeDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.expireNodes) }
         if isTokenExpiryDue { operations.append(.access(.expire)) }
-        guard !operations.isEmpty else { return }
-        var batch = CommandBatch()
-        for operation in operations {
-            batch.append(
-                Command(
-                    operation: operation, requiredEpoch: Epoch(raftStatus.term.rawValue),
-                    featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds))
-        }
-        guard case .accepted(let index, let term) = raft?.propose(batch.payload()) else { return }
+        guard !operations.isEmpty, case .accepted(let index, let term) = proposeAsLeader(operations) else { return }
         leaseExpiry.proposed(leases, term: term, index: index)
     }
 

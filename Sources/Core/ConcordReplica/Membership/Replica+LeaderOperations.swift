@@ -69,18 +69,22 @@ extension Replica {
             leaderOperationsMayBeDue = false
             return
         }
+        // A rejected proposal is recomputed in the next turn.
+        guard case .accepted(let index, let term) = proposeAsLeader(decisions) else { return }
+        lastLeaderOperation = (term, index)
+        leaderOperationsMayBeDue = false
+    }
+
+    /// Proposes one entry of operations that are valid only in this term.
+    mutating func proposeAsLeader(_ operations: [Operation]) -> ProposeResult {
         var batch = CommandBatch()
-        for operation in decisions {
+        for operation in operations {
             batch.append(
                 Command(
                     operation: operation, requiredEpoch: Epoch(raftStatus.term.rawValue),
-                    featureLevel: state.featureLevel,
-                    wallMilliseconds: wallMilliseconds))
+                    featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds))
         }
-        // A rejected proposal is recomputed in the next turn.
-        guard case .accepted(let index, let term) = self.raft?.propose(batch.payload()) else { return }
-        lastLeaderOperation = (term, index)
-        leaderOperationsMayBeDue = false
+        return raft?.propose(batch.payload()) ?? .notLeader
     }
 
     private func dueLeaderOperations(_ configuration: Configuration) -> [Operation] {

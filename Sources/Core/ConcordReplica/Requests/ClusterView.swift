@@ -88,6 +88,7 @@ package struct StatusView: Equatable, Sendable {
     }
     package var raftStatus: RaftStatus
     package var leaderClientURL: String?
+    var leaderlessCause: LeaderlessCause?
     package var commitIndex: LogIndex
     package var appliedIndex: LogIndex
     package var lastIndex: LogIndex
@@ -122,6 +123,19 @@ package struct StatusView: Equatable, Sendable {
         switch hash {
         case .known(let hash): hash
         case .of(let summary): summary.hash
+        }
+    }
+
+    /// Why this member has no leader, in words; `nil` if it has one, or no cluster.
+    package var leaderlessReason: String? {
+        switch leaderlessCause {
+        case nil: nil
+        case .ownDisk: "this member's disk has yet to store a vote or a write"
+        case .votes: "an election waits for votes, which slow disks and links delay"
+        case .refused: "other voters refuse an election, because they hear a leader or have a longer log"
+        case .noQuorum: "too few voters answer"
+        case .mayNotCampaign: "this member may not campaign, and has not heard from a leader"
+        case .directoryLost: "this member's data directory is gone"
         }
     }
 

@@ -44,7 +44,6 @@ struct PendingRead {
 struct ReadTable {
     struct Group {
         var barrier: UInt64
-        var begunAt: UInt64
         var reads: [PendingRead]
     }
 
@@ -101,10 +100,10 @@ struct ReadTable {
     /// Starts a barrier for all new reads. The first barrier after startup runs even without reads, to learn the index
     /// this member must apply before it serves local reads.
     /// - Returns: a unique barrier id, or `nil` if no reads are waiting or too many barriers are in flight.
-    mutating func beginBarrier(now: UInt64) -> UInt64? {
+    mutating func beginBarrier() -> UInt64? {
         guard needsBarrier, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else { return nil }
         lastBarrier += 1
-        awaitingBarrier.append(Group(barrier: lastBarrier, begunAt: now, reads: newReads))
+        awaitingBarrier.append(Group(barrier: lastBarrier, reads: newReads))
         newReads = []
         return lastBarrier
     }
@@ -119,11 +118,6 @@ struct ReadTable {
     mutating func lost(_ barrier: UInt64) {
         guard let position = awaitingBarrier.firstIndex(where: { $0.barrier == barrier }) else { return }
         newReads.append(contentsOf: awaitingBarrier.remove(at: position).reads)
-    }
-
-    /// Treats barriers started at or before `time` as lost.
-    mutating func giveUp(begunUntil time: UInt64) {
-        for group in awaitingBarrier where group.begunAt <= time { lost(group.barrier) }
     }
 
     /// Removes and returns the reads that can be answered from the applied state.

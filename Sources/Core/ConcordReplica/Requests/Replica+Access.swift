@@ -71,7 +71,7 @@ extension Replica {
 
     /// Whether `admit` would only pass a plain write on.
     @inline(__always) var needsNoAdmission: Bool {
-        isFormed && state.featureLevel == ModelLimits.featureLevel && !state.isAccessEnabled
+        isFormed && state.featureLevel >= ModelLimits.holdersFeatureLevel && !state.isAccessEnabled
     }
 
     /// Starts a write, a keep-alive or a leadership transfer if its caller may make it. A refused one never reaches the log.

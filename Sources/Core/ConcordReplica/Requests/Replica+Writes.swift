@@ -133,9 +133,19 @@ extension Replica {
         if let (request, failure) = writes.refused(sequence, reason, now: now) { reply(request, .failed(failure)) }
     }
 
-    mutating func answerWrite(_ sequence: UInt64, _ outcome: consuming Outcome) {
-        guard let write = writes.remove(sequence), !waitForLock(write, outcome) else { return }
-        reply(write.request, .outcome(outcome))
+    /// Answers the write that a command of this member and boot stands for. After a rollback, the log has such commands
+    /// from a forgotten run, whose outcomes must reach no client.
+    /// - Parameter wallMilliseconds: the command's, which tells it from another with its number.
+    mutating func answerWrite(_ sequence: UInt64, wallMilliseconds: UInt64, _ outcome: consuming Outcome) {
+        guard let write = writes.remove(sequence) else {
+            if !(runs.firstSequence..<writes.sequences.upperBound ~= sequence) { haltAfterRollback(.forgottenWrites) }
+            return
+        }
+        guard write.command.wallMilliseconds == wallMilliseconds, !outcome.isSuperseded else {
+            reply(write.request, .failed(.outcomeUnknown))
+            return haltAfterRollback(.forgottenWrites)
+        }
+        if !waitForLock(write, outcome) { reply(write.request, .outcome(outcome)) }
     }
 
     /// Fails the requests that have timed out.
@@ -192,6 +202,14 @@ extension Replica {
         guard raft != nil else { return .recovering }
         return raftStatus.leader == nil
             ? .noLeader(retryAfterMilliseconds: ReplicaLimits.noLeaderRetryMilliseconds) : .timeout
+    }
+}
+
+extension Outcome {
+    /// Whether the state knows of a later boot or write of the command's member.
+    @inline(__always) fileprivate var isSuperseded: Bool {
+        guard case .refused(let refusal) = verdict else { return false }
+        return refusal.code == .superseded && refusal.number == nil
     }
 }
 

@@ -8,15 +8,20 @@ import ConcordRaft
 /// - A write with no unsettled send is in no log, so only such a write may fail as having had no effect.
 /// - `forwardedBytes` is the total size of `forwarded`.
 struct WriteDispatcher: Sendable {
-    private var table = WriteTable()
+    private var table: WriteTable
     /// The first sequence not yet sent to the leader of `term`.
-    private var nextToSend: UInt64 = 1
+    private var nextToSend: UInt64
     private var term = Term.zero
     private var retryAt: UInt64?
     private var forwarded: [EncodedCommand] = []
     private var forwardedBytes = 0
     /// The size in a batch of the writes that were appended since writes were last sent.
     private var newBytes = 0
+
+    init(firstSequence: UInt64) {
+        table = WriteTable(first: firstSequence)
+        nextToSend = firstSequence
+    }
 
     // MARK: This member's writes
 
@@ -122,10 +127,10 @@ struct WriteDispatcher: Sendable {
 
     /// Marks the writes for resending that got no response, because the connection dropped or the leader is stuck.
     mutating func resendUnanswered(now: UInt64) {
+        let patience =
+            ReplicaLimits.resendMilliseconds * UInt64(1 + table.bytes / ReplicaLimits.forwardedBytesPerResend)
         for sequence in sequences {
-            guard let sentAt = table[sequence]?.sentAt, sentAt + ReplicaLimits.resendMilliseconds <= now else {
-                continue
-            }
+            guard let sentAt = table[sequence]?.sentAt, sentAt + patience <= now else { continue }
             table[sequence]?.sentAt = nil
             nextToSend = table.first
         }

@@ -22,15 +22,17 @@ struct PendingWrite {
     }
 }
 
-/// Pending writes by sequence number, starting at 1 on each boot. An answered write leaves a hole until all earlier
-/// writes are answered too.
+/// Pending writes by sequence number, which counts up from a start of its own in each run. An answered write leaves a
+/// hole until all earlier writes are answered too.
 struct WriteTable {
     private var slots: [PendingWrite?] = []
     private var head = 0
     /// The sequence of `slots[head]`.
-    private(set) var first: UInt64 = 1
+    private(set) var first: UInt64
     private(set) var count = 0
     private(set) var bytes = 0
+
+    init(first: UInt64) { self.first = first }
 
     /// The next sequence to assign.
     var end: UInt64 { first + UInt64(slots.count - head) }

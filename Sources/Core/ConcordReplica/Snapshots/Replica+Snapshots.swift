@@ -273,7 +273,10 @@ extension Replica {
 
     /// Handles a chunk from the leader. A duplicate or out-of-order chunk is answered with the expected offset.
     mutating func receive(_ chunk: SnapshotChunk, from sender: MemberID) {
-        guard let raft, let cluster = record.clusterID, raftStatus.leader == sender, sender != record.id else { return }
+        // A member that has lost its leader for a moment goes on with the transfer.
+        guard let raft, let cluster = record.clusterID, raftStatus.leader ?? incoming?.sender == sender,
+            sender != record.id
+        else { return }
         if let index = neededSnapshotIndex {
             guard chunk.identity.index >= index else { return }
         } else {
@@ -340,7 +343,7 @@ extension Replica {
             guard let write = writes[sequence], let outcome = state.storedOutcome(write.command.decoded) else {
                 continue
             }
-            answerWrite(sequence, outcome)
+            answerWrite(sequence, wallMilliseconds: write.command.wallMilliseconds, outcome)
         }
     }
 }

@@ -16,6 +16,8 @@ struct SnapshotTransfers: Sendable {
         /// Whether the receiver has answered the latest probe.
         var isAnswered = false
         var askAgainAt: UInt64 = 0
+        /// Whether a connection has ended since the last answer, and may have taken chunks with it.
+        var wasReconnected = false
     }
 
     enum Step: Equatable {
@@ -120,14 +122,29 @@ struct SnapshotTransfers: Sendable {
         guard let position = position(of: member, status.identity) else { return false }
         let isRejected = status.received == 0 && all[position].acknowledged == status.identity.bytes
         all[position].askAgainAt = now + ReplicaLimits.resendMilliseconds
-        if !all[position].isAnswered || status.received < all[position].acknowledged {
+        // On a narrow link, a probe is overtaken by the answers to earlier chunks. They show that nothing is lost.
+        let transfer = all[position]
+        let isStuck = !transfer.isAnswered && (status.received <= transfer.acknowledged || transfer.wasReconnected)
+        if isStuck || status.received == 0 && transfer.acknowledged > 0 {
             all[position].requested = status.received
+            all[position].acknowledged = status.received
         }
         all[position].isAnswered = true
-        all[position].acknowledged = status.received
+        all[position].wasReconnected = false
+        all[position].acknowledged = max(all[position].acknowledged, status.received)
         all[position].requested = max(all[position].requested, status.received)
         return isRejected && awaitingVerification.insert(status.identity).inserted
     }
+
+    /// Asks the member at once where to go on.
+    mutating func reconnected(_ member: MemberID) {
+        guard let position = all.firstIndex(where: { $0.member == member }) else { return }
+        all[position].wasReconnected = true
+        all[position].isAnswered = false
+        all[position].askAgainAt = 0
+    }
+
+    func acknowledgedBytes(of member: MemberID) -> UInt64 { all.first { $0.member == member }?.acknowledged ?? 0 }
 
     /// Records that the local file is intact, so the corruption happened in transit.
     mutating func verified(_ identity: SnapshotIdentity) {

@@ -103,7 +103,8 @@ extension StateMachine {
         case .etcd(let operation): missing(for: operation, caller)
         case .consul(let operation): missing(for: operation, caller)
         // No role lets a client send what only the leader may propose.
-        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .expireNodes,
+        case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lease(.prolong), .lock(.expireWaits), .topic(.expire),
+            .expireNodes,
             .service(.changeHealth):
             Right(.cluster, .admin)
         }

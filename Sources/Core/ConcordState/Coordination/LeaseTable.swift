@@ -10,6 +10,9 @@ struct LeaseRecord: IndexedRecord {
     var isRenewable = true
     /// The revision of the last change to anything the lease owns; initially the revision of its grant.
     var changeRevision: UInt64
+    /// When the lease may end, on the cluster clock. No renewal is answered that this does not cover. With 0 there is no
+    /// such time, and each leader allows the full TTL.
+    var deadline: UInt64 = 0
     /// The id of the token that was granted the lease; empty if there was none.
     var owner: [UInt8] = []
     /// Describes the owner to people; may be empty.
@@ -36,6 +39,15 @@ package struct LeaseTerms: Sendable {
     package var isRenewable: Bool
     package var changeRevision: Revision
     package var ownedCount: Int
+    /// See `LeaseRecord.deadline`.
+    package var deadline: UInt64 = 0
+
+    /// Whether the state already keeps the promise that a renewal at this time of the cluster clock makes.
+    package func coversRenewal(at clock: UInt64, featureLevel: UInt16) -> Bool {
+        guard ttlMilliseconds > ModelLimits.shortLeaseMillisecondsMax else { return deadline == 0 }
+        return featureLevel < ModelLimits.leaseDeadlinesFeatureLevel
+            || deadline >= clock + LeaseOperation.lifetime(ofTTL: ttlMilliseconds)
+    }
 }
 
 /// An index entry from a lease to a node or lock claim it owns. Derived, so neither hashed nor serialized.
@@ -76,7 +88,7 @@ struct LeaseTable: Sendable {
         return records.read(location) {
             LeaseTerms(
                 ttlMilliseconds: $0.ttlMilliseconds, isRenewable: $0.isRenewable,
-                changeRevision: Revision($0.changeRevision), ownedCount: Int($0.ownedCount))
+                changeRevision: Revision($0.changeRevision), ownedCount: Int($0.ownedCount), deadline: $0.deadline)
         }
     }
 
@@ -126,9 +138,18 @@ struct LeaseTable: Sendable {
         let lease = LeaseID(change.revision)
         restore(
             LeaseRecord(
-                key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision, owner: owner,
-                process: process))
+                key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision,
+                deadline: change.deadline(ofNewLease: ttlMilliseconds), owner: owner, process: process))
         return lease
+    }
+
+    /// Also prolongs a lease that has been evicted since, because the renewal may have been answered by now.
+    mutating func prolong(_ lease: LeaseID, clock: UInt64) {
+        update(lease) { record in
+            let needed = clock + LeaseOperation.lifetime(ofTTL: record.ttlMilliseconds)
+            let isShort = record.ttlMilliseconds <= ModelLimits.shortLeaseMillisecondsMax
+            record.deadline = isShort ? 0 : needed + ModelLimits.leaseDeadlineSlackMilliseconds
+        }
     }
 
     mutating func restore(_ record: LeaseRecord) {
@@ -151,13 +172,14 @@ struct LeaseTable: Sendable {
         if record.etcdID != 0 { etcdNames.remove(EtcdLeaseName.key(record.etcdID)) }
     }
 
-    /// Marks all existing leases as non-renewable.
+    /// Marks all existing leases as non-renewable. Another cluster may have renewed them beyond their deadlines.
     mutating func endRenewals() {
         var cursor = records.start
         while let record = records.record(at: cursor) {
             records.advance(&cursor)
             update(record.id) { record in
                 record.isRenewable = false
+                record.deadline = 0
                 guard record.ttlMilliseconds == ConsulLimits.endlessMilliseconds else { return }
                 record.ttlMilliseconds = ConsulLimits.restoredMilliseconds
             }
@@ -272,6 +294,11 @@ extension UInt64 {
 }
 
 extension ChangeContext {
+    func deadline(ofNewLease ttlMilliseconds: UInt64) -> UInt64 {
+        guard featureLevel >= ModelLimits.leaseDeadlinesFeatureLevel else { return 0 }
+        return clock + LeaseOperation.lifetime(ofTTL: ttlMilliseconds)
+    }
+
     /// Refuses a change that would exceed `stateBytesMax`. A change that does not grow the state is always allowed.
     func checkStateSize(added: UInt64, removed: UInt64 = 0, _ settings: ReplicatedSettings) throws(RefusalError) {
         let after = stateBytes + added - removed

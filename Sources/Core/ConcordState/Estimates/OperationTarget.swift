@@ -55,6 +55,8 @@ extension Operation {
         case .lease(.grant): visit(.lease(nil))
         case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): visit(.wholeLease(lease))
         case .lease(.expire(let leases)): for lease in leases { visit(.wholeLease(lease)) }
+        // No renewal has to wait until this is applied.
+        case .lease(.prolong(let leases)): for _ in leases { visit(.lease(nil)) }
         case .lock(.acquire(let claim)): visit(.lease(claim.lease))
         case .lock(.release(_, let lease, _)): visit(.holder(lease))
         case .lock(.expireWaits(let waits)): for wait in waits { visit(.lease(wait.lease)) }

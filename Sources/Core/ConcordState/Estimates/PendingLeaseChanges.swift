@@ -76,20 +76,22 @@ package struct PendingLeaseChanges: Sendable {
 }
 
 extension StateMachine {
-    /// Returns the TTLs of the first `limit` leases whose id is at least `first`. The hidden ones come last. Those
+    /// Returns the TTLs and deadlines of the first `limit` leases whose id is at least `first`. The hidden ones come last. Those
     /// of an unfinished import are left out, because nobody can renew them yet.
-    package func leaseTTLs(from first: LeaseID, limit: Int) -> [(lease: LeaseID, ttlMilliseconds: UInt64)] {
-        var found: [(lease: LeaseID, ttlMilliseconds: UInt64)] = []
+    package func leaseTTLs(from first: LeaseID, limit: Int) -> [(
+        lease: LeaseID, ttlMilliseconds: UInt64, deadline: UInt64
+    )] {
+        var found: [(lease: LeaseID, ttlMilliseconds: UInt64, deadline: UInt64)] = []
         var cursor = tree.leases.records.seek(first.recordKey)
         while found.count < limit, let record = tree.leases.records.record(at: cursor),
             !record.id.isEtcd || !tree.etcd.isImporting
         {
-            found.append((record.id, record.ttlMilliseconds))
+            found.append((record.id, record.ttlMilliseconds, record.deadline))
             tree.leases.records.advance(&cursor)
         }
         var hidden = tree.services.hiddenLeases.seek(first.recordKey)
         while found.count < limit, let record = tree.services.hiddenLeases.record(at: hidden) {
-            found.append((LeaseID(recordKey: record.key[...]), record.position))
+            found.append((LeaseID(recordKey: record.key[...]), record.position, 0))
             tree.services.hiddenLeases.advance(&hidden)
         }
         return found

@@ -27,7 +27,7 @@ extension StateMachine {
         case .grant(let id, let seconds):
             guard tree.leases.etcdLease(id) == nil else { throw RefusalError(.leaseExists) }
             try checkRoom(forLeases: 1, change)
-            number = grant(id: id, seconds: seconds)
+            number = grant(id: id, seconds: seconds, deadline: change.deadline(ofNewLease: UInt64(seconds) * 1000))
         case .revoke(let id):
             guard let lease = tree.leases.etcdLease(id) else { throw RefusalError(EtcdRule.leaseNotFound) }
             endLeases([lease], .leaseRevoked, wallMilliseconds: wallMilliseconds)
@@ -47,8 +47,9 @@ extension StateMachine {
         try change.checkStateSize(added: UInt64(count) * StateLimits.leaseBytes, settings)
     }
 
+    /// - Parameter deadline: none for an imported lease, whose time starts when the import ends.
     /// - Returns: the id that the client knows.
-    private mutating func grant(id chosen: Int64, seconds: Int64) -> Int64 {
+    private mutating func grant(id chosen: Int64, seconds: Int64, deadline: UInt64 = 0) -> Int64 {
         var (lease, id) = (LeaseID.firstOfEtcd, chosen)
         repeat {
             tree.etcd.leasesGranted += 1
@@ -56,7 +57,8 @@ extension StateMachine {
             if chosen == 0 { id = Int64(lease.rawValue) }
         } while tree.leases.etcdLease(id) != nil
         var record = LeaseRecord(
-            key: lease.recordKey, ttlMilliseconds: UInt64(seconds) * 1000, changeRevision: revision.rawValue)
+            key: lease.recordKey, ttlMilliseconds: UInt64(seconds) * 1000, changeRevision: revision.rawValue,
+            deadline: deadline)
         record.etcdID = id
         tree.leases.restore(record)
         return id

@@ -10,7 +10,8 @@ extension LeaseRecord {
         writer.write(ttlMilliseconds)
         writer.write(changeRevision)
         let flags: UInt8 = (isRenewable ? 1 : 0) | (owner.isEmpty ? 0 : 2) | (passwordDigest.isEmpty ? 0 : 4)
-        writer.write(flags | (process.isEmpty ? 0 : 8) | (self.writer.isEmpty ? 0 : 16))
+        writer.write(flags | (process.isEmpty ? 0 : 8) | (self.writer.isEmpty ? 0 : 16) | (deadline == 0 ? 0 : 32))
+        if deadline != 0 { writer.write(deadline) }
         if id.isEtcd { writer.write(etcdID) }
         if !owner.isEmpty { writer.writeBytes(owner) }
         if !process.isEmpty { writer.writeBytes(process) }
@@ -23,9 +24,13 @@ extension LeaseRecord {
     init(decoding reader: inout ByteReader) throws(ByteError) {
         let id = LeaseID(try reader.readNumber())
         let (ttl, revision) = (try reader.readNumber(), try reader.readNumber())
-        let flags = try reader.readFlags(31)
+        let flags = try reader.readFlags(63)
         guard flags & 16 == 0 || flags & 4 != 0 else { throw .invalid }
         self.init(key: id.recordKey, ttlMilliseconds: ttl, isRenewable: flags & 1 != 0, changeRevision: revision)
+        if flags & 32 != 0 {
+            deadline = try reader.readNumber()
+            guard deadline != 0 else { throw .invalid }
+        }
         if id.isEtcd { etcdID = try reader.readInt64() }
         if flags & 2 != 0 {
             owner = try reader.readBytes(limit: AccessLimits.nameBytesMax)
@@ -117,7 +122,8 @@ extension StateMachine {
             : (1...max(revision.rawValue, 1)).contains(lease.id.rawValue) && revision > .zero
                 && lease.ttlMilliseconds <= longest
         guard isValid, lease.changeRevision <= revision.rawValue,
-            lease.process.isEmpty || featureLevel >= ModelLimits.holdersFeatureLevel
+            lease.process.isEmpty || featureLevel >= ModelLimits.holdersFeatureLevel,
+            lease.deadline == 0 || featureLevel >= ModelLimits.leaseDeadlinesFeatureLevel
         else { throw .inconsistent("an invalid lease") }
         tree.leases.restore(lease)
     }

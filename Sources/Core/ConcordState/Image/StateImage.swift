@@ -7,7 +7,7 @@ package import ConcordBytes
 /// once.
 package enum StateImage {
     /// The newest format version this build reads and writes.
-    package static let version: UInt16 = 4
+    package static let version: UInt16 = 5
     /// The oldest format version this build reads. It is also written while the feature level requires it.
     package static let oldestVersion: UInt16 = 1
 

@@ -164,10 +164,13 @@ enum StateHash {
 
     static func digest(of lease: LeaseRecord) -> UInt128 {
         var stream = SipHashStream()
-        stream.add(Tag.lease | (lease.isRenewable ? 1 << 8 : 0) | (lease.process.isEmpty ? 0 : 1 << 9))
+        stream.add(
+            Tag.lease | (lease.isRenewable ? 1 << 8 : 0) | (lease.process.isEmpty ? 0 : 1 << 9)
+                | (lease.deadline == 0 ? 0 : 1 << 10))
         stream.add(lease.id.rawValue)
         stream.add(lease.ttlMilliseconds)
         stream.add(lease.changeRevision)
+        if lease.deadline != 0 { stream.add(lease.deadline) }
         if lease.etcdID != 0 { stream.add(UInt64(bitPattern: lease.etcdID)) }
         if !lease.owner.isEmpty { stream.add(lease.owner, from: 0, count: lease.owner.count) }
         if !lease.process.isEmpty { stream.add(lease.process, from: 0, count: lease.process.count) }

@@ -45,4 +45,12 @@ package struct DataDirectory<Storage: Disk> {
     }
 }
 
+extension DataDirectory {
+    /// Whether a listing has the files that a running member never lacks.
+    package static func hasEssentialFiles(_ names: [String]) -> Bool {
+        names.contains(MemberRecord.fileName) && names.contains(VoteFile.name)
+            && names.contains { $0.hasPrefix("log-") }
+    }
+}
+
 extension DataDirectory: Sendable where Storage: Sendable {}

@@ -20,7 +20,7 @@ extension Problem {
     }
 
     /// The error for a request that the replica could not complete.
-    init(_ failure: RequestFailure, for pending: PendingReply) {
+    init(_ failure: RequestFailure, for pending: PendingReply, status: StatusView? = nil) {
         switch failure {
         case .timeout:
             self.init(.timeout, "the request timed out and nothing happened; send it again")
@@ -43,8 +43,9 @@ extension Problem {
                 status: 504,
                 retryable: pending.hasIdempotencyToken, outcomeUnknown: true)
         case .noLeader(let retryAfterMilliseconds):
+            let cause = status?.leaderlessReason.map { " (\($0))" } ?? ""
             self.init(
-                .noLeader, "nothing happened: no leader is known; send it again, here or to another member",
+                .noLeader, "nothing happened: no leader is known\(cause); send it again, here or to another member",
                 retryAfterMilliseconds: retryAfterMilliseconds)
         case .overloaded:
             self.init(

@@ -68,7 +68,7 @@ extension Endpoints {
                 response.begin(200, into: &writer)
                 response.write(json: JSONDocument.encode(LeaderDocument(view)), into: &writer)
             case .failed(let failure):
-                response.write(Problem(failure, for: pending), into: &writer)
+                response.write(Problem(failure, for: pending, status: localMember.status), into: &writer)
             }
         }
     }

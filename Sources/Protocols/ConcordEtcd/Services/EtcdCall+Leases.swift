@@ -63,6 +63,7 @@ extension EtcdCall {
     func grantLease(id: Int64, seconds: Int64, then finish: ((Int64) -> Void)? = nil) throws(GRPCStatus) {
         guard seconds <= EtcdLimits.leaseSeconds.upperBound else { throw .ttlTooLarge }
         let seconds = max(seconds, EtcdLimits.leaseSeconds.lowerBound)
+        let id = id == 0 ? frontEnd.newLeaseID() : id
         submit(.write(.etcd(.grant(id: id, seconds: seconds)), .none)) { [self] answer in
             guard case .outcome(let outcome) = answer.result, case .applied(let results) = outcome.verdict,
                 let granted = results.first?.number

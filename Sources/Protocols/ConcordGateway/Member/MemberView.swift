@@ -13,21 +13,25 @@ package struct MemberView: Sendable {
     /// When the member lost its leader; `nil` while there is one.
     private(set) var leaderlessSince: UInt64?
     package private(set) var isReady: Bool
+    /// Whether the member has been ready at any time since it started.
+    package private(set) var hasBeenReady: Bool
     /// Counts the refreshes.
     package private(set) var version: UInt64 = 0
     private let requiresTokens: Bool
 
     /// - Parameter requiresTokens: whether the member serves nobody until the cluster has its first token.
-    package init(status: StatusView, requiresTokens: Bool = false) {
+    package init(status: StatusView, requiresTokens: Bool = false, hasBeenReady: Bool = false) {
         self.status = status
         self.requiresTokens = requiresTokens
         isReady = MemberView.isReady(status)
+        self.hasBeenReady = hasBeenReady || isReady
     }
 
     package mutating func refresh(_ replica: inout Replica, now: UInt64) {
         replica.refresh(&status, &access)
         version += 1
         isReady = MemberView.isReady(status)
+        if isReady { hasBeenReady = true }
         outageAt = hasLeader ? nil : outageAt ?? now + replica.outageMilliseconds
         leaderlessSince = hasLeader ? nil : leaderlessSince ?? now
         isInOutage = now >= outageAt ?? .max
@@ -52,7 +56,7 @@ package struct MemberView: Sendable {
         if isReady { return nil }
         if status.clusterID == nil { return "the cluster is not formed yet: some listed members have not been reached" }
         if isDiverged { return "this member's state differs from the others' and is being replaced" }
-        if !hasLeader { return "no leader is known" }
+        if !hasLeader { return "no leader is known" + (status.leaderlessReason.map { ": \($0)" } ?? "") }
         return "the first entry of the leader's term is not applied here yet"
     }
 }

@@ -7,6 +7,8 @@ final class InboundPeerConnection {
     enum Event {
         case connected(PeerIdentity)
         case message(from: PeerIdentity, PeerMessage)
+        /// The latest bytes are a part of a message.
+        case sending(PeerIdentity)
     }
 
     enum DisconnectReason: Equatable {
@@ -51,6 +53,19 @@ final class InboundPeerConnection {
     /// Reads and processes up to `ServerLimits.receiveBytesPerTurn` bytes.
     /// - Returns: the reason to disconnect, or `nil` if the connection stays open.
     func receive(scratch: borrowing ScratchBuffer, into events: inout [Event]) -> DisconnectReason? {
+        let (inputBefore, encryptedBefore) = (input.count, socket.tls?.receivedBytes)
+        let eventsBefore = events.count
+        if let end = read(scratch: scratch, into: &events) { return end }
+        guard let identity else { return nil }
+        // With TLS, the bytes may not even have completed a record.
+        let isInPart =
+            events.count > eventsBefore
+            ? !input.isEmpty : input.count > inputBefore || socket.tls?.receivedBytes != encryptedBefore
+        if isInPart { events.append(.sending(identity)) }
+        return nil
+    }
+
+    private func read(scratch: borrowing ScratchBuffer, into events: inout [Event]) -> DisconnectReason? {
         var taken = 0
         while taken < ServerLimits.receiveBytesPerTurn {
             let result = socket.receive(into: &input, scratch: scratch)

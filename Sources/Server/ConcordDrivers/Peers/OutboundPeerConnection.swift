@@ -17,6 +17,7 @@ final class OutboundPeerConnection {
     /// The deadline for connecting, and then for the handshake.
     private(set) var deadline: UInt64
     private(set) var establishedAt: UInt64 = 0
+    private let dialledAt: UInt64
     private var handshake: Handshake?
     private var input = ByteQueue()
     private var output = ByteQueue()
@@ -31,6 +32,7 @@ final class OutboundPeerConnection {
     ) throws(SystemError) {
         let socket = try StreamSocket.connect(to: address)
         token = Token(.outbound, key: key)
+        dialledAt = now
         deadline = now + timeoutMilliseconds
         try poller.loop.watch(socket.number, token: token.rawValue, interest: .writable)
         self.socket = socket
@@ -99,6 +101,11 @@ final class OutboundPeerConnection {
             return .handshake(failure)
         case .established(let identity):
             guard input.isEmpty else { return .handshake(.malformed) }
+            do throws(SystemError) {
+                try PeerSockets.tune(socket, handshakeMilliseconds: now - dialledAt)
+            } catch {
+                return .failed(error)
+            }
             phase = .established(identity)
             deadline = .max
             establishedAt = now
@@ -164,8 +171,12 @@ package struct PeerCredentials {
 enum PeerSockets {
     /// Sets TCP keepalive so that a connection to a dead machine fails within seconds, and can be re-established as
     /// soon as the machine is back.
-    static func tune(_ socket: borrowing StreamSocket) throws(SystemError) {
+    /// - Parameter handshakeMilliseconds: what three or four round trips took. A slow link needs several of them to
+    ///   repeat a lost packet, and a large message would have to start again on a new connection.
+    static func tune(_ socket: borrowing StreamSocket, handshakeMilliseconds: UInt64 = 0) throws(SystemError) {
+        let range = ServerLimits.unacknowledgedMilliseconds
+        let timeout = min(range.lowerBound + 4 * handshakeMilliseconds, range.upperBound)
         try socket.setKeepAlive(
-            idleSeconds: 2, intervalSeconds: 1, probesMax: 3, userTimeoutMilliseconds: 1500)
+            idleSeconds: 2, intervalSeconds: 1, probesMax: 3, userTimeoutMilliseconds: Int32(timeout))
     }
 }

@@ -9,6 +9,7 @@ package final class PeerNetwork {
     package enum Event {
         case connected(PeerIdentity)
         case message(from: MemberID, PeerMessage)
+        case sending(MemberID)
         case lost(MemberID)
     }
 
@@ -277,6 +278,7 @@ package final class PeerNetwork {
                 events.append(.connected(peer))
             case .message(let peer, let message):
                 events.append(.message(from: peer.id, message))
+            case .sending(let peer): events.append(.sending(peer.id))
             }
         }
         inboundEvents.removeAll(keepingCapacity: true)

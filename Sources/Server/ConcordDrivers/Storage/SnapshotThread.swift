@@ -10,7 +10,7 @@ package final class SnapshotThread: Sendable {
     private let results: Mailbox<SnapshotResult>
 
     package init(
-        _ store: SnapshotStore<FileDisk>, on disk: FileDisk, waking wakeup: Wakeup, log: Logger
+        _ store: SnapshotStore<FileDisk>, on disk: FileDisk, watch: DirectoryWatch, waking wakeup: Wakeup, log: Logger
     ) throws(SystemError) {
         let jobs = Mailbox<SnapshotJob>(waking: try Wakeup())
         let results = Mailbox<SnapshotResult>(waking: wakeup)
@@ -22,7 +22,7 @@ package final class SnapshotThread: Sendable {
             var worker = SnapshotWorker(store, on: disk)
             while true {
                 for job in worker.isBusy ? jobs.takeAll() : jobs.waitAndTakeAll() { worker.add(job) }
-                StorageThread.exitOnFailure(log) { () throws(StorageError) in
+                watch.stopOnFailure(log) { () throws(StorageError) in
                     for result in try worker.step() { results.post(result) }
                 }
             }

@@ -4,9 +4,6 @@ package import ConcordStorage
 
 /// The thread that owns the data directory. It drains its queue in batches, so the writes of several event loop turns
 /// share one fdatasync. A helper thread preallocates log segments.
-///
-/// The first failed write or fsync terminates the process. Durability is unknown after such a failure, and a retry
-/// could falsely succeed because the kernel has already cleared the error (Rebello et al., USENIX ATC 2020).
 package final class StorageThread: Sendable {
     package enum Completion: Sendable {
         case log(LogResult, nanoseconds: UInt64)
@@ -18,8 +15,8 @@ package final class StorageThread: Sendable {
     private let completions: Mailbox<Completion>
 
     package init(
-        _ directory: DataDirectory<FileDisk>, lock: DirectoryLock, helperDisk: FileDisk, waking wakeup: Wakeup,
-        log: Logger
+        _ directory: DataDirectory<FileDisk>, lock: DirectoryLock, helperDisk: FileDisk, watch: DirectoryWatch,
+        waking wakeup: Wakeup, log: Logger
     ) throws(SystemError) {
         let jobs = Mailbox<LogJob>(waking: try Wakeup())
         let completions = Mailbox<Completion>(waking: wakeup)
@@ -33,7 +30,7 @@ package final class StorageThread: Sendable {
             while true {
                 for preparation in preparations.waitAndTakeAll() {
                     var isFull = false
-                    while !StorageThread.prepare(preparation, on: &disk, log) {
+                    while !StorageThread.prepare(preparation, on: &disk, watch, log) {
                         if !isFull { completions.post(.diskSpace(isFull: true)) }
                         isFull = true
                         _ = pause.wait(milliseconds: ServerLimits.fullDiskRetryMilliseconds)
@@ -49,7 +46,7 @@ package final class StorageThread: Sendable {
             withExtendedLifetime(lock) {
                 var lookout = Lookout()
                 while true {
-                    while worker.isBusy { StorageThread.step(&worker, preparations, completions, log) }
+                    while worker.isBusy { StorageThread.step(&worker, preparations, completions, watch, log) }
                     _ = lookout.look { jobs.hasValues }
                     for job in jobs.waitAndTakeAll() { worker.add(job) }
                     lookout.noteWork(at: SystemClock.monotonicNanoseconds())
@@ -68,10 +65,10 @@ package final class StorageThread: Sendable {
 
     private static func step(
         _ worker: inout LogWorker<FileDisk>, _ preparations: Mailbox<SegmentPreparation>,
-        _ completions: Mailbox<Completion>, _ log: Logger
+        _ completions: Mailbox<Completion>, _ watch: DirectoryWatch, _ log: Logger
     ) {
         let start = SystemClock.monotonicNanoseconds()
-        exitOnFailure(log) { () throws(StorageError) in
+        watch.stopOnFailure(log) { () throws(StorageError) in
             guard let result = try worker.step() else { return }
             if case .needsSegment(let preparation) = result { return preparations.post(preparation) }
             completions.post(.log(result, nanoseconds: SystemClock.monotonicNanoseconds() - start))
@@ -79,9 +76,11 @@ package final class StorageThread: Sendable {
     }
 
     /// - Returns: false if the disk is full. The partial segment is then removed, and existing data is unaffected.
-    private static func prepare(_ preparation: SegmentPreparation, on disk: inout FileDisk, _ log: Logger) -> Bool {
+    private static func prepare(
+        _ preparation: SegmentPreparation, on disk: inout FileDisk, _ watch: DirectoryWatch, _ log: Logger
+    ) -> Bool {
         var isPrepared = true
-        exitOnFailure(log) { () throws(StorageError) in
+        watch.stopOnFailure(log) { () throws(StorageError) in
             do throws(StorageError) {
                 try preparation.run(on: &disk)
             } catch {
@@ -91,16 +90,6 @@ package final class StorageThread: Sendable {
             }
         }
         return isPrepared
-    }
-
-    static func exitOnFailure(_ log: Logger, _ body: () throws(StorageError) -> Void) {
-        do throws(StorageError) {
-            try body()
-        } catch {
-            log.error("storage_failed", [("reason", "\(error)")])
-            log.flush(milliseconds: 500)
-            ProcessEnvironment.exitNow(code: ServerExit.storageFailed.rawValue)
-        }
     }
 }
 

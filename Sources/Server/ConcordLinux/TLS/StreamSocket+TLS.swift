@@ -43,6 +43,7 @@ extension StreamSocket {
         let buffer = unsafe scratch.buffer
         let result = unsafe concord_receive(number, buffer.baseAddress, buffer.count)
         guard result > 0 else { return transferred(result, zero: .ended) }
+        session.receivedBytes += UInt64(result)
         let before = queue.count
         unsafe session.receive(
             buffer: UnsafeRawBufferPointer(rebasing: buffer[..<Int(result)]), into: &queue, scratch: scratch)

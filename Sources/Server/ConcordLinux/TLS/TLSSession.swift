@@ -46,6 +46,8 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
     package private(set) var hasSentHello = false
     /// How many bytes at the front of the sender's buffer are encrypted, but not yet reported as sent.
     var encryptedCount = 0
+    /// The bytes that were read from the socket, whether or not they have completed a record.
+    package internal(set) var receivedBytes: UInt64 = 0
 
     private let context: TLSContext
     private let allowsPlaintext: Bool

@@ -39,8 +39,8 @@ extension LogDump {
         case .revoke(let lease):
             begin("end_lease", into: &writer)
             write(lease, into: &writer)
-        case .expire(let leases):
-            begin("expire_leases", into: &writer)
+        case .expire(let leases), .prolong(let leases):
+            begin(operation == .expire(leases) ? "expire_leases" : "prolong_leases", into: &writer)
             writeList("leases", leases, into: &writer) { lease, writer in
                 writer.writeJSONStringLossy(text(lease))
             }

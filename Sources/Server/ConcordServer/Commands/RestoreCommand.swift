@@ -162,6 +162,7 @@ enum RestoreCommand {
             "revision  \(summary.state?.revision ?? 0)",
             "epoch     \(summary.state?.epoch ?? 0)",
             "Start it with: concordd serve --cluster-id \(summary.cluster) \(options.start.joined(separator: " "))",
+            "Do not restore again for the other members: each restore is a cluster of its own.",
             "Then let others join, each with its own addresses: concordd serve --cluster-id \(summary.cluster) --name NAME "
                 + "--data EMPTY --join \(options.clientURL)",
         ]

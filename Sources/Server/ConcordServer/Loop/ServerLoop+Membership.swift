@@ -1,7 +1,10 @@
 internal import ConcordDrivers
 internal import ConcordGateway
+internal import ConcordLinux
+internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordReplica
+internal import ConcordState
 internal import ConcordStorage
 
 // Joining or forming a cluster, and the conditions that force a member to halt.
@@ -145,6 +148,27 @@ extension ServerLoop {
         case .corruptState:
             logMemoryCorruption()
             exit = .failed
+        case .rolledBack(let evidence): haltAfterRollback(evidence)
         }
+    }
+
+    private func haltAfterRollback(_ evidence: RollbackEvidence) {
+        let finding =
+            switch evidence {
+            case .laterRun(let witness): "\(name(of: witness)) has met a start of this member that it does not record"
+            case .brokenPromise(let witness):
+                "it lacks a term or entries that this member has shown to \(name(of: witness))"
+            case .forgottenWrites: "the cluster has writes of this member that it does not account for"
+            }
+        let reason = "the data directory is an older copy, as after reverting a machine: \(finding)"
+        let replica = replica
+        let other = replica.state.members.members.first { $0.id != replica.record.id.rawValue && $0.info != nil }
+        RollbackMark.report(reason, name: replica.record.name, peerURL: other?.info?.clientURL, log: log)
+        do throws(SystemError) {
+            try RollbackMark.write(reason, in: dataDirectory)
+        } catch {
+            log.error("storage_failed", [("reason", "\(error); do not start this member on this directory again")])
+        }
+        exit = .configuration
     }
 }

@@ -9,13 +9,8 @@ extension ServerLoop {
     func report(_ notice: Notice) {
         switch notice {
         case .formed(let cluster): reportFormed(cluster)
-        case .raftStatus(let raftStatus):
-            log.info(
-                "standing",
-                [
-                    ("role", "\(raftStatus.role)"), ("term", .number(raftStatus.term.rawValue)),
-                    ("leader", .text(raftStatus.leader.map { name(of: $0) } ?? "")),
-                ])
+        case .raftStatus(let raftStatus): report(raftStatus)
+        case .memberStalled(let progress, let milliseconds): reportStall(of: progress, milliseconds: milliseconds)
         case .transferAbandoned(let transfer):
             log.warning(
                 "leadership_stays",
@@ -66,7 +61,46 @@ extension ServerLoop {
         }
     }
 
-    private func name(of member: MemberID) -> String {
+    private func report(_ raftStatus: RaftStatus) {
+        var fields: [(StaticString, LogValue)] = [
+            ("role", "\(raftStatus.role)"), ("term", .number(raftStatus.term.rawValue)),
+            ("leader", .text(raftStatus.leader.map { name(of: $0) } ?? "")),
+        ]
+        if loggedLeader != nil, loggedLeader != raftStatus.leader, let loss = replica.leaderLoss {
+            fields.append(("reason", .text(loss.rawValue)))
+            if loss == .leaderSilent { fields.append(("timeout_ms", .number(replica.electionTimeoutMilliseconds))) }
+        }
+        loggedLeader = raftStatus.leader
+        log.info("standing", fields)
+    }
+
+    private func reportStall(of progress: MemberProgress, milliseconds: UInt64) {
+        let isSilent = progress.silentMilliseconds >= milliseconds
+        let lacks =
+            progress.needsSnapshot ? "no part of the snapshot that it needs" : "none of the entries that it lacks"
+        log.warning(
+            "member_stalled",
+            [
+                ("member", .text(name(of: progress.id))), ("milliseconds", .number(milliseconds)),
+                ("reason", isSilent ? "it does not answer" : "it answers, but has stored \(lacks)"),
+                ("advice", "check that member's log, its disk and its link"),
+            ])
+    }
+
+    func reportLostDirectory() {
+        let advice =
+            "if the others have their data, replace this member. If not, its memory may be the last copy: do not stop "
+            + "it before 'concord snapshot save --local FILE' has run against it"
+        log.error(
+            "directory_removed",
+            [
+                ("data", .text(dataDirectory)),
+                ("reason", "files of the data directory are gone, so this member no longer votes or acknowledges"),
+                ("advice", .text(advice)),
+            ])
+    }
+
+    func name(of member: MemberID) -> String {
         if member == replica.record.id { return replica.record.name }
         return replica.name(of: member) ?? "\(member)"
     }
@@ -118,7 +152,7 @@ extension ServerLoop {
                     ("advice", "check this member's disk"),
                 ])
         case .formed, .raftStatus, .transferAbandoned, .listDiffers, .snapshotInstalled, .snapshotRefused,
-            .snapshotPostponed, .diskHangs, .followerDisksHang, .logLossResolved, .logLossUnrecoverable:
+            .snapshotPostponed, .diskHangs, .followerDisksHang, .logLossResolved, .logLossUnrecoverable, .memberStalled:
             break
         }
     }

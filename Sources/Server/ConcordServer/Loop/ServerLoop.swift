@@ -18,6 +18,8 @@ final class ServerLoop: MemberOwner {
     let tls: ServerTLS
     let storage: StorageThread
     let snapshots: SnapshotThread
+    private let directoryWatch: DirectoryWatch
+    let dataDirectory: String
     let peers: PeerNetwork
     let ingress: Ingress
     let member: Member
@@ -45,6 +47,8 @@ final class ServerLoop: MemberOwner {
     var throttle = LogThrottle(intervalMilliseconds: 10_000)
     var exit: ServerExit?
     private var wasReady = false
+    /// The leader in the latest line of the log.
+    var loggedLeader: MemberID?
     private var leaderless = LeaderlessTimer()
     var quotaAlarms = (bytes: QuotaAlarm(), nodes: QuotaAlarm())
     private(set) var now: UInt64
@@ -55,6 +59,8 @@ final class ServerLoop: MemberOwner {
         var tls: ServerTLS
         var storage: StorageThread
         var snapshots: SnapshotThread
+        var directoryWatch: DirectoryWatch
+        var dataDirectory: String
         var peers: PeerNetwork
         var ingress: Ingress
         var peerListener: Listener
@@ -69,6 +75,8 @@ final class ServerLoop: MemberOwner {
         tls = components.tls
         storage = components.storage
         snapshots = components.snapshots
+        directoryWatch = components.directoryWatch
+        dataDirectory = components.dataDirectory
         peers = components.peers
         ingress = components.ingress
         gateway = ingress.gateway
@@ -148,6 +156,10 @@ final class ServerLoop: MemberOwner {
     // MARK: Input
 
     private func takeCompletions() {
+        if directoryWatch.takeFinding() {
+            reportLostDirectory()
+            member.step(.directoryLost)
+        }
         for completion in storage.takeCompletions() {
             switch completion {
             case .log(let result, let nanoseconds): take(result, after: nanoseconds)
@@ -233,6 +245,7 @@ final class ServerLoop: MemberOwner {
             switch event {
             case .connected(let peer): member.step(.peerConnected(peer))
             case .message(let sender, let message): member.receive(message, from: sender)
+            case .sending(let peer): member.step(.peerSending(peer))
             case .lost(let peer): member.step(.peerLost(peer))
             }
         }
@@ -290,8 +303,8 @@ final class ServerLoop: MemberOwner {
         log.warning(
             "no_leader",
             [
-                ("milliseconds", .number(milliseconds)),
-                ("advice", "check that a majority of the voters is running and that their peer ports are reachable"),
+                ("milliseconds", .number(milliseconds)), ("reason", .text(status.leaderlessReason ?? "")),
+                ("advice", "check that a majority of the voters is running, and check their peer ports and disks"),
             ])
     }
 

@@ -65,8 +65,6 @@ private struct LeaseExpiryOutput: Encodable {
 }
 
 extension Bench {
-    /// The most leases that the server renews in one request.
-    private static let leasesPerRenewal = 10_000
     private static let expirySecondsMax: UInt64 = 300
 
     func leaseExpiry() async throws -> ExitCode {
@@ -95,20 +93,15 @@ extension Bench {
         guard now() - granted < 0.9 * ttlSeconds else {
             throw BenchFailure(description: "granting took too long; ask for fewer --leases or a longer --ttl")
         }
-        let renewAll = {
-            for first in stride(from: 0, to: count, by: Bench.leasesPerRenewal) {
-                try holder.renew(first..<min(count, first + Bench.leasesPerRenewal))
-            }
-        }
         if parsed[BenchDeclaration.withNodes] {
-            try renewAll()
+            try holder.renewAll()
             try LoadRunner.fillInTransactions(at: endpoint, keys: count) {
                 LoadRequests.putStep(LoadKeys.path(plan.keys + $0), value: "", lease: holder.leases[$0])
             }
         }
         let generator = try OpenLoopGenerator(plan)
         let renewed = now()
-        try renewAll()
+        try holder.renewAll()
         let (spread, deadline) = (now() - renewed, renewed + ttlSeconds)
         _ = try generator.measure(rate: rate, seconds: deadline - ttlSeconds / 3 - now())
         let before = try generator.measure(rate: rate, seconds: deadline - now())

@@ -10,6 +10,8 @@ struct LeaseHolder {
     }
 
     private static let connectionsMax = 200
+    /// The most leases that the server renews in one request.
+    private static let leasesPerRenewal = 10_000
 
     private(set) var leases: [String] = []
     private let connections: HTTPConnections
@@ -24,6 +26,12 @@ struct LeaseHolder {
                 leases.append(try decoder.decode(Grant.self, from: Data(body)).lease)
             }
             progress(leases.count)
+        }
+    }
+
+    func renewAll() throws {
+        for first in stride(from: 0, to: leases.count, by: LeaseHolder.leasesPerRenewal) {
+            try renew(first..<min(leases.count, first + LeaseHolder.leasesPerRenewal))
         }
     }
 

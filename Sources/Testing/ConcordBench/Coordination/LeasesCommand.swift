@@ -50,12 +50,14 @@ extension Bench {
                 output.leases, ttlMilliseconds: ttl, at: cluster.members[leader].endpoint
             ) { count in line.show("\(count) of \(output.leases) leases") }
             output.grantSeconds = Double(SystemClock.monotonicNanoseconds() - start) / 1e9
-            // Granting must leave time for the first round of renewals, which takes a third of the TTL.
+            // Granting must leave time for the first renewals.
             guard output.grantSeconds < Double(ttl) / 1000 * 0.6 else {
                 throw BenchFailure(
                     description: "granting took \(NumberFormat.text(output.grantSeconds)) s, too long for leases of "
                         + "\(ttl) ms; ask for fewer with --leases, or for a longer --ttl")
             }
+            // The first renewal of a lease is logged.
+            try holder.renewAll()
             let before = try await cluster.status(of: leader)
             output.leaderPercent = try await processorShare(of: leader, cluster) {
                 try await renew(holder, &output) { line.show("\($0) renewals") }

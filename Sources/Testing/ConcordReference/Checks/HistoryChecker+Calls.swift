@@ -70,7 +70,8 @@ extension HistoryChecker {
     /// The indexes whose state may answer the call.
     private func window(of call: APICall) -> ClosedRange<Int> {
         let (request, last) = (call.request, call.ended.index)
-        if request.readsOwnState { return 0...last }
+        // Without a leader, a local backup includes entries that commit only later, and takes its rights from them.
+        if request.readsOwnState { return 0...(request.template == "/v1/snapshot" ? versions.count - 1 : last) }
         let first =
             request["consistency"] == "local"
             ? call.sent.localIndex : max(call.sent.index, call.previous?.position ?? 0)

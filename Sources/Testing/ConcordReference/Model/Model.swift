@@ -90,13 +90,13 @@ struct Model {
         func some(_ members: JSON) -> Reply { Reply(200, JSON.including(members.members)) }
         switch request.route {
         case "GET /v1/cluster/settings":
-            return Reply(200, ["feature_level": 4, "settings": JSON.object(settings.mapValues(\.json))])
+            return Reply(200, ["feature_level": 5, "settings": JSON.object(settings.mapValues(\.json))])
         case "PUT /v1/cluster/settings":
             let panic = setting("service_panic_percent")
             for (name, value) in request.body["settings"]?.members ?? [:] { settings[name] = value.number }
             if setting("service_panic_percent") != panic { commit() }
             return Reply(200, request.body)
-        case "GET /v1/cluster": return some(["feature_level": 4, "members": JSON.any, "cluster_id": JSON.any])
+        case "GET /v1/cluster": return some(["feature_level": 5, "members": JSON.any, "cluster_id": JSON.any])
         case "POST /v1/cluster/leader":
             guard request.body["to"] != .string("nobody") else { throw .problem("not_found") }
             let name = request.body["to"] ?? .any
@@ -115,7 +115,7 @@ struct Model {
                 "revision": revision, "epoch": epoch, "nodes_count": nodesCount,
                 "state_nodes_max": setting("state_nodes_max"),
             ])
-        case "GET /v1/version": return some(["api": ["v1"], "feature_level": 4])
+        case "GET /v1/version": return some(["api": ["v1"], "feature_level": 5])
         case "GET /livez": return Reply(200, ["status": "alive"])
         case "GET /readyz": return Reply(200, ["status": "ready"])
         case "GET /", "GET /openapi.yaml":

@@ -36,7 +36,8 @@ extension EtcdScenario {
         try addLease(1)
         let calls: [(route: EtcdRoute, request: WireMessage, turnsCount: Int)] = [
             (.keys("Range"), WireMessage(EtcdRange([0x61])), 1), (.keys("Put"), putRequest("a"), 2),
-            (.lease("KeepAlive"), lease, 1), (.watch, watchRequest("a"), 1),
+            // Only the first renewal is logged.
+            (.lease("KeepAlive"), lease, 3), (.lease("KeepAlive"), lease, 1), (.watch, watchRequest("a"), 1),
         ]
         for (route, request, turnsCount) in calls {
             let exchange = send(route, [request])

@@ -46,6 +46,7 @@ extension PeerMessage {
         case .announce: "announce"
         case .membershipRequest: "membershipRequest"
         case .memberMet: "memberMet"
+        case .recollection: "recollection"
         case .probeRequests: "probeRequests"
         case .probeReports: "probeReports"
         case .forwardRefused, .forwardRefusedForSpace: "refusal"

@@ -89,6 +89,7 @@ extension ReplicaScenario {
     private func renewLate() throws {
         let (leader, followers) = try form()
         let leases = try [1000, 1000, 1000, 1050].map { try grant($0, at: leader) }
+        for lease in leases { try expect(cluster.send(renewal(lease), to: leader), "answer") }
         try cluster.pass(1020)
         cluster.paused = followers
         let bodies = [renewal(leases[0]), renewal(leases[2], renews: false), renewal(leases[1])]

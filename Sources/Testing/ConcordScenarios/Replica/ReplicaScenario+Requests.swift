@@ -207,10 +207,12 @@ extension ReplicaScenario {
         let term = leader.replica.raftTerm
         let refusal = Message.Body.barrierResponse(.init(id: barriers[0], index: nil))
         member.receive(.raft(Message(from: leader.id, to: member.id, term: term, body: refusal)), from: leader)
-        for (position, time) in [(0, 20...20), (2, 20...20), (1, 270...320)] as [(Int, Times)] {
+        // A barrier whose request was lost is asked for again under its id.
+        for (position, time) in [(0, 20...20), (2, 20...20), (1, 250...250)] as [(Int, Times)] {
             try expect(reads[position], "answer", after: time)
         }
-        try expect(Set(barriers).count, 4, "the ids of the barriers")
+        try expect(barriers.count, 4, "the requests for barriers")
+        try expect(Set(barriers).count, 3, "the ids of the barriers")
     }
 
     private func overload() throws {

@@ -146,10 +146,11 @@ extension ReplicaScenario {
         }
         let deletion = try sendSingly([deleteTree("/d")], to: member)[0]
         let later = [put(), read(), renewal(owner)].map { cluster.send($0, to: member) }
+        // A first renewal takes an entry, which need only be committed.
         try expect(cluster.send(renewal(bystander), to: member), "answer")
         try cluster.pass(10)
         try expect(([deletion] + later).map(\.kind), ["none", "none", "none", "none"], "what waits for the job")
-        try expect(member.replica.gauges.unappliedEntries, 2, "the waiting entries")
+        try expect(member.replica.gauges.unappliedEntries, 3, "the waiting entries")
         try expect(member.runJobs(), 1, "the jobs of the deletion")
         try cluster.settle()
         try expect([deletion.kind, later[0].kind, later[2].kind], ["applied", "applied", "answer"], "what has waited")

@@ -83,7 +83,8 @@ extension Operation {
     fileprivate var action: LoggedCommand.Action? {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
         switch self {
-        case .raiseFeatureLevel, .memberInfo, .changeMembers, .cancelMemberChange: return LoggedCommand.Action.none
+        case .raiseFeatureLevel, .memberInfo, .changeMembers, .cancelMemberChange, .lease(.prolong):
+            return LoggedCommand.Action.none
         case .put(let put) where ["/0", "/1", "/2"].contains(put.key.text):
             return .direct(APIRequest(put: put.key.text, value: put.value ?? []))
         case .lease(.expire(let leases)):

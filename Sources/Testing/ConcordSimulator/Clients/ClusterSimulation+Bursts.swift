@@ -12,6 +12,8 @@ struct BurstRequest {
     var value: [UInt8]?
     var invoked: Int
     var invokedAt: UInt64
+    /// Whether the request must succeed, unless its member stops.
+    var isOwed = false
 }
 
 extension ClusterSimulation {
@@ -24,22 +26,26 @@ extension ClusterSimulation {
     func burst(at member: SimulatedMember, requests: UInt64, writePercent: UInt64) {
         guard member.isUp, !member.isPaused else { return }
         for _ in 0..<requests where healing != nil || bursts.count + burstsEnded < ClusterSimulation.burstsMax {
-            lastRequest += 1
-            let id = RequestID(lastRequest)
             let isWrite = faultRandom.chance(percent: writePercent)
             let key = Key(text: "/\(faultRandom.below(3))")
-            let request = BurstRequest(
-                key: key, value: isWrite ? [UInt8]("b\(lastRequest)".utf8) : nil, invoked: seen.nextPosition(),
-                invokedAt: now)
-            bursts[id] = request
-            let body: ReplicaRequest.Body =
-                isWrite
-                ? .write(.put(PutOperation(key: key, value: request.value)), .none)
-                : .read(.node(NodeQuery(key: key)), .linearizable, minimum: .zero)
-            submit(
-                member, ReplicaRequest(id: id, timeoutMilliseconds: burstTimeout, body: body),
-                by: ClusterSimulation.burst)
+            let value = isWrite ? [UInt8]("b\(lastRequest + 1)".utf8) : nil
+            request(at: member, key: key, value: value, timeoutMilliseconds: burstTimeout)
         }
+    }
+
+    /// Sends a write, or without a value a read.
+    func request(
+        at member: SimulatedMember, key: Key, value: [UInt8]?, timeoutMilliseconds: UInt64, isOwed: Bool = false
+    ) {
+        lastRequest += 1
+        let id = RequestID(lastRequest)
+        bursts[id] = BurstRequest(key: key, value: value, invoked: seen.nextPosition(), invokedAt: now, isOwed: isOwed)
+        let body: ReplicaRequest.Body =
+            value == nil
+            ? .read(.node(NodeQuery(key: key)), .linearizable, minimum: .zero)
+            : .write(.put(PutOperation(key: key, value: value)), .none)
+        let request = ReplicaRequest(id: id, timeoutMilliseconds: timeoutMilliseconds, body: body)
+        submit(member, request, by: ClusterSimulation.burst)
     }
 
     /// A random timeout in milliseconds. Under faults, half are short enough to expire while the request is in flight.
@@ -48,7 +54,7 @@ extension ClusterSimulation {
     }
 
     /// - Parameter mayFail: whether even a healed cluster need not serve the request.
-    func handleBurstReply(_ reply: ReplicaReply, mayFail: Bool) {
+    func handleBurstReply(_ reply: ReplicaReply, by member: SimulatedMember, mayFail: Bool) {
         guard let request = bursts.removeValue(forKey: reply.id) else { return }
         burstsEnded += 1
         switch reply.result {
@@ -75,6 +81,10 @@ extension ClusterSimulation {
         case .answer(let other): problem("a plain read was answered with \(other)")
         case .cluster, .leader, .backup, .leases, .watch: problem("a plain read was answered with the cluster")
         case .failed(let failure):
+            if request.isOwed, owesAnswers(member), member.loop?.halt == nil {
+                let kind = request.value == nil ? "read" : "write"
+                problem("\(member.name) has a quorum, but its \(kind) of \(request.invokedAt) µs ended in \(failure)")
+            }
             if !mayFail, let healthyTransfer, request.invokedAt >= healthyTransfer.since {
                 problem("while leadership moved in a healed cluster a plain request ended in \(failure)")
             }

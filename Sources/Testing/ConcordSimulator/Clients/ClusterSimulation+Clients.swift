@@ -129,7 +129,7 @@ extension ClusterSimulation {
         }
         switch number {
         case ClusterSimulation.memberChanger: return handleMembershipReply(reply, at: member)
-        case ClusterSimulation.burst: return handleBurstReply(reply, mayFail: mayFail)
+        case ClusterSimulation.burst: return handleBurstReply(reply, by: member, mayFail: mayFail)
         case ClusterSimulation.transfer: return handleTransferReply(reply, by: member)
         case ClusterSimulation.backup: return handleBackupReply(reply, by: member)
         case ClusterSimulation.leaseHolder: return handleHolderReply(reply, by: member)

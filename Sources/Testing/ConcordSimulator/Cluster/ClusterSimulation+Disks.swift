@@ -12,9 +12,23 @@ extension ClusterSimulation {
         guard !member.diskIsBusy, member.isUp, !member.logJobs.isEmpty else { return }
         member.diskIsBusy = true
         member.diskWork += 1
-        for job in exchange(&member.logJobs, with: []) { member.log?.add(job) }
+        let jobs = exchange(&member.logJobs, with: [])
+        for job in jobs { member.log?.add(job) }
+        let syncs = network.world?.microseconds(ofSyncs: ClusterSimulation.syncsCount(of: jobs), &member.random) ?? 0
         events.schedule(
-            .diskDone(member, process: member.process, work: member.diskWork), at: diskEnd(of: member))
+            .diskDone(member, process: member.process, work: member.diskWork), at: diskEnd(of: member) + syncs)
+    }
+
+    /// A vote takes two syncs, and so does the member record. All entries of a batch share one.
+    private static func syncsCount(of jobs: [LogJob]) -> Int {
+        var (hasVote, hasEntries, hasRecord) = (false, false, false)
+        for job in jobs {
+            if case .memberRecord = job { hasRecord = true }
+            guard case .write(let writes) = job else { continue }
+            hasVote = hasVote || writes.contains { $0.hardState != nil }
+            hasEntries = hasEntries || writes.contains { !$0.entries.isEmpty || $0.base != nil }
+        }
+        return (hasVote ? 2 : 0) + (hasEntries ? 1 : 0) + (hasRecord ? 2 : 0)
     }
 
     func diskEnd(of member: SimulatedMember) -> UInt64 {
@@ -43,7 +57,7 @@ extension ClusterSimulation {
     private func handle(_ result: LogResult, of member: SimulatedMember) throws(StorageError) {
         switch result {
         case .durable(let sequence):
-            member.finished(sequence)
+            member.finished(sequence, milliseconds: member.clock.milliseconds(now))
             invariants.durable(sequence, at: member.position)
         case .read: coverage.reached(.logReadBack)
         // The server goes on without these entries. A process whose power is cut does not.

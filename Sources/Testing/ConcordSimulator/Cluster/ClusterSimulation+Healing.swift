@@ -89,6 +89,7 @@ extension ClusterSimulation {
     private func healQuorum() {
         var random = SeededRandom(seed: plan.seed ^ 0x4845_414C)
         checkDeadlines()
+        checkEndurance()
         for member in members {
             member.disk.disarm()
             member.disk.capacityBytes = nil
@@ -111,9 +112,12 @@ extension ClusterSimulation {
         breakAllConnectionsOfClients()
         reconnectAll()
         events.schedule(.stage(.offered), at: now + 10_000)
-        let hangs = members.contains { $0.isUp && $0.diskIsBusy && !quorum.contains($0.position) }
-        let patience = hangs ? ClusterSimulation.patienceMicroseconds : 0
-        events.schedule(.stage(.restCutOff), at: now + ClusterSimulation.promiseMicroseconds + patience)
+        let hung = members.filter { $0.isUp && $0.diskIsBusy && !quorum.contains($0.position) }
+        let patience =
+            hung.map { ClusterSimulation.patienceMicroseconds + $0.diskAllowanceMilliseconds * 1000 }.max() ?? 0
+        // The promise counts the recent syncs of a bad world, as the members do.
+        let slowness = 12 * (plan.world?.syncMicroseconds.upperBound ?? 0)
+        events.schedule(.stage(.restCutOff), at: now + ClusterSimulation.promiseMicroseconds + patience + slowness)
     }
 
     private func offerWrites() {

@@ -23,13 +23,22 @@ extension ClusterSimulation {
         guard let member = target else { return }
         guard sender.targets.contains(member.address) else { return excuseUnreportedMove(of: member, to: sender) }
         let delivered = plan.encodesMessages ? coded(message) : message
-        let times = network.deliveries(of: message, from: sender.position, to: member.position, now: now)
+        var parts: [UInt64] = []
+        let times = network.deliveries(of: message, from: sender.position, to: member.position, now: now, parts: &parts)
+        if endurance != nil { checkIsNoCopy(message, from: sender, to: member) }
+        let connection = network.connection(from: sender.position, to: member.position)
+        for time in parts {
+            events.schedule(
+                .deliver(
+                    nil, from: sender.position, id: id, to: member, process: member.process, connection: connection),
+                at: time)
+        }
         count(times, message)
         for case let time? in [times.0, times.1] {
             events.schedule(
                 .deliver(
                     delivered, from: sender.position, id: id, to: member, process: member.process,
-                    connection: network.connection(from: sender.position, to: member.position)), at: time)
+                    connection: connection), at: time)
         }
     }
 

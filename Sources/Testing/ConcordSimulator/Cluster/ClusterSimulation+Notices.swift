@@ -15,7 +15,8 @@ extension ClusterSimulation {
             registerIdentity(of: member)
             // A member that was wiped before the cluster formed is an ordinary member.
             wipedMembers.remove(member.position)
-        case .listDiffers, .transferAbandoned, .snapshotPostponed, .statesAgreeAgain, .snapshotUnusable: break
+        case .listDiffers, .transferAbandoned, .snapshotPostponed, .statesAgreeAgain, .snapshotUnusable, .memberStalled:
+            break
         case .diskHangs: coverage.reached(.hungLeaderSteppedDown)
         case .followerDisksHang: traceEvent("\(member.name) steps down, because its quorum cannot write")
         case .logLossResolved, .logLossUnrecoverable: observeLogLoss(notice, of: member)

@@ -73,6 +73,8 @@ extension ClusterSimulation {
         member.highestAnnouncedLevel = max(member.highestAnnouncedLevel, replica.advertisedFeatureLevel)
         checkDivergenceMark(member)
         registerIdentity(of: member)
+        // A crash may have come between the formation and its notice.
+        if replica.isFormed, formedMembers.insert(member.position).inserted { wipedMembers.remove(member.position) }
         traceEvent("\(member.name) starts, boot \(data.member.record.boot), \(data.recovered.entries.count) entries")
         runLogWorker(of: member)
         endTurn(of: member)
@@ -164,6 +166,7 @@ extension ClusterSimulation {
             healing?.quorum.remove(member.position)
             return markLost(member, "it is no longer a member")
         }
+        if case .rolledBack = halt, acceptRollback(of: member) { return }
         if case .removed = halt { return handleRemoval(member) }
         if case .buildTooOld(let level) = halt {
             handleOutdatedBuild(of: member, for: level)

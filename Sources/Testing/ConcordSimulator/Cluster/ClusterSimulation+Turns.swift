@@ -10,7 +10,7 @@ import ConcordScripted
 final class SimulatedLoop: MemberOwner {
     private unowned let simulation: ClusterSimulation
     private unowned let member: SimulatedMember
-    fileprivate var halt: HaltReason?
+    private(set) var halt: HaltReason?
 
     init(_ simulation: ClusterSimulation, _ member: SimulatedMember) {
         self.simulation = simulation

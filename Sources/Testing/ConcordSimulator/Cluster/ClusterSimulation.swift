@@ -16,7 +16,8 @@ package final class ClusterSimulation {
     enum Event {
         case endTurn(SimulatedMember, process: UInt64, number: UInt64)
         case tick(SimulatedMember, process: UInt64)
-        case deliver(PeerMessage, from: Int, id: MemberID, to: SimulatedMember, process: UInt64, connection: UInt64)
+        /// A message arrives, or with `nil` a part of one.
+        case deliver(PeerMessage?, from: Int, id: MemberID, to: SimulatedMember, process: UInt64, connection: UInt64)
         case connect(SimulatedMember, SimulatedMember)
         case lost(MemberID, at: SimulatedMember, process: UInt64)
         case diskDone(SimulatedMember, process: UInt64, work: UInt64)
@@ -35,6 +36,7 @@ package final class ClusterSimulation {
         case consulClient(Int)
         case api(APIWorkload.Event)
         case health(HealthEvent)
+        case endurance(Endurance.Event)
         case leasesMustHaveEnded
         case fault(PlannedFault)
         /// A later step of a fault, such as its end.
@@ -68,6 +70,7 @@ package final class ClusterSimulation {
     var consul: ConsulWorkload
     var api: APIWorkload?
     var health: HealthWorkload
+    var endurance: Endurance?
     /// Burst requests awaiting a response.
     var bursts: [RequestID: BurstRequest] = [:]
     var burstsEnded = 0
@@ -108,12 +111,16 @@ package final class ClusterSimulation {
         self.plan = plan
         var random = SeededRandom(seed: plan.seed)
         var conditions = SimulatedNetwork.Conditions.drawn(plan.classes, from: &random)
-        if plan.hasFixedLatency, !plan.classes.contains(.delay) { conditions.delayMicroseconds = 70...70 }
+        if plan.hasFixedLatency || plan.world != nil, !plan.classes.contains(.delay) {
+            conditions.delayMicroseconds = 70...70
+        }
         let all = plan.members + plan.spares
         network = SimulatedNetwork(members: all, conditions: conditions, seed: random.next())
+        network.world = plan.world
         invariants = ClusterInvariants(members: all)
         coordination = CoordinationWorkload(
-            seed: plan.seed, isIdle: !plan.hasTreeClients || plan.hasHealthChecks, hasJobs: plan.jobThreshold != nil)
+            seed: plan.seed, isIdle: !plan.hasTreeClients || plan.hasHealthChecks || plan.endurance != nil,
+            hasJobs: plan.jobThreshold != nil)
         tenants = TenantWorkload(requests: TenantRequests(seed: plan.seed))
         etcd = EtcdWorkload(requests: EtcdRequests(seed: plan.seed))
         consul = ConsulWorkload(requests: ConsulRequests(seed: plan.seed))
@@ -134,7 +141,11 @@ package final class ClusterSimulation {
         if plan.hasEtcdClients { startEtcdClients() }
         if plan.hasConsulClients { startConsulClients() }
         if plan.hasAPIClients { startAPIClients() }
-        if plan.hasTreeClients { clients = SimulatedClient.all(of: plan.workload, random: &random) }
+        if let endurance = plan.endurance {
+            startEndurance(endurance)
+        } else if plan.hasTreeClients {
+            clients = SimulatedClient.all(of: plan.workload, random: &random)
+        }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
@@ -176,7 +187,7 @@ package final class ClusterSimulation {
         }
         if problems.isEmpty { checkTheEnd() }
         recordCoverage()
-        if plan.hasTreeClients { runComponentTrials() }
+        if plan.hasTreeClients, plan.world == nil { runComponentTrials() }
     }
 
     private func runComponentTrials() {
@@ -226,6 +237,7 @@ package final class ClusterSimulation {
             guard connection == network.connection(from: from, to: member.position),
                 let member = runnableMember(member, process, event)
             else { return }
+            guard let message else { return step(member, .peerSending(id)) }
             receive(message, from: from, id, by: member)
         case .lost(let peer, let member, let process):
             guard let member = runnableMember(member, process, event) else { return }
@@ -255,6 +267,7 @@ package final class ClusterSimulation {
         case .consulClient(let number): runConsulClient(number)
         case .api(let event): run(event)
         case .health(let event): run(event)
+        case .endurance(let event): run(event)
         case .leasesMustHaveEnded: checkLeasesHaveEnded()
         case .fault(let fault): if healing == nil { inject(fault) }
         case .perform(let action): if healing == nil { perform(action) }

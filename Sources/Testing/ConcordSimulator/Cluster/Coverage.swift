@@ -133,10 +133,16 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case consulLockDelayed = "a Consul lock was refused for its lock delay"
     case consulTransactionFailed = "several steps of a Consul transaction failed"
 
+    case leaderKilledInBadWorld = "a leader was killed while links or disks were slow"
+    case snapshotInBadWorld = "a snapshot was sent while links or disks were slow"
+    case rollbackNoticed = "a member noticed that its directory was rolled back"
+    case directoryRemoved = "the directory of a running member was removed"
+
     /// The situations that only runs with tenants can reach.
     package static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack }.prefix { $0 != .etcdReadInJob })
-    package static let ofEtcd = Array(allCases.drop { $0 != .etcdReadInJob }.dropLast(ofConsul.count))
-    package static let ofConsul = Array(allCases.drop { $0 != .consulQueryWoken })
+    package static let ofEtcd = Array(allCases.drop { $0 != .etcdReadInJob }.prefix { $0 != .consulQueryWoken })
+    package static let ofConsul = Array(allCases.drop { $0 != .consulQueryWoken }.dropLast(ofBadWorld.count))
+    package static let ofBadWorld = Array(allCases.drop { $0 != .leaderKilledInBadWorld })
 }
 
 /// Coverage counters for one run or for many.

@@ -58,6 +58,7 @@ package struct SwarmSummary: Sendable {
     private var etcdSeeds = 0
     private var consulSeeds = 0
     private var apiSeeds = 0
+    private var badWorldSeeds = 0
 
     package init() {}
 
@@ -67,6 +68,7 @@ package struct SwarmSummary: Sendable {
         if SimulationPlan.etcdSeeds.contains(result.seed) { etcdSeeds += 1 }
         if SimulationPlan.consulSeeds.contains(result.seed) { consulSeeds += 1 }
         if SimulationPlan.apiSeeds.contains(result.seed) { apiSeeds += 1 }
+        if SimulationPlan.badWorldSeeds.contains(result.seed) { badWorldSeeds += 1 }
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
         responses.merge(result.responses)
@@ -79,6 +81,7 @@ package struct SwarmSummary: Sendable {
     /// Descriptions of what the seeds failed to cover.
     package var gaps: [String] {
         guard eventsCount > 0 else { return [] }
+        guard badWorldSeeds == 0 else { return coverage.gaps(among: Sometimes.ofBadWorld) }
         guard apiSeeds == 0 else { return shapes.gaps }
         guard consulSeeds == 0 else { return coverage.gaps(among: Sometimes.ofConsul) }
         guard etcdSeeds == 0 else { return coverage.gaps(among: Sometimes.ofEtcd) }

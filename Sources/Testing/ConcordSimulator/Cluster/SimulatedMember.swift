@@ -29,7 +29,7 @@ final class SimulatedMember {
 
     let position: Int
     let name: String
-    let disk: SimulatedDisk
+    var disk: SimulatedDisk
     var clock: SimulatedClock
     /// The random source for the member's IDs, election timeouts and crash points.
     var random: SeededRandom
@@ -46,6 +46,8 @@ final class SimulatedMember {
     var diskIsBusy = false
     /// Writes not yet reported as durable, with their issue times on the member's clock.
     private(set) var unfinishedWrites: [(sequence: WriteSequence, milliseconds: UInt64)] = []
+    /// The longest that this process has waited for a write, on the member's clock.
+    private var slowestWriteMilliseconds: UInt64 = 0
     /// Whether the disk was too full to create the next segment.
     var isOutOfSpace = false
     /// When this leader's disk was first seen to exceed the hang timeout, on the member's clock.
@@ -159,7 +161,12 @@ final class SimulatedMember {
         for write in writes { unfinishedWrites.append((write.sequence, milliseconds)) }
     }
 
-    func finished(_ sequence: WriteSequence) {
+    /// The most that its slow writes entitle this process to add to its waits for disks.
+    var diskAllowanceMilliseconds: UInt64 { min(4 * slowestWriteMilliseconds, RaftLimits.diskAllowanceMillisecondsMax) }
+
+    func finished(_ sequence: WriteSequence, milliseconds: UInt64) {
+        let issued = unfinishedWrites.first?.milliseconds ?? milliseconds
+        slowestWriteMilliseconds = max(slowestWriteMilliseconds, milliseconds - issued + 1)
         unfinishedWrites.removeAll { $0.sequence <= sequence }
     }
 
@@ -178,6 +185,7 @@ final class SimulatedMember {
         heardClock = HeardClock()
         forwards = [:]
         unfinishedWrites = []
+        slowestWriteMilliseconds = 0
         diskStalledSince = nil
         isOutOfSpace = false
         diskIsBusy = false

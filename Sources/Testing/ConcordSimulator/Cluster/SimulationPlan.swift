@@ -25,17 +25,19 @@ package struct SimulationPlan: Sendable {
     /// cache, members read their logs back from disk.
     package var raft: RaftSettings
     /// A low limit makes the applied index lag behind the commit index.
-    package let appliedCommandsPerTurn: Int
+    package private(set) var appliedCommandsPerTurn: Int
     /// A low limit makes members refuse writes as overload during the fault phase.
-    let pendingWriteBytesMax: Int
+    private(set) var pendingWriteBytesMax: Int
     /// A low threshold turns ordinary entries and reads into jobs; `nil` for a run without jobs.
-    package let jobThreshold: Int?
+    package private(set) var jobThreshold: Int?
     /// The share of jobs that outlast an election timeout or two during the fault phase.
     let slowJobsPercent: UInt64
     /// Whether service instances with health checks replace the lease holders.
-    package let hasHealthChecks: Bool
+    package private(set) var hasHealthChecks: Bool
     /// The snapshot threshold, and the chunk and window sizes for transfers.
     package var snapshots: SnapshotSettings
+    private(set) var world: BadWorld?
+    private(set) var endurance: EndurancePlan?
 
     /// The intervals are short, so that even short runs complete several state checks.
     static let stateChecks = StateCheckSettings(
@@ -56,6 +58,10 @@ package struct SimulationPlan: Sendable {
 
     /// The same for clients of the whole HTTP API and of ZooKeeper's protocol.
     package static let apiSeeds: Range<UInt64> = 4_000_000_000..<5_000_000_000
+
+    /// These seeds run in a `BadWorld`: the even ones with the clients and faults of the first billion, and the odd
+    /// ones with an `EndurancePlan`.
+    package static let badWorldSeeds: Range<UInt64> = 12_000_000_000..<13_000_000_000
 
     var hasTenants: Bool { SimulationPlan.tenantSeeds.contains(seed) }
     var hasEtcdClients: Bool { SimulationPlan.etcdSeeds.contains(seed) }
@@ -78,7 +84,7 @@ package struct SimulationPlan: Sendable {
         // Only without faults is it known when each answer is due.
         if SimulationPlan.apiSeeds.contains(seed), seed.isMultiple(of: 3) { classes = [] }
         // A few runs outlast the ten-minute retention of idempotency records.
-        let isLong = random.chance(percent: 2) && !hasTenants
+        let isLong = random.chance(percent: 2) && !hasTenants && !SimulationPlan.badWorldSeeds.contains(seed)
         faultyMicroseconds = isLong ? 700_000_000 : 1_000_000 + random.below(7_000_000)
         encodesMessages = random.chance(percent: 25)
         segmentBytes = [16 << 10, 32 << 10, 64 << 10, 256 << 10][Int(random.below(4))]
@@ -113,11 +119,35 @@ package struct SimulationPlan: Sendable {
         if hasTenants { workload.retryModes = Array(repeating: .key, count: 2 + Int(random.below(3))) }
         self.workload = workload
         faults = []
+        if SimulationPlan.badWorldSeeds.contains(seed) { enterBadWorld(&random) }
         faults = drawFaults(&random, isLong: isLong)
         guard hasTenants else { return }
         for index in faults.indices { faults[index].time += SimulationPlan.tenantStartMicroseconds }
         faultyMicroseconds += SimulationPlan.tenantStartMicroseconds
     }
+
+    private mutating func enterBadWorld(_ random: inout SeededRandom) {
+        let world = BadWorld.drawn(from: &random)
+        self.world = world
+        faultyMicroseconds += 10 * (world.syncMicroseconds.upperBound + world.roundTripMicroseconds)
+        guard !seed.isMultiple(of: 2) else { return }
+        let plan = EndurancePlan(in: world, &random)
+        endurance = plan
+        members = random.draw(from: [3, 3, 5])
+        classes = []
+        faultyMicroseconds = plan.endMicroseconds + plan.promiseMicroseconds + 500_000
+        // The limits are those of production.
+        raft = RaftSettings()
+        snapshots = plan.episode == .snapshot ? SnapshotSettings(logBytes: 50_000) : SnapshotSettings()
+        segmentBytes = plan.valueBytes > 0 ? 2 << 20 : 256 << 10
+        appliedCommandsPerTurn = ReplicaLimits.appliedCommandsPerTurn
+        pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
+        jobThreshold = nil
+        hasHealthChecks = false
+    }
+
+    /// The conditions of a bad world, for a trace.
+    package var worldText: String? { world.map { "\($0)" + (endurance.map { ", \($0)" } ?? "") } }
 
     /// Cluster sizes to pick from. Three is the most common, as in production.
     private static let sizes = [1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]

@@ -39,9 +39,11 @@ struct SimulatedNetwork {
         var lastDelivery: UInt64 = 0
         /// When the last message arrives that the link has delayed while it was slow.
         var slowUntil: UInt64 = 0
+        var stream = SimulatedStream()
     }
 
     var conditions: Conditions
+    var world: BadWorld?
     private var random: SeededRandom
     private let count: Int
     private var links: [Link]
@@ -77,10 +79,11 @@ struct SimulatedNetwork {
     /// messages do not queue behind old ones.
     mutating func healAll(now: UInt64) {
         conditions = Conditions()
+        world = nil
         for one in 0..<count {
             for other in 0..<count {
                 let link = links[one * count + other]
-                if link.extra > 0 || link.slowUntil > now { close(one, other) }
+                if link.extra > 0 || max(link.slowUntil, link.stream.lastArrival) > now { close(one, other) }
             }
         }
         for link in links.indices { (links[link].cuts, links[link].extra) = (0, 0) }
@@ -91,6 +94,7 @@ struct SimulatedNetwork {
         for link in [one * count + other, other * count + one] {
             links[link].connection += 1
             (links[link].lastDelivery, links[link].slowUntil) = (0, 0)
+            links[link].stream = SimulatedStream()
         }
     }
 
@@ -100,10 +104,20 @@ struct SimulatedNetwork {
     }
 
     /// Returns the arrival times of a message sent now: none if it is lost, two if it is duplicated.
-    mutating func deliveries(of message: PeerMessage, from: Int, to: Int, now: UInt64) -> (UInt64?, UInt64?) {
+    /// - Parameter parts: gets the times at which a part of the message arrives.
+    mutating func deliveries(of message: PeerMessage, from: Int, to: Int, now: UInt64, parts: inout [UInt64]) -> (
+        UInt64?, UInt64?
+    ) {
         let link = from * count + to
         guard !isCut(from: from, to: to) else { return (nil, nil) }
-        let arrival = now + delay() + links[link].extra
+        var arrival = now
+        if let world {
+            var writer = ByteWriter()
+            message.encode(into: &writer)
+            (arrival, parts) = links[link].stream.send(bytes: writer.count, now: now, in: world, &random)
+            parts = parts.map { $0 + conditions.delayMicroseconds.lowerBound + links[link].extra }
+        }
+        arrival += delay() + links[link].extra
         guard case .raft = message else {
             links[link].lastDelivery = max(arrival, links[link].lastDelivery)
             if links[link].extra > 0 { links[link].slowUntil = links[link].lastDelivery }

@@ -52,8 +52,10 @@ extension ClusterSimulation {
                 committed.outcome.refusalCode != .otherTerm, committed.outcome.refusalCode != .superseded
             else { return }
             switch committed.command.operation {
-            case .etcd(let operation):
+            case .etcd(var operation):
                 let (before, chosen) = (model.revision, committed.outcome.firstNumber)
+                // The clients name small ids, or leave the choice to the member.
+                if case .grant((1 << 62)..., let seconds) = operation { operation = .grant(id: 0, seconds: seconds) }
                 let result = model.apply(operation, floor: floor, chosenID: chosen)
                 predictions.append(
                     Prediction(operation: operation, result: result, before: before, after: model.revision))

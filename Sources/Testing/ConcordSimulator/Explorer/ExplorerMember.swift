@@ -57,7 +57,13 @@ struct ExplorerMember {
     /// The minimum election timeout T. It is so large that timers never coincide by chance and the 1 ms heartbeat
     /// rounds never add up to it.
     static let electionTimeout: UInt64 = 1 << 40
-    static let settings = RaftSettings(heartbeatMilliseconds: 1, electionTimeoutMilliseconds: electionTimeout)
+    /// Timers fire at will, so margins would add states and no behaviour.
+    static let settings = {
+        var settings = RaftSettings(heartbeatMilliseconds: 1, electionTimeoutMilliseconds: electionTimeout)
+        settings.marginMillisecondsMax = 0
+        settings.diskAllowanceMillisecondsMax = 0
+        return settings
+    }()
     static let configuration = Configuration(
         members: (1...3).map { .init(id: MemberID($0), name: "\($0)", peerAddress: "") })
 

@@ -88,7 +88,7 @@ extension ClusterSimulation {
     func checkWatchdog(of member: SimulatedMember) {
         let clock = member.clock.milliseconds(now)
         guard let oldest = member.unfinishedWrites.first, !plan.classes.contains(.membership),
-            clock >= oldest.milliseconds + plan.raft.diskHangTimeoutMilliseconds,
+            clock >= oldest.milliseconds + plan.raft.diskHangTimeoutMilliseconds + member.diskAllowanceMilliseconds,
             member.running?.withReplica({ $0.isLeader }) == true, now > member.disturbedAt + 3_000_000,
             invariants.othersHavePersistedMore(than: member.position)
         else { return member.diskStalledSince = nil }

@@ -16,8 +16,9 @@ struct SimulatedBuild {
 
     static func drawn(_ random: inout SeededRandom) -> SimulatedBuild {
         SimulatedBuild(
-            featureLevel: UInt16(1 + random.below(4)),
-            featureLevelMax: random.chance(percent: 20) ? UInt16(1 + random.below(4)) : nil)
+            featureLevel: UInt16(1 + random.below(UInt64(ModelLimits.featureLevel))),
+            featureLevelMax: random.chance(percent: 20)
+                ? UInt16(1 + random.below(UInt64(ModelLimits.featureLevel))) : nil)
     }
 
     mutating func supports(atLeast level: UInt16) {

@@ -1,0 +1,110 @@
+import ConcordBytes
+import ConcordModel
+import ConcordRaft
+import ConcordStorage
+
+// Notices a data directory that has gone back in time, or has been removed. See docs/decisions/0053.
+
+/// What this member knows of its own run and of its peers'.
+struct RunDirectory: Sendable {
+    let own: Run
+    private let startedAt: UInt64
+    private var peers: [MemberID: Run] = [:]
+    /// The peers that have told what they remember, or cannot.
+    private var witnesses: Set<MemberID> = []
+    /// Whether to ask the leader how far this member's log reaches, in place of a peer's `Recollection`.
+    var wantsPosition = false
+    var positionRequest: (id: UInt64, term: Term, at: UInt64)?
+
+    init(boot: UInt64, seed: UInt64, now: UInt64) {
+        var random = SeededRandom(seed: seed ^ boot << 32)
+        // Writes are numbered from here, and must stay below 2⁵³ in JSON.
+        own = Run(boot: boot, number: 1 + random.below(1 << 52))
+        startedAt = now
+    }
+
+    /// Where the numbers of this run's writes begin, so that no write finds the outcome of another run's. A directory
+    /// has its first boot only once.
+    var firstSequence: UInt64 { own.boot == 1 ? 1 : own.number }
+
+    subscript(peer: MemberID) -> Run { peers[peer] ?? .none }
+
+    /// - Parameter run: `nil` for a peer that sends no recollections.
+    mutating func heard(_ peer: MemberID, _ run: Run?) {
+        witnesses.insert(peer)
+        if let run, run.boot > self[peer].boot { peers[peer] = run }
+    }
+
+    /// Whether a member that may remember more has yet to say so, and has not had an election timeout for that.
+    func awaitsWitness(among members: [MemberID], now: UInt64, timeout: UInt64) -> Bool {
+        own.boot > 1 && now < startedAt + timeout && !members.allSatisfy(witnesses.contains)
+    }
+}
+
+extension Replica {
+    mutating func sendRecollection(to peer: PeerIdentity) {
+        guard min(start.advertisedFeatureLevel, peer.featureLevel) >= ReplicaLimits.recollectionsFeatureLevel else {
+            runs.heard(peer.id, nil)
+            runs.wantsPosition = true
+            return
+        }
+        let promise = raft?.promise(of: peer.id) ?? DiskPromise()
+        send(.recollection(Recollection(sender: runs.own, receiver: runs[peer.id], promise: promise)), to: peer.id)
+    }
+
+    mutating func receive(_ recollection: Recollection, from sender: MemberID) {
+        runs.heard(sender, recollection.sender)
+        if recollection.receiver.boot >= record.boot, recollection.receiver != runs.own {
+            haltAfterRollback(.laterRun(witness: sender))
+        } else if !(raft?.keeps(recollection.promise) ?? (recollection.promise == DiskPromise())) {
+            haltAfterRollback(.brokenPromise(witness: sender))
+        }
+    }
+
+    /// Whether a request for a vote comes too early. Its sender asks again.
+    @inline(never) mutating func withholdsVote(_ message: Message) -> Bool {
+        switch message.body {
+        case .preVoteRequest, .voteRequest:
+            let others = peers.members.map(\.id).filter { $0 != record.id }
+            return runs.awaitsWitness(among: others, now: now, timeout: start.raft.electionTimeoutMilliseconds)
+        default: return false
+        }
+    }
+
+    // MARK: Below feature level 5
+
+    mutating func askOwnPosition() {
+        guard let leader = raftStatus.leader, leader != record.id else { return }
+        if let asked = runs.positionRequest, now < asked.at + ReplicaLimits.resendMilliseconds { return }
+        lastPositionsID += 1
+        runs.positionRequest = (lastPositionsID, raftStatus.term, now)
+        send(.positionsRequest(id: lastPositionsID), to: leader)
+    }
+
+    /// A position counts only in the term of its request, because a later leader may shorten the log.
+    mutating func checkOwnPosition(id: UInt64, _ positions: [MemberPosition], from leader: MemberID) {
+        guard let asked = runs.positionRequest, asked.id == id, asked.term == raftTerm,
+            let own = positions.first(where: { $0.id == record.id })
+        else { return }
+        runs.wantsPosition = false
+        runs.positionRequest = nil
+        guard raft?.keeps(DiskPromise(term: asked.term, matchIndex: own.matchIndex)) == false else { return }
+        haltAfterRollback(.brokenPromise(witness: leader))
+    }
+
+    // MARK: Leaving
+
+    mutating func haltAfterRollback(_ evidence: RollbackEvidence) {
+        guard !isHalting else { return }
+        effects.halt = .rolledBack(evidence)
+        leaveConsensus()
+        endAllRequests()
+    }
+
+    /// Stops voting and acknowledging for good. The state and the log stay in memory, for a local backup.
+    mutating func leaveConsensus() {
+        raft?.retire()
+        processRaftOutput()
+        messagesAwaitingDisk = []
+    }
+}

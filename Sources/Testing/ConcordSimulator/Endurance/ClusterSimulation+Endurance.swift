@@ -1,0 +1,172 @@
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordStorage
+
+// Judges progress while the world is bad, and for each member. Every member that runs gets a write and a read again and
+// again, and none of them may fail.
+
+struct Endurance {
+    enum Event {
+        case requests
+        case step(UInt64)
+        /// The victim notices that its directory is gone.
+        case noticed
+    }
+
+    let plan: EndurancePlan
+    var victim: SimulatedMember?
+    var copy: SimulatedDisk?
+    /// Whether the victim owes no answers any more.
+    var isVictimExcused = false
+    /// The term in which the cluster works once its first election is over.
+    var settledTerm: Term?
+    /// The large messages that have been sent, to notice a second copy.
+    var sent: Set<[UInt64]> = []
+}
+
+extension ClusterSimulation {
+    func startEndurance(_ plan: EndurancePlan) {
+        endurance = Endurance(plan: plan)
+        if plan.holdsLevel { for member in members { member.build.featureLevelMax = 4 } }
+        events.schedule(.endurance(.requests), at: 250_000)
+        for number in 0..<EndurancePlan.stepsCount {
+            events.schedule(.endurance(.step(number)), at: plan.time(ofStep: number))
+        }
+    }
+
+    func run(_ event: Endurance.Event) {
+        guard let plan = endurance?.plan, healing == nil else { return }
+        switch event {
+        case .requests:
+            for member in members where owesAnswers(member) {
+                demand(at: member, key: "/\(faultRandom.below(3))", value: Array("e\(lastRequest)".utf8))
+                demand(at: member, key: "/\(faultRandom.below(3))", value: nil)
+            }
+            checkTerm()
+            let next = now + plan.endMicroseconds / 25
+            if next <= plan.endMicroseconds { events.schedule(.endurance(.requests), at: next) }
+        case .step(let number): take(step: number, of: plan)
+        case .noticed: if let victim = endurance?.victim { step(victim, .directoryLost) }
+        }
+    }
+
+    func owesAnswers(_ member: SimulatedMember) -> Bool {
+        healing == nil && member.isUp && !(member === endurance?.victim && endurance?.isVictimExcused == true)
+    }
+
+    private func demand(at member: SimulatedMember, key: String, value: [UInt8]?) {
+        guard let promise = endurance?.plan.promiseMicroseconds else { return }
+        request(at: member, key: Key(text: key), value: value, timeoutMilliseconds: promise / 1000, isOwed: true)
+    }
+
+    private func checkTerm() {
+        guard let plan = endurance?.plan, plan.keepsLeader, now >= plan.promiseMicroseconds / 2 else { return }
+        let settled = endurance?.settledTerm ?? invariants.lastCommittedTerm
+        endurance?.settledTerm = settled
+        if let settled, highestTerm > settled { problem("a healthy leader was deposed") }
+    }
+
+    /// A link that is full already has no room for what it is still carrying.
+    func checkIsNoCopy(_ message: PeerMessage, from sender: SimulatedMember, to receiver: SimulatedMember) {
+        guard endurance?.plan.keepsLeader == true, healing == nil else { return }
+        let name: [UInt64]
+        switch message {
+        case .snapshotChunk(let chunk) where !chunk.bytes.isEmpty:
+            coverage.reached(.snapshotInBadWorld)
+            name = [receiver.process, chunk.identity.index.rawValue, chunk.offset]
+        case .forward(let command) where command.bytes.count > 100_000: name = [command.origin?.sequence ?? 0]
+        default: return
+        }
+        guard endurance?.sent.insert([UInt64(sender.position), UInt64(receiver.position)] + name).inserted == false
+        else { return }
+        problem("\(sender.name) sends \(receiver.name) a large message again, although nothing was lost")
+    }
+
+    // MARK: Episodes
+
+    private func take(step number: UInt64, of plan: EndurancePlan) {
+        traceEvent("step \(number) of \(plan.episode)")
+        let leader = members.filter { $0.running?.replica.isLeader == true }.max {
+            $0.running?.replica.raftTerm ?? .zero < $1.running?.replica.raftTerm ?? .zero
+        }
+        let running = members.filter(\.isUp)
+        if number == 0 {
+            let choices = running.filter { $0 !== leader || plan.episode == .removedDirectory }
+            endurance?.victim = faultRandom.draw(from: choices)
+        }
+        guard let victim = endurance?.victim else { return }
+        switch (plan.episode, number) {
+        case (.snapshot, 0): stop(victim)
+        case (.snapshot, 4): start(victim)
+        case (.largeValues, 1...3), (.snapshot, 1...3):
+            let value = [UInt8](repeating: UInt8(ascii: "a") + UInt8(number), count: plan.valueBytes)
+            demand(at: faultRandom.draw(from: running), key: "/large\(number)", value: value)
+        case (.killedLeader, 0), (.killedLeader, 3):
+            guard let leader else { return }
+            coverage.reached(.leaderKilledInBadWorld)
+            for member in members where member.isHeldDown { start(member) }
+            stop(leader)
+        case (.plannedStop, 0), (.plannedStop, 3): if let leader { step(leader, .stepDown) }
+        case (.revertedCopy, _), (.revertedVolume, _): revert(victim, step: number, of: plan, leader: leader)
+        case (.removedDirectory, 1):
+            coverage.reached(.directoryRemoved)
+            endurance?.isVictimExcused = true
+            events.schedule(.endurance(.noticed), at: now + faultRandom.below(500_000))
+        case (.removedDirectory, 4): markLost(victim, "its directory is gone")
+        default: break
+        }
+    }
+
+    private func revert(
+        _ victim: SimulatedMember, step number: UInt64, of plan: EndurancePlan, leader: SimulatedMember?
+    ) {
+        switch number {
+        case 0:
+            if plan.episode == .revertedCopy { stop(victim) }
+            endurance?.copy = victim.disk.copy(seed: faultRandom.next())
+            start(victim)
+        case 2:
+            stop(victim)
+            victim.disk = endurance?.copy ?? victim.disk
+            invariants.recordWipe(victim.position)
+            if plan.movesLeader, let leader { step(leader, .stepDown) }
+        case 4:
+            start(victim)
+            restart(victim)
+            demand(at: victim, key: "/0", value: Array("reverted".utf8))
+        default: break
+        }
+    }
+
+    private func stop(_ member: SimulatedMember) {
+        member.isHeldDown = true
+        if member.isUp { crash(member, cuttingPower: false) }
+    }
+
+    private func start(_ member: SimulatedMember) {
+        member.isHeldDown = false
+        events.schedule(.restart(member), at: now + 1000)
+    }
+
+    // MARK: Rollbacks
+
+    /// - Returns: whether this member's directory has gone back.
+    func acceptRollback(of member: SimulatedMember) -> Bool {
+        guard member === endurance?.victim, member.disk === endurance?.copy else { return false }
+        coverage.reached(.rollbackNoticed)
+        healing?.quorum.remove(member.position)
+        markLost(member, "its directory was rolled back")
+        return true
+    }
+
+    /// The peers have met the run that a reverted copy has forgotten, and can say so from feature level 5 on.
+    func checkEndurance() {
+        guard let endurance, endurance.plan.episode == .revertedCopy, !endurance.plan.holdsLevel,
+            let victim = endurance.victim, victim.disk === endurance.copy, !victim.isLost
+        else { return }
+        problem("\(victim.name) goes on although its directory was rolled back")
+    }
+}

@@ -1,0 +1,103 @@
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordScripted
+import ConcordState
+import Testing
+
+/// The deadlines of leases on the cluster clock, which outlast changes of leader.
+@Suite struct LeaseDeadlineTests {
+    private func changeLeader(of cluster: inout LeaseHarness) {
+        cluster.members[cluster.leader].inputs.append(.stepDown)
+        _ = cluster.electAnother()
+    }
+
+    /// Changes the leader at this interval until the lease has ended.
+    /// - Returns: how long that took, or `nil` if it outlives 20 leaders.
+    private func outlive(_ lease: LeaseID, in cluster: inout LeaseHarness, changingEvery interval: UInt64) -> UInt64? {
+        let start = cluster.members.now
+        for step in 1...200 {
+            cluster.pass(interval / 10)
+            guard cluster.isAlive(lease) else { return cluster.members.now - start }
+            if step.isMultiple(of: 10) { changeLeader(of: &cluster) }
+        }
+        return nil
+    }
+
+    /// - Returns: the number of entries that the renewal took.
+    private func renew(_ lease: LeaseID, in cluster: inout LeaseHarness) -> UInt64 {
+        let before = cluster.members[cluster.leader].status.lastNumber
+        let request = cluster.keepAlive(lease, at: (cluster.leader + 1) % 3)
+        cluster.pass(1)
+        #expect(cluster.renewal(request)?.status.isRenewed == true)
+        return cluster.members[cluster.leader].status.lastNumber - before
+    }
+
+    @Test(arguments: [4, 5] as [UInt16])
+    func `from level 5, a lease that is never renewed ends on time under changing leaders`(level: UInt16) {
+        var cluster = LeaseHarness(level: level)
+        let lease = cluster.grant(ttl: 3000)
+        let lifetime = outlive(lease, in: &cluster, changingEvery: 500)
+        #expect(level == 5 ? (3089...3200).contains(lifetime ?? 0) : lifetime == nil)
+    }
+
+    @Test func `only the first renewal of a short lease is logged, and each leader then allows the full TTL`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 3000)
+        let revision = cluster.state.revision
+        #expect([renew(lease, in: &cluster), renew(lease, in: &cluster)] == [1, 0])
+        #expect(cluster.state.revision == revision)
+        #expect(outlive(lease, in: &cluster, changingEvery: 500) == nil)
+    }
+
+    @Test func `a first renewal is not answered before it is committed`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 3000)
+        for follower in cluster.followers { cluster.members[follower].held = [.logWrites] }
+        let request = cluster.keepAlive(lease, at: cluster.leader)
+        cluster.pass(500)
+        #expect(cluster.members.reply(to: request) == nil)
+        for follower in cluster.followers { cluster.members[follower].held = [] }
+        cluster.pass(1)
+        #expect(cluster.renewal(request)?.status.isRenewed == true)
+    }
+
+    @Test func `a first renewal is logged although all disks are full`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 3000)
+        for member in cluster.members.cluster.members { member.inputs.append(.diskSpace(isFull: true)) }
+        cluster.pass(400)
+        #expect(cluster.members.reply(to: cluster.write(.putting("/a")))?.failure == .noSpace)
+        #expect(renew(lease, in: &cluster) == 1)
+    }
+
+    @Test(.optimized) func `a long lease ends at most a minute late, and never early`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 400_000)
+        for (wait, entries) in [(1000, 1), (50_000, 0), (10_000, 1), (50_000, 0)] as [(UInt64, UInt64)] {
+            cluster.pass(wait)
+            #expect(renew(lease, in: &cluster) == entries)
+        }
+        #expect((412_000...460_000).contains(outlive(lease, in: &cluster, changingEvery: 30_000) ?? 0))
+    }
+
+    /// The renewal is answered when its entry commits, which may be before the eviction is applied.
+    @Test func `a renewal that is logged behind an eviction still counts`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 3000)
+        var state = cluster.state
+        for operation in [LeaseOperation.evict(lease), .prolong([lease])] {
+            _ = state.apply(Command(operation: .lease(operation)))
+        }
+        #expect(state.leaseTerms(lease)?.deadline == 0)
+    }
+
+    @Test func `a restored lease gets one more full TTL`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 3000)
+        var state = cluster.state
+        #expect(state.leaseTerms(lease)?.deadline != 0)
+        state.resetForNewCluster(revision: state.revision, epoch: state.epoch, members: state.members.members)
+        #expect(state.leaseTerms(lease)?.deadline == 0)
+    }
+}

@@ -1,0 +1,21 @@
+import ConcordSimulator
+import Testing
+
+/// Runs with narrow, long and lossy links and slow disks.
+@Suite(.optimized) struct BadWorldTests {
+    @Test(arguments: 1...6 as ClosedRange<UInt64>) func `a run is clean, and repeats exactly`(offset: UInt64) {
+        let runs = (0..<2).map { _ in ClusterSimulation(seed: SimulationPlan.badWorldSeeds.lowerBound + offset) }
+        for run in runs { run.run() }
+        #expect(runs[0].problems == [] && runs[0].operationsCount > 0)
+        #expect(runs[0].eventHash == runs[1].eventHash)
+    }
+
+    @Test func `a candidate asks again for a vote that a restarted member has withheld`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 376)).problems == [])
+    }
+
+    @Test(arguments: [12_000_000_013, 12_000_000_079, 12_000_000_157, 12_000_000_171] as [UInt64])
+    func `votes are not split again and again`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+}

@@ -7,6 +7,11 @@ extension Array {
         while !isEmpty { body(removeLast()) }
     }
 
+    /// Like `removeFirst`, whose general path costs more than all else when a short queue is emptied.
+    @inlinable @inline(__always) package mutating func discardFirst(_ removed: Int) {
+        if removed == 1, count == 1 { removeLast() } else if removed > 0 { removeFirst(removed) }
+    }
+
     /// Like `reverse`, which copies the elements instead.
     @inlinable package mutating func reverseByMoving() {
         guard count > 1 else { return }

@@ -31,7 +31,7 @@ struct ApplyBacklog: Sendable {
         entries[head].evict()
         head += 1
         guard head >= entries.count - head else { return }
-        entries.removeFirst(head)
+        entries.discardFirst(head)
         head = 0
         if entries.isEmpty, entries.capacity > 1024 { entries = [] }
     }

@@ -319,7 +319,7 @@ package struct Replica: Sendable {
             send(.raft(message), to: message.to)
             ready += 1
         }
-        if ready > 0 { messagesAwaitingDisk.removeFirst(ready) }
+        messagesAwaitingDisk.discardFirst(ready)
     }
 
     // MARK: Effects

@@ -1,3 +1,5 @@
+import ConcordBytes
+
 /// Tracks which log writes have been issued and which are durable.
 ///
 /// Writes complete in order but asynchronously, so an entry may be overwritten in memory while its write is in flight.
@@ -86,6 +88,6 @@ struct PersistenceTracker: Sendable {
         guard count > 0 else { return }
         durableIndex = max(durableIndex, pending[count - 1].reach)
         writeMilliseconds = (3 * writeMilliseconds + now - pending[0].issuedAt) / 4
-        pending.removeFirst(count)
+        pending.discardFirst(count)
     }
 }

@@ -53,10 +53,11 @@ extension Message.AppendRequest {
         guard (previousIndex == .zero) == (previousTerm == .zero) else { return false }
         guard entries.count <= RaftLimits.appendEntriesMax else { return false }
         var (lastIndex, lastTerm, lastClock) = (previousIndex, max(previousTerm, Term(1)), UInt64(0))
-        for entry in entries {
-            guard entry.index == lastIndex.next, entry.term >= lastTerm, entry.clock >= lastClock else { return false }
-            if entry.kind == .configuration, Configuration(payload: entry.payload) == nil { return false }
-            (lastIndex, lastTerm, lastClock) = (entry.index, entry.term, entry.clock)
+        for at in entries.indices {
+            let (index, entryTerm, clock) = (entries[at].index, entries[at].term, entries[at].clock)
+            guard index == lastIndex.next, entryTerm >= lastTerm, clock >= lastClock else { return false }
+            if entries[at].kind == .configuration, Configuration(payload: entries[at].payload) == nil { return false }
+            (lastIndex, lastTerm, lastClock) = (index, entryTerm, clock)
         }
         return lastIndex.isInBounds && lastTerm <= term && lastClock < Message.numberBound
     }

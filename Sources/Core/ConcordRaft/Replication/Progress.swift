@@ -1,3 +1,5 @@
+import ConcordBytes
+
 /// The leader's replication state for one follower.
 ///
 /// While *probing*, the leader does not know where the logs diverge, so it sends one append and waits. While
@@ -80,7 +82,7 @@ struct Progress: Sendable {
         }
         let acknowledged = inflight.prefix { $0.lastIndex <= index }
         inflightBytes -= acknowledged.reduce(0) { $0 + $1.bytes }
-        inflight.removeFirst(acknowledged.count)
+        inflight.discardFirst(acknowledged.count)
         switch mode {
         case .probing:
             // Stale acknowledgement: the follower still needs a snapshot.

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordRaft
 
@@ -86,7 +87,7 @@ struct WriteTable {
             first += 1
         }
         if head > 1024, head > slots.count / 2 {
-            slots.removeFirst(head)
+            slots.discardFirst(head)
             head = 0
         }
         return write

@@ -1,3 +1,5 @@
+import ConcordBytes
+
 /// The outcomes of one boot of a member, by sequence number.
 ///
 /// They nearly always arrive and leave in order. Blocks bound the cost of the exceptions, and of the first change
@@ -77,7 +79,7 @@ struct OriginOutcomes: Sendable {
                 count += 1
             }
             removed.count += UInt64(count)
-            blocks[emptied].outcomes.removeFirst(count)
+            blocks[emptied].outcomes.discardFirst(count)
             guard blocks[emptied].outcomes.isEmpty, emptied < blocks.count - 1 else { break }
             emptied += 1
         }

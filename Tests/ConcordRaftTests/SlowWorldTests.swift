@@ -49,7 +49,7 @@ struct SlowWorldTests {
         let storedAt = node.now
         var repeated: [Message] = []
         while node.now < storedAt + 2500 { repeated += node.passDeadline() }
-        #expect(node.role == .candidate && repeated.last == message(1, 2, 1, voteRequest(0, 0)))
+        #expect(node.role == .candidate && repeated.suffix(2) == [2, 3].map { message(1, $0, 1, voteRequest(0, 0)) })
         #expect(node.receive(message(3, 1, 2, preVoteRequest(0, 0))).map(\.body) == [preVoteResponse(2, false)])
         node.receive(message(2, 1, 1, voteResponse(1, false)))
         node.passDeadline()

@@ -10,6 +10,10 @@ import Testing
         #expect(runs[0].eventHash == runs[1].eventHash)
     }
 
+    @Test func `a candidate that waits for a hung disk asks the other voters again`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 11_523)).problems == [])
+    }
+
     @Test func `a candidate asks again for a vote that a restarted member has withheld`() {
         #expect(SeedResult.run(SimulationPlan(seed: 376)).problems == [])
     }

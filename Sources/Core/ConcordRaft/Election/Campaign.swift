@@ -7,6 +7,8 @@ struct Campaign: Sendable {
     var votes: [MemberID]?
     /// The members that were for this election, and have yet to answer the request for their vote.
     var awaited: [MemberID] = []
+    /// The members that have answered that request, for or against.
+    var answered: [MemberID] = []
 }
 
 /// The candidates of the latest term that a member has heard of, itself included.

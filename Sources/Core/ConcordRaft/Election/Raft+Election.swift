@@ -90,8 +90,11 @@ extension Raft {
 
     /// A request or its answer may have been lost, and a member that has just started ignores it.
     private mutating func repeatVoteRequests() {
+        guard campaign.votes != nil else { return }
         let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
-        for member in campaign.awaited { send(.voteRequest(request), to: member) }
+        for seat in log.configuration.seats where seat.id != id && seat.role != .learner {
+            if !campaign.answered.contains(seat.id) { send(.voteRequest(request), to: seat.id) }
+        }
     }
 
     private mutating func askVoters(in requested: Term, _ body: (Message.VoteRequest) -> Message.Body) {
@@ -133,6 +136,7 @@ extension Raft {
         rememberPromise(of: member)
         guard response.requestedTerm == term else { return }
         campaign.awaited.removeAll { $0 == member }
+        if !campaign.answered.contains(member) { campaign.answered.append(member) }
         if response.granted { addVote(of: member) }
     }
 

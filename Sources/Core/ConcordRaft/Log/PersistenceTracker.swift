@@ -84,7 +84,7 @@ struct PersistenceTracker: Sendable {
         precondition(sequence <= lastIssued, "a write that was never issued was reported durable")
         guard sequence > finished else { return }
         finished = sequence
-        let count = pending.prefix { $0.sequence <= sequence }.count
+        let count = pending.firstIndex { $0.sequence > sequence } ?? pending.count
         guard count > 0 else { return }
         durableIndex = max(durableIndex, pending[count - 1].reach)
         writeMilliseconds = (3 * writeMilliseconds + now - pending[0].issuedAt) / 4

@@ -80,9 +80,9 @@ struct Progress: Sendable {
             match = index
             lastProgressAt = now
         }
-        let acknowledged = inflight.prefix { $0.lastIndex <= index }
-        inflightBytes -= acknowledged.reduce(0) { $0 + $1.bytes }
-        inflight.discardFirst(acknowledged.count)
+        let acknowledged = inflight.firstIndex { $0.lastIndex > index } ?? inflight.count
+        for position in 0..<acknowledged { inflightBytes -= inflight[position].bytes }
+        inflight.discardFirst(acknowledged)
         switch mode {
         case .probing:
             // Stale acknowledgement: the follower still needs a snapshot.

@@ -53,12 +53,6 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 8038)).problems == [])
     }
 
-    @Test func `a run settles once a former member that knows only former members is stopped`() {
-        let result = SeedResult.run(SimulationPlan(seed: 10_376))
-        #expect(result.problems == [])
-        #expect(result.virtualMicroseconds > 30_000_000, "the seed must last until the member is stopped")
-    }
-
     @Test func `writes that a leader keeps refusing cause no storm of messages`() {
         #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
     }

@@ -10,8 +10,9 @@ import Testing
         #expect(runs[0].eventHash == runs[1].eventHash)
     }
 
-    @Test func `a candidate that waits for a hung disk asks the other voters again`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 11_523)).problems == [])
+    @Test(arguments: [389, 11_523] as [UInt64])
+    func `a candidate does not wait for a hung disk if the other voters can elect a leader`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
 
     @Test func `a candidate asks again for a vote that a restarted member has withheld`() {

@@ -31,6 +31,12 @@ extension Raft {
         isStoringVote || !campaign.awaited.isEmpty && now < timer.voteStoredAt + 2 * diskAllowance
     }
 
+    /// Whether a candidate stops waiting for a vote, whose disk may hang. A quorum has answered without electing it, and
+    /// one of them has done its own waiting and can win without that disk.
+    private func givesWay(to other: MemberID) -> Bool {
+        !isStoringVote && campaign.answered.contains(other) && isQuorum(campaign.answered + [id])
+    }
+
     /// The rival needs up to two timeouts and a round trip to try again, and must then store its vote.
     private var defersToRival: Bool {
         guard let since = contest.deferringSince(id, in: term) else { return false }
@@ -149,7 +155,8 @@ extension Raft {
     /// Answers a pre-vote request. Apart from `yieldPreVote`, this changes no state and resets no timer. Otherwise a
     /// member that can never win could keep the others from campaigning.
     mutating func handlePreVoteRequest(_ message: Message, _ request: Message.VoteRequest) {
-        let granted = message.term > term && !hasActiveLeader && !awaitsDisks && isUpToDate(request)
+        let isFree = !awaitsDisks || givesWay(to: message.from)
+        let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)
         if role == .leader { leaderState.lastCampaignAt = now }

@@ -24,9 +24,12 @@ extension ReplicaScenario {
         try expect(call, "answer")
         guard case .answer(.coordination(.lease(let view))) = call.reply?.result else { throw Violation("no lease") }
         try expect(view.remainingMilliseconds, ttl + ttl * 3 / 100 + 1 - 300, "the remaining time")
+        var spent: UInt64 = 0
         switch rotate(0, 1, 2) {
         case 0: try expect(cluster.send(renewal(lease), to: member), "answer")
         case 1:
+            // A lease that was never renewed keeps its logged deadline under a new leader.
+            if leader.status.featureLevel >= ModelLimits.leaseDeadlinesFeatureLevel { spent = 300 }
             try makeLeader(member)
             leader = member
         default:
@@ -34,7 +37,7 @@ extension ReplicaScenario {
             try apply(.lease(.evict(lease, ttlMilliseconds: ttl)), at: member)
         }
         // The expiry waits for two polls, which may come a millisecond apart, so that a keep-alive in a socket counts.
-        let end = ttl + ttl * 3 / 100 + 1
+        let end = ttl + ttl * 3 / 100 + 1 - spent
         try expect("the expiry", in: end...end + 2) { leader.replica.state.leasesCount == 0 }
     }
 

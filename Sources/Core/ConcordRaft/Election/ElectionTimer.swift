@@ -88,7 +88,7 @@ struct ElectionTimer: Sendable {
 
     /// Postpones a deadline that passed during a stall, because the leader's messages may be waiting to be read.
     mutating func allowForStall(now: UInt64) {
-        guard mayAllowForStall, now > deadline + ElectionTimer.stallMilliseconds else { return }
+        guard mayAllowForStall else { return }
         mayAllowForStall = false
         set(now + randomDelay(from: timeout / 2, to: timeout))
     }

@@ -28,13 +28,16 @@ extension Raft {
     /// Whether an election waits for this member's disk, or for those of the members that have encouraged it to
     /// campaign. That election has not had its chance yet, so this member neither starts nor supports another one.
     private var awaitsDisks: Bool {
-        isStoringVote || !campaign.awaited.isEmpty && now < timer.voteStoredAt + 2 * diskAllowance
+        isStoringVote || !campaign.awaited.isEmpty && now < timer.voteStoredAt + (isVoteSplit ? 1 : 2) * diskAllowance
     }
 
-    /// Whether a candidate stops waiting for a vote, whose disk may hang. A quorum has answered without electing it, and
-    /// one of them has done its own waiting and can win without that disk.
+    /// Whether a quorum has answered this candidate without electing it. A member that is still awaited may be gone.
+    private var isVoteSplit: Bool { isQuorum(campaign.answered + [id]) }
+
+    /// Whether a candidate stops waiting for a vote, whose disk may hang. Another member has done its own waiting, and
+    /// can win without that disk.
     private func givesWay(to other: MemberID) -> Bool {
-        !isStoringVote && campaign.answered.contains(other) && isQuorum(campaign.answered + [id])
+        !isStoringVote && campaign.answered.contains(other) && isVoteSplit
     }
 
     /// The rival needs up to two timeouts and a round trip to try again, and must then store its vote.
@@ -94,12 +97,16 @@ extension Raft {
         }
     }
 
-    /// A request or its answer may have been lost, and a member that has just started ignores it.
+    /// A request or its answer may have been lost, and a member that has just started ignores it. Those that have voted
+    /// for this member learn that the election goes on, and so start no other.
     private mutating func repeatVoteRequests() {
-        guard campaign.votes != nil else { return }
+        guard let votes = campaign.votes else { return }
+        let holdsVoters = awaitsDisks && !isVoteSplit
         let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
         for seat in log.configuration.seats where seat.id != id && seat.role != .learner {
-            if !campaign.answered.contains(seat.id) { send(.voteRequest(request), to: seat.id) }
+            if !campaign.answered.contains(seat.id) || holdsVoters && votes.contains(seat.id) {
+                send(.voteRequest(request), to: seat.id)
+            }
         }
     }
 
@@ -157,6 +164,8 @@ extension Raft {
     mutating func handlePreVoteRequest(_ message: Message, _ request: Message.VoteRequest) {
         let isFree = !awaitsDisks || givesWay(to: message.from)
         let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
+        // A candidate that gives way withdraws. If late votes still elected it, the requester would depose it at once.
+        if granted, awaitsDisks { becomeFollower(of: nil) }
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)
         if role == .leader { leaderState.lastCampaignAt = now }
@@ -186,6 +195,9 @@ extension Raft {
         if hardState.votedFor == nil, isUpToDate(request) {
             vote(for: candidate, in: term)
             becomeFollower(of: leader)
+            timer.votedForOther(now: now)
+        } else if hardState.votedFor == candidate, termLeader == nil {
+            becomeFollower(of: nil)
             timer.votedForOther(now: now)
         }
         let granted = hardState.votedFor == candidate

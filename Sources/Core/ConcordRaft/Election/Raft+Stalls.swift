@@ -12,10 +12,12 @@ extension Raft {
             let slack = min(timeout / 2, timeout - 2 * settings.heartbeatMilliseconds)
             guard time >= leaderState.heartbeatDueAt + ElectionTimer.stallMilliseconds else { return }
             leaderState.lateAt = time
+            if time >= leaderState.heartbeatDueAt + timeout { persistence.processStalled() }
             if time >= leaderState.heartbeatDueAt + slack, !awaitsQuorumAfterStall { leaderState.resumedAt = time }
-        case .follower:
+        case .follower, .preCandidate, .candidate:
+            guard time > timer.deadline + ElectionTimer.stallMilliseconds else { return }
+            if time >= timer.deadline + settings.electionTimeoutMilliseconds { persistence.processStalled() }
             if leader != nil { timer.allowForStall(now: time) }
-        case .preCandidate, .candidate: break
         }
     }
 

@@ -26,6 +26,8 @@ struct PersistenceTracker: Sendable {
     private(set) var pending: [Pending] = []
     /// The moving average of the time from issuing a write to its completion.
     private(set) var writeMilliseconds: UInt64 = 0
+    /// The writes up to this one were pending while the process stalled, so their times say nothing about the disk.
+    private var lastUntimed = WriteSequence.zero
 
     init(durableIndex: LogIndex) {
         self.durableIndex = durableIndex
@@ -80,14 +82,20 @@ struct PersistenceTracker: Sendable {
         return write
     }
 
+    mutating func processStalled() { lastUntimed = lastIssued }
+
     mutating func finish(_ sequence: WriteSequence, now: UInt64) {
         precondition(sequence <= lastIssued, "a write that was never issued was reported durable")
         guard sequence > finished else { return }
+        let isFirst = finished == .zero
         finished = sequence
         let count = pending.firstIndex { $0.sequence > sequence } ?? pending.count
         guard count > 0 else { return }
         durableIndex = max(durableIndex, pending[count - 1].reach)
-        writeMilliseconds = (3 * writeMilliseconds + now - pending[0].issuedAt) / 4
+        if pending[0].sequence > lastUntimed {
+            let taken = now - pending[0].issuedAt
+            writeMilliseconds = isFirst ? taken : (3 * writeMilliseconds + taken) / 4
+        }
         pending.discardFirst(count)
     }
 }

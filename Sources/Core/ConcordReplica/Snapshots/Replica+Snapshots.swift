@@ -137,7 +137,8 @@ extension Replica {
             snapshots.made()
             retainSnapshot(snapshot)
         case .read(let identity, let offset, let bytes, let member):
-            guard snapshotTransfers.wants(identity, for: member) else { return }
+            let range = offset..<offset + UInt64(bytes.count)
+            guard snapshotTransfers.takeChunk(range, of: identity, for: member) else { return }
             send(.snapshotChunk(SnapshotChunk(identity: identity, offset: offset, bytes: bytes)), to: member)
         case .gone(let identity, _):
             snapshotTransfers.gone(identity)

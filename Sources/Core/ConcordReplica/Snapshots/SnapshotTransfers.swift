@@ -13,6 +13,8 @@ struct SnapshotTransfers: Sendable {
         var acknowledged: UInt64 = 0
         /// Bytes read or queued for reading from the file.
         var requested: UInt64 = 0
+        /// Bytes sent. Invariant: `acknowledged <= sent <= requested`.
+        var sent: UInt64 = 0
         /// Whether the receiver has answered the latest probe.
         var isAnswered = false
         var askAgainAt: UInt64 = 0
@@ -127,11 +129,13 @@ struct SnapshotTransfers: Sendable {
         let isStuck = !transfer.isAnswered && (status.received <= transfer.acknowledged || transfer.wasReconnected)
         if isStuck || status.received == 0 && transfer.acknowledged > 0 {
             all[position].requested = status.received
+            all[position].sent = status.received
             all[position].acknowledged = status.received
         }
         all[position].isAnswered = true
         all[position].wasReconnected = false
         all[position].acknowledged = max(all[position].acknowledged, status.received)
+        all[position].sent = max(all[position].sent, status.received)
         all[position].requested = max(all[position].requested, status.received)
         return isRejected && awaitingVerification.insert(status.identity).inserted
     }
@@ -151,9 +155,14 @@ struct SnapshotTransfers: Sendable {
         awaitingVerification.remove(identity)
     }
 
-    /// Returns whether this snapshot is still being sent to the member.
-    func wants(_ identity: SnapshotIdentity, for member: MemberID) -> Bool {
-        position(of: member, identity) != nil
+    /// Returns whether a chunk that has been read is the next to send. After a reconnect, only the receiver can say
+    /// which one that is, and the chunks that were queued by then are read again.
+    mutating func takeChunk(_ range: Range<UInt64>, of identity: SnapshotIdentity, for member: MemberID) -> Bool {
+        guard let position = position(of: member, identity), !all[position].wasReconnected,
+            range.contains(all[position].sent)
+        else { return false }
+        all[position].sent = range.upperBound
+        return true
     }
 
     /// Cancels the member's transfer if its snapshot is older than `index`.

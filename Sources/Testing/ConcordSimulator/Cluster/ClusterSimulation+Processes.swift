@@ -253,6 +253,7 @@ extension ClusterSimulation {
         guard acceptor.isUp, !acceptor.isPaused, network.isConnected(dialer.position, acceptor.position),
             let dialerIdentity = dialer.identity, let acceptorIdentity = acceptor.identity
         else { return retryConnect(dialer, acceptor) }
+        endurance?.shookHands(dialer.position, acceptor.position)
         step(dialer, .peerConnected(acceptorIdentity))
         step(acceptor, .peerConnected(dialerIdentity))
         guard healing == nil, plan.classes.contains(.wipe), formedMembers.isEmpty, faultRandom.chance(percent: 5) else {

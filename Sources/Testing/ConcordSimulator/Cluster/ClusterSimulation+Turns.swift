@@ -68,6 +68,7 @@ extension ClusterSimulation {
         if !member.isInTurn { beginTurn(of: member) }
         running.endTurn(loop)
         endIngressTurn(of: member)
+        endurance?.endedTurn(of: member.position)
         for violation in invariants.violations { problem(violation) }
         if let halt = loop.halt { return handleHalt(member, halt) }
         guard !running.shutdown.hasEnded else { return finishShutdown(of: member) }

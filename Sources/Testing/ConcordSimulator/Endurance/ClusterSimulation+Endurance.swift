@@ -19,12 +19,31 @@ struct Endurance {
     let plan: EndurancePlan
     var victim: SimulatedMember?
     var copy: SimulatedDisk?
+    /// Whether the copy was taken after a write was interrupted.
+    var isCopyTorn = false
     /// Whether the victim owes no answers any more.
     var isVictimExcused = false
     /// The term in which the cluster works once its first election is over.
     var settledTerm: Term?
     /// The large messages that have been sent, to notice a second copy.
     var sent: Set<[UInt64]> = []
+    /// The senders and receivers that have shaken hands in the sender's present turn.
+    private var handshakes: [[UInt64]] = []
+
+    init(plan: EndurancePlan) { self.plan = plan }
+
+    /// After a handshake, a member cannot know what an earlier connection has lost.
+    mutating func shookHands(_ one: Int, _ other: Int) {
+        handshakes += [[UInt64(one), UInt64(other)], [UInt64(other), UInt64(one)]]
+        sent = sent.filter { !handshakes.contains(Array($0.prefix(2))) }
+    }
+
+    /// That includes what it had queued earlier in the same turn.
+    mutating func endedTurn(of position: Int) {
+        guard handshakes.contains(where: { $0[0] == position }) else { return }
+        sent = sent.filter { !handshakes.contains(Array($0.prefix(2))) }
+        handshakes.removeAll { $0[0] == position }
+    }
 }
 
 extension ClusterSimulation {
@@ -127,10 +146,12 @@ extension ClusterSimulation {
         case 0:
             if plan.episode == .revertedCopy { stop(victim) }
             endurance?.copy = victim.disk.copy(seed: faultRandom.next())
+            endurance?.isCopyTorn = victim.wasWritingItsLog
             start(victim)
         case 2:
             stop(victim)
             victim.disk = endurance?.copy ?? victim.disk
+            victim.wasWritingItsLog = endurance?.isCopyTorn == true
             invariants.recordWipe(victim.position)
             if plan.movesLeader, let leader { step(leader, .stepDown) }
         case 4:

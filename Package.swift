@@ -54,7 +54,8 @@ let folders = [
         "ConcordZooKeeper", "ConcordEtcd", "ConcordHTTP2", "CConcordHTTP2", "ConcordConsul",
     ],
     "Server": [
-        "ConcordServer", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux", "CConcordAllocator",
+        "ConcordServer", "ConcordAgent", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux",
+        "CConcordAllocator",
         "CConcordOpenAPI", "concordd",
     ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
@@ -217,12 +218,18 @@ let package = Package(
                 "ConcordRaft", "ConcordModel", "ConcordBytes",
             ]),
         module(
+            "ConcordAgent",
+            [
+                "ConcordDrivers", "ConcordProbe", "ConcordDNS", "ConcordConsul", "ConcordEndpoints", "ConcordGateway",
+                "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordModel", "ConcordBytes",
+            ]),
+        module(
             "ConcordServer",
             [
                 "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup",
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
-                "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul",
+                "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul", "ConcordAgent",
             ]),
         module(
             "ConcordClient",
@@ -335,7 +342,7 @@ let package = Package(
             [
                 "ConcordScripted", "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft",
                 "ConcordLinux", "ConcordBytes", "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS",
-                "ConcordHTTP", "ConcordGateway", "ConcordAPI", "ConcordState",
+                "ConcordHTTP", "ConcordGateway", "ConcordAPI", "ConcordState", "ConcordAgent", "ConcordConsul",
             ]),
         tests(
             "ConcordSimulatorTests",

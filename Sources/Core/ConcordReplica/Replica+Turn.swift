@@ -21,7 +21,7 @@ extension Replica {
             followLeadership()
             submitRequests()
             advanceState()
-            if summary.checksCount > 0 || checksHealth { checkHealth() }
+            if summary.hasChecks || checksHealth { checkHealth() }
             leadCluster()
             exchangeSnapshots()
             answerRequests()

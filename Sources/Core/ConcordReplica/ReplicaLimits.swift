@@ -107,6 +107,10 @@ package enum ReplicaLimits {
     static let expiredChangesPerEntry = 500
     /// Rounds of health checks start only at multiples of this time, so that many share a turn and a wake-up.
     package static let roundGridMilliseconds: UInt64 = 100
+    /// How often the leader looks again at silent machines while it doubts its own view.
+    static let silenceReviewMilliseconds: UInt64 = 1000
+    /// A census of the probed hosts is reused for a millisecond per this many checks, so it takes a small share of the time.
+    static let checksPerCensusMillisecond = 10
     /// The rounds that one turn starts. It also bounds the prober's burst of connections.
     static let roundsPerTurn = 256
     /// The instances that one turn reads from the state, or one entry changes. With 8 checks, a removal and the end of

@@ -77,16 +77,24 @@ extension StateMachine {
     }
 
     /// Removes leases and everything they own, in id order with one revision per lease. A released lock never passes to
-    /// another lease in the same batch. One of etcd's leases takes a revision only if it has keys.
+    /// another lease in the same batch. One of etcd's leases takes a revision only if it has keys. The sessions of a
+    /// machine end after it.
     mutating func endLeases(_ leases: [LeaseID], _ cause: EventCause, wallMilliseconds: UInt64) {
         let ending = Set(leases)
+        var bound: [LeaseID] = []
         for lease in ending.sorted(by: { $0.rawValue < $1.rawValue }) {
             let change = change(cause, wallMilliseconds: wallMilliseconds)
             let nodes = tree.leases.paths(of: lease, .node)
             let session =
                 nodes.last?.path.storage.first == Key.consulMark ? tree.consulSession(of: lease)?.session : nil
             for node in nodes {
-                if let session { tree.take(node.path, from: session, change) } else { tree.remove(node.path, change) }
+                if let session {
+                    tree.take(node.path, from: session, change)
+                } else if ConsulSpace(of: node.path.storage) == .machine {
+                    bound += silenceMachine(at: node.path, change).filter { !ending.contains($0) }
+                } else {
+                    tree.remove(node.path, change)
+                }
             }
             for claim in tree.leases.paths(of: lease, .claim) {
                 locks.endClaim(of: lease, on: claim.path, claim.position, &tree.leases, change, ending: ending)
@@ -94,6 +102,9 @@ extension StateMachine {
             tree.leases.remove(lease)
             if !lease.isEtcd || !nodes.isEmpty { revision = Revision(change.revision) }
         }
+        guard !bound.isEmpty else { return }
+        tree.services.changedLeases += bound
+        endLeases(bound, cause, wallMilliseconds: wallMilliseconds)
     }
 
     // MARK: Locks

@@ -9,7 +9,8 @@ package struct StateSummary: Equatable, Sendable {
     package let nodesCount: UInt64
     /// The bytes counted towards `stateBytesMax`.
     package let bytes: UInt64
-    package let checksCount: Int
+    /// Whether any instance has a check or a machine.
+    package let hasChecks: Bool
     /// The earliest time on the cluster clock at which a lock wait, a message or a node expires.
     package let nextDeadline: UInt64?
     let clock: UInt64

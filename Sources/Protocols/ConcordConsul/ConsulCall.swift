@@ -15,6 +15,8 @@ final class ConsulCall {
     let target: Target
     let exchange: HTTPExchange
     let principal: Principal
+    /// Set if an agent has passed the request on.
+    let machine: MachineHeader?
     private let route: Route
     /// What a blocking query waits to exceed, and until when. The index is 0 for other calls.
     private(set) var knownIndex: UInt64 = 0
@@ -22,7 +24,13 @@ final class ConsulCall {
     private var isAudited = false
 
     init(_ request: HTTPRequest, _ route: Route, _ target: Target, _ exchange: HTTPExchange, _ frontEnd: ConsulFrontEnd)
+        throws(Reply)
     {
+        do throws(Problem) {
+            machine = try request.headers.first("concord-machine").map(MachineHeader.init(parsing:))
+        } catch {
+            throw Reply(400, error.detail)
+        }
         self.frontEnd = frontEnd
         self.request = request
         self.route = route
@@ -32,9 +40,12 @@ final class ConsulCall {
         let token = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }.first {
             !$0.isEmpty
         }
+        // An agent's callers get neither its certificate nor the rights of Consul's port.
+        let certificate = machine == nil ? exchange.channel.certificate : .anonymous
+        let isOnOwnPort = machine == nil && !route.action.isAboutMachines
         principal =
             token.map(TokenText.principal) ?? bearer.principal(of: request)
-            ?? frontEnd.gateway.caller(exchange.channel.certificate, onPort: "consul")
+            ?? (isOnOwnPort ? frontEnd.gateway.caller(certificate, onPort: "consul") : certificate)
         frontEnd.callsCount += 1
     }
 
@@ -46,9 +57,13 @@ final class ConsulCall {
     /// The key, name or id that follows the route's path.
     var name: [UInt8] { Array(target.path.dropFirst(route.path.utf8CodeUnitCount)) }
 
-    /// The caller's node, which is its address. A loopback caller stands for the member's machine.
-    var node: String {
-        exchange.channel.origin.address.flatMap { Catalog.isLoopback($0) ? nil : $0 } ?? settings.ownHost
+    /// The caller's node, which is named by its agent, or else by its address.
+    var node: String { machine?.claim.name.text ?? callerAddress }
+
+    /// A loopback caller stands for the member's machine.
+    var callerAddress: String {
+        machine?.address ?? exchange.channel.origin.address.flatMap { Catalog.isLoopback($0) ? nil : $0 }
+            ?? settings.ownHost
     }
 
     /// Whether this member's state will do while there is no leader.
@@ -77,11 +92,21 @@ final class ConsulCall {
             throw gateway.member.isReady ? ConsulCall.lacksFirstToken : .noLeader
         }
         guard request.body.count <= ConsulLimits.valueBytesMax else { throw .bodyTooLarge(request.body.count) }
+        try refuseOtherScopes()
+        if route.action.takesConsistency { try checkConsistency() }
+        if route.action.takesWait { try readWait() }
+    }
+
+    /// Answering from this cluster's own data would be wrong.
+    private func refuseOtherScopes() throws(Reply) {
         guard target["ns"]?.isEmpty ?? true, request.headers.first("x-consul-namespace")?.isEmpty ?? true else {
             throw .unsupported("namespaces")
         }
-        if route.action.takesConsistency { try checkConsistency() }
-        if route.action.takesWait { try readWait() }
+        let partition = target["partition"] ?? Array(request.headers.first("x-consul-partition") ?? [])
+        guard partition.isEmpty || partition.text == "default" else { throw .unsupported("partitions") }
+        guard target["peer"]?.isEmpty ?? true, target["sameness-group"]?.isEmpty ?? true else {
+            throw .unsupported("peering and sameness groups")
+        }
     }
 
     func checkConsistency() throws(Reply) {
@@ -210,6 +235,10 @@ final class ConsulCall {
 
     func respond(_ reply: Reply) {
         if reply.status == 403, gateway.isAuditing, !isAudited, isOpen { gateway.audit(auditEntry(failure: reply)) }
+        if reply.status >= 400, route.action.isRegistration, isOpen {
+            let reason = TokenText.redacted("\(route.path): \(reply.response.body.prefix(1024).text)")
+            gateway.notices.append(.registrationRefused(address: callerAddress, reason: reason))
+        }
         exchange.respond(reply.response)
     }
 
@@ -271,6 +300,9 @@ extension ConsulOperation {
         case .deregister(let node, nil), .maintain(let node, _, _): ["node \(node.text)"]
         case .deregister(let node, .service(let name)?), .deregister(let node, .check(let name)?):
             ["\(name.text) on node \(node.text)"]
+        case .attach(let machine): ["machine at \(machine.address.text)"]
+        case .report(_, let reports):
+            reports.map { "\($0.instance.key.bytes.text) \($0.report.check) \($0.report.status.name)" }
         case .createSession, .destroySession: []
         }
     }

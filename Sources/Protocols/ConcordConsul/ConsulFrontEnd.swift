@@ -56,7 +56,7 @@ extension ConsulFrontEnd: HTTPService {
             if let path = target.cleanedPath { throw Route.redirect(request, to: path) }
             guard route < Route.all.count else { throw Route.refusal(of: request) }
             gateway.wakeFrontEnds()
-            ConsulCall(request, Route.all[route], target, exchange, self).start()
+            try ConsulCall(request, Route.all[route], target, exchange, self).start()
         } catch {
             exchange.respond(error.response)
         }

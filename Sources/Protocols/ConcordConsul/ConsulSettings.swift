@@ -14,8 +14,8 @@ package struct ConsulSettings: Sendable {
 
     package init() {}
 
-    /// The release of Consul whose behaviour is followed.
-    static let version = "1.7.3"
+    /// The release of Consul that programs are told of. Whatever its clients send works, or is refused by name.
+    static let version = "1.21.0"
 }
 
 /// The limits of the front end. `ConsulLimits` has those of the state.

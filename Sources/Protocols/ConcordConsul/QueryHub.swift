@@ -6,6 +6,8 @@ import ConcordState
 struct IndexedRead: Sendable {
     let subject: ConsulSubject
     let right: Right
+    /// Whether the reply is one for the node that it describes, and not for others with the same request.
+    var isOfCaller = false
     let render: @Sendable (StateMachine) -> Reply
 }
 
@@ -93,7 +95,7 @@ final class QueryHub {
             dropUnused()
             scanned = (state.revision, 0)
         }
-        let identity = call.target.identity
+        let identity = call.target.identity + (read.isOfCaller ? [1] : [])
         let view = views[identity] ?? makeView(identity, read)
         view.pending.append(call)
         enqueue(view)

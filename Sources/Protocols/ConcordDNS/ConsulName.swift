@@ -1,21 +1,24 @@
-/// What a name in the domain `consul` asks the catalog for.
-package enum ConsulName: Equatable, Sendable {
-    /// An empty tag stands for any.
-    case service([UInt8], tag: [UInt8])
-    case node([UInt8])
+package import ConcordConsul
 
-    private static let slash = UInt8(ascii: "/")
+// The names in the domain `consul`.
 
-    /// The name in the place of a service's label. It starts with a slash, which no such label has.
+extension AddressQuery {
+    private static var slash: UInt8 { UInt8(ascii: "/") }
+
+    /// The query in the place of a service's label. Those of Consul start with a slash, which no such label has.
     var label: [UInt8] {
         switch self {
-        case .service(let name, let tag): [ConsulName.slash, UInt8(name.count)] + name + tag
-        case .node(let name): [ConsulName.slash, 0] + name
+        case .label(let label): label
+        case .service(let name, let tag): [Self.slash, UInt8(name.count)] + name + tag
+        case .node(let name): [Self.slash, 0] + name
         }
     }
 
-    package init?(label: [UInt8]) {
-        guard label.count > 2, label[0] == ConsulName.slash else { return nil }
+    package init(label: [UInt8]) {
+        guard label.count > 2, label[0] == Self.slash else {
+            self = .label(label)
+            return
+        }
         let (rest, count) = (label.dropFirst(2), Int(label[1]))
         self = count == 0 ? .node(Array(rest)) : .service(Array(rest.prefix(count)), tag: Array(rest.dropFirst(count)))
     }

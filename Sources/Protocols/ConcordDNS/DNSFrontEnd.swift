@@ -24,13 +24,16 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     private var lastActive = SlotTable<UInt64>()
     private var datagrams: [(message: [UInt8], path: ReturnPath)] = []
     private var responses: [DNSCode: UInt64] = [:]
+    private let staleMilliseconds: UInt64
 
-    package init(zone: DNSZone?, _ gateway: Gateway) {
+    /// - Parameter staleMilliseconds: for how long the member answers without a leader.
+    package init(zone: DNSZone?, staleMilliseconds: UInt64 = DNSLimits.staleMilliseconds, _ gateway: Gateway) {
+        self.staleMilliseconds = staleMilliseconds
         self.gateway = gateway
         lookups = zone.map(DNSLookups.init)
     }
 
-    package var nextDeadline: UInt64 { lookups?.nextDeadline ?? .max }
+    package var nextDeadline: UInt64 { replies.isEmpty ? lookups?.nextDeadline ?? .max : 0 }
     package var isBusy: Bool { false }
     package var isWatching: Bool { false }
 
@@ -85,14 +88,25 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     /// there is at most one for each service, and few queries may wait.
     package func prepare(_ state: StateMachine) {
         for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
-            let query: Query =
-                ConsulName(label: label) == nil ? .coordination(.instances(service: name)) : .access(.barrier)
+            guard !gateway.member.isInOutage || !mayAnswerStale else {
+                replies.append((label, .failed(.noLeader(retryAfterMilliseconds: 0))))
+                continue
+            }
+            let isOwn = AddressQuery(label: label) == .label(label)
+            let query: Query = isOwn ? .coordination(.instances(service: name)) : .access(.barrier)
             let ticket = gateway.submit(
                 .read(query, .linearizable, minimum: .zero),
                 as: gateway.caller(onPort: "dns"),
                 timeoutMilliseconds: DNSLimits.readMilliseconds, cost: nil, for: self)
             labels.insert(label, at: ticket.slot)
         }
+    }
+
+    /// A member that has not caught up since its start knows neither the age of its state nor who may read it.
+    private var mayAnswerStale: Bool {
+        let member = gateway.member
+        return gateway.leaderlessMilliseconds ?? 0 < staleMilliseconds && member.hasBeenReady
+            && !member.access.isCatchingUp && !member.isDiverged
     }
 
     package func deliver(_ reply: ReplicaReply, for ticket: Ticket, queuedMilliseconds: UInt64) {
@@ -132,29 +146,28 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
             } then: {
                 finish(.success($0), count: count)
             }
-        case .answer:
-            if let name = ConsulName(label: label) { lookUp(name, in: state, then: finish) } else { fallthrough }
+        case .answer: lookUp(AddressQuery(label: label), in: state, isStale: false, then: finish)
+        case .failed where !gateway.member.isReady && mayAnswerStale && !gateway.member.awaitsFirstToken:
+            lookUp(AddressQuery(label: label), in: state, isStale: true, then: finish)
         default: finish(.failure(.serverFailure))
         }
     }
 
-    /// Reads Consul's catalog from a state that has passed a read barrier.
+    /// - Parameter isStale: false if the state has passed a read barrier.
     private func lookUp(
-        _ name: ConsulName, in state: StateMachine, then finish: @escaping (Result<DNSService, DNSCode>, Int) -> Void
+        _ query: AddressQuery, in state: StateMachine, isStale: Bool,
+        then finish: @escaping (Result<DNSService, DNSCode>, Int) -> Void
     ) {
-        let service: [UInt8]? = if case .service(let service, _) = name { service } else { nil }
-        let right = Right(.services, .read, service.map { Key([Key.separator] + $0) } ?? .root)
-        guard
-            state.denial(ofConsul: right, to: gateway.caller(onPort: "dns"), clock: gateway.member.access.clock) == nil
-        else { return finish(.failure(.refused), 0) }
-        let read: @Sendable () -> DNSService = {
-            var catalog = Catalog(state, datacenter: "")
-            return switch name {
-            case .service(let service, let tag): DNSService(catalog.addresses(ofService: service, tag: tag))
-            case .node(let node): DNSService(catalog.addresses(ofNode: node))
-            }
+        let (caller, clock) = (gateway.caller(onPort: "dns"), gateway.member.access.clock)
+        guard state.denial(ofConsul: query.right(in: state), to: caller, clock: clock) == nil else {
+            return finish(.failure(.refused), 0)
         }
-        let bytes = service.map { state.size(of: .service($0), limit: .max) } ?? 0
+        let read: @Sendable () -> DNSService = {
+            var service = DNSService(query.addresses(in: state))
+            service.isStale = isStale
+            return service
+        }
+        let bytes = query.size(in: state)
         guard bytes > OverloadLimits.inlineBytesMax / 4 else { return finish(.success(read()), 0) }
         gateway.offload(read) { finish(.success($0), bytes / StateLimits.consulInstanceBytes) }
     }

@@ -18,6 +18,8 @@ package enum DNSLimits {
     package static let waitingQueriesMax = 512
     /// The timeout of a read. It outlasts an election, and leaves a resolver time to try another member.
     package static let readMilliseconds: UInt64 = 1000
+    /// For how long a member without a leader answers from its last state, by default. It is as long as a panic.
+    package static let staleMilliseconds: UInt64 = 3_600_000
     /// Paces the reads of a large service, so that a stream of queries for it cannot occupy the event loop.
     package static let instancesPerMillisecond = 40
     /// How long a connection may go without a complete query.

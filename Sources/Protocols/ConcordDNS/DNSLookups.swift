@@ -18,6 +18,7 @@ package struct DNSLookups<Client> {
     /// The queries whose read has completed. Encoding all their responses at once could take longer than a turn.
     private var answerable: ArraySlice<(waiter: Waiter, result: Result<DNSService, DNSCode>)> = []
     private var count = 0
+    private var answersCount: UInt64 = 0
 
     package init(zone: DNSZone) { self.zone = zone }
 
@@ -68,8 +69,9 @@ package struct DNSLookups<Client> {
         guard let (waiter, result) = answerable.popFirst() else { return nil }
         if answerable.isEmpty { answerable = [] }
         count -= 1
+        answersCount += 1
         switch result {
-        case .success(let service): return (zone.answer(waiter.query, from: service), waiter.client)
+        case .success(let service): return (zone.answer(waiter.query, from: service, seed: answersCount), waiter.client)
         case .failure(let code): return (DNSResponse(code, to: waiter.query), waiter.client)
         }
     }

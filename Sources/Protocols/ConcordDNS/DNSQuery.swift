@@ -24,6 +24,7 @@ package enum DNSCode: UInt8, Error, CaseIterable, Sendable {
 enum RecordType: UInt16 {
     case a = 1
     case ns = 2
+    case cname = 5
     case soa = 6
     case aaaa = 28
     case srv = 33

@@ -11,6 +11,12 @@ package struct DNSResponse: Sendable {
     package private(set) var bytes: [UInt8]
     private let recordsEnd: Int
 
+    /// The size of a record without its data.
+    static let recordBytes = 12
+
+    /// How many bytes are left for records.
+    var room: Int { recordsEnd - bytes.count }
+
     /// A response without records.
     package init(_ code: DNSCode, to query: DNSQuery) {
         self.init(code, to: query) { _ in }
@@ -38,7 +44,7 @@ package struct DNSResponse: Sendable {
     mutating func add(
         _ type: RecordType, _ data: [UInt8], to section: Section, owner: Int = DNSQuery.headerBytes
     ) -> Bool {
-        guard owner < 0x4000, bytes.count + 12 + data.count <= recordsEnd else { return false }
+        guard owner < 0x4000, DNSResponse.recordBytes + data.count <= room else { return false }
         for field in [0xC000 | UInt16(owner), type.rawValue, 1, 0, UInt16(DNSLimits.ttlSeconds), UInt16(data.count)] {
             bytes.append(UInt8(field >> 8))
             bytes.append(UInt8(field & 0xFF))
@@ -49,6 +55,14 @@ package struct DNSResponse: Sendable {
     }
 
     mutating func markTruncated() { bytes[2] |= 0x02 }
+
+    /// Adds the extended error "Stale Answer" (RFC 8914) to the OPT record, which is the last one, if there is room.
+    mutating func markStale(for query: DNSQuery) {
+        let option: [UInt8] = [0, 15, 0, 2, 0, 3]
+        guard query.edns != nil, bytes.count + option.count <= query.responseBytesMax else { return }
+        bytes[bytes.count - 1] = UInt8(option.count)
+        bytes += option
+    }
 
     private mutating func countRecord(in section: Section) {
         bytes[section.rawValue + 1] &+= 1

@@ -19,6 +19,10 @@ package struct DNSService: Sendable {
     private(set) var version6: [[UInt8]] = []
     /// The IP addresses by their label in SRV targets.
     private(set) var addresses: [[UInt8]: [UInt8]] = [:]
+    /// The hosts that were registered by name.
+    private(set) var names: [[[UInt8]]] = []
+    /// Whether this is the last known list, which no leader has confirmed.
+    package var isStale = false
     private var weightMax: UInt32 = 1
 
     package init(_ instances: [(host: ArraySlice<UInt8>, port: UInt16, weight: UInt32)]) {
@@ -29,6 +33,7 @@ package struct DNSService: Sendable {
             // An instance without a port has an address, but no SRV record.
             if instance.port > 0 { targets.append((target, instance.weight)) }
             weightMax = max(weightMax, instance.weight)
+            if case .name(let labels) = target.host { names.append(labels) }
             guard case .address(let address) = target.host,
                 addresses.updateValue(address, forKey: DNSService.label(of: address)) == nil
             else { continue }
@@ -36,7 +41,7 @@ package struct DNSService: Sendable {
         }
     }
 
-    var isEmpty: Bool { targets.isEmpty && addresses.isEmpty }
+    var isEmpty: Bool { names.isEmpty && addresses.isEmpty }
 
     /// Fits a weight into 16 bits, keeping the proportions. Small weights are multiplied by 256, because HAProxy
     /// divides them by that.

@@ -1,4 +1,6 @@
 import ConcordAPI
+import ConcordBytes
+import ConcordConsul
 
 /// The authoritative zone of the registered services, without I/O.
 ///
@@ -9,7 +11,7 @@ import ConcordAPI
 package struct DNSZone: Sendable {
     package enum Decision: Sendable {
         case respond(DNSResponse)
-        /// Read the instances of the service, or of the `ConsulName`, that has this label, and pass them to `answer`.
+        /// Read the instances of the service, or of the `AddressQuery`, that has this label, and pass them to `answer`.
         case lookUp(service: [UInt8])
     }
 
@@ -19,7 +21,7 @@ package struct DNSZone: Sendable {
         case transport
         case service([UInt8], hasAddresses: Bool)
         case target(service: [UInt8], label: [UInt8])
-        case consul(ConsulName)
+        case consul(AddressQuery)
         /// The target of an SRV record in the domain `consul`, which spells its own address.
         case address([UInt8])
     }
@@ -67,21 +69,27 @@ package struct DNSZone: Sendable {
     }
 
     /// Answers a query for which `decide` asked for a service. ANY gets one set of records (RFC 8482 §4.1).
-    package func answer(_ query: DNSQuery, from service: DNSService) -> DNSResponse {
+    /// - Parameter seed: orders the SRV records, and should differ from query to query.
+    package func answer(_ query: DNSQuery, from service: DNSService, seed: UInt64) -> DNSResponse {
+        var response = answerAsIfCurrent(query, from: service, seed: seed)
+        guard service.isStale else { return response }
+        // A resolver would believe that the name is gone, and drop what it knows.
+        guard response.code != .nameError else { return DNSResponse(.serverFailure, to: query) }
+        response.markStale(for: query)
+        return response
+    }
+
+    private func answerAsIfCurrent(_ query: DNSQuery, from service: DNSService, seed: UInt64) -> DNSResponse {
         switch name(of: query) {
-        case .consul(.node) where !service.isEmpty: return answer(query, with: service.version4 + service.version6)
+        case .consul(.node) where !service.isEmpty: return answer(query, withHostsOf: service)
         case .consul where !service.isEmpty:
-            guard query.type == .srv || query.type == .any else {
-                return answer(query, with: service.version4 + service.version6)
-            }
-            return targets(
-                of: service, below: [Array("addr".utf8), consulDatacenter ?? []] + DNSZone.consulDomain, query)
+            guard query.type == .srv || query.type == .any else { return answer(query, withHostsOf: service) }
+            let parent = [Array("addr".utf8), consulDatacenter ?? []] + DNSZone.consulDomain
+            return targets(of: service, below: parent, query, seed: seed)
         case .service(let name, let hasAddresses) where !service.isEmpty:
             switch query.type {
-            case .srv, .any: return targets(of: service, below: [name] + domain, query)
-            case .a where hasAddresses: return addresses(service.version4, query)
-            case .aaaa where hasAddresses: return addresses(service.version6, query)
-            default: return soa(.noError, query)
+            case .srv, .any: return targets(of: service, below: [name] + domain, query, seed: seed)
+            default: return hasAddresses ? answer(query, withHostsOf: service) : soa(.noError, query)
             }
         case .target(_, let label):
             guard let address = service.addresses[label] else { return soa(.nameError, query) }
@@ -116,6 +124,15 @@ package struct DNSZone: Sendable {
 
     // MARK: Records
 
+    /// A name has addresses or one CNAME (RFC 1034 §3.6.2), so the hosts with names count only if no host has an address.
+    private func answer(_ query: DNSQuery, withHostsOf service: DNSService) -> DNSResponse {
+        guard service.addresses.isEmpty, !service.names.isEmpty, [.a, .aaaa, .cname].contains(query.type) else {
+            return answer(query, with: service.version4 + service.version6)
+        }
+        let name = service.names[Int(query.id) % service.names.count]
+        return DNSResponse(.noError, to: query) { if !$0.add(.cname, encode(name), to: .answer) { $0.markTruncated() } }
+    }
+
     /// Answers with those addresses that have the query's type.
     private func answer(_ query: DNSQuery, with all: [[UInt8]]) -> DNSResponse {
         addresses(all.filter { query.type == recordType(of: $0) || query.type == .any }, query)
@@ -142,12 +159,14 @@ package struct DNSZone: Sendable {
         }
     }
 
-    /// The order is stable, so that a proxy that uses a truncated answer keeps its servers.
-    private func targets(of service: DNSService, below parent: [[UInt8]], _ query: DNSQuery) -> DNSResponse {
+    /// The same targets fit into each truncated answer, so that a proxy that uses one keeps its servers.
+    private func targets(of service: DNSService, below parent: [[UInt8]], _ query: DNSQuery, seed: UInt64)
+        -> DNSResponse
+    {
         guard !service.targets.isEmpty else { return soa(.noError, query) }
         return DNSResponse(.noError, to: query) { response in
-            var additional: [(owner: Int, address: [UInt8])] = []
-            var seen: Set<[UInt8]> = []
+            var records: [(data: [UInt8], host: DNSService.Host)] = []
+            var room = response.room
             for (target, weight) in service.targets {
                 // RFC 2782 forbids compressing the target.
                 let host =
@@ -155,14 +174,22 @@ package struct DNSZone: Sendable {
                     case .address(let address): encode([DNSService.label(of: address)] + parent)
                     case .name(let labels): encode(labels)
                     }
-                let fields: [UInt16] = [1, service.scaled(weight), target.port]
-                guard response.add(.srv, fields.flatMap(\.wire) + host, to: .answer) else {
-                    if !query.isStream { response.markTruncated() }
-                    return
-                }
-                if case .address(let address) = target.host, seen.insert(address).inserted {
-                    additional.append((response.bytes.count - host.count, address))
-                }
+                let data = [1, service.scaled(weight), target.port].flatMap(\.wire) + host
+                room -= DNSResponse.recordBytes + data.count
+                guard room >= 0 else { break }
+                records.append((data, target.host))
+            }
+            var random = SeededRandom(seed: seed)
+            for last in records.indices.dropFirst() { records.swapAt(last, Int(random.below(UInt64(last + 1)))) }
+            var additional: [(owner: Int, address: [UInt8])] = []
+            var seen: Set<[UInt8]> = []
+            for (data, host) in records where response.add(.srv, data, to: .answer) {
+                guard case .address(let address) = host, seen.insert(address).inserted else { continue }
+                additional.append((response.bytes.count - data.count + 6, address))
+            }
+            guard records.count == service.targets.count else {
+                if !query.isStream { response.markTruncated() }
+                return
             }
             for (owner, address) in additional {
                 guard response.add(recordType(of: address), address, to: .additional, owner: owner) else { return }

@@ -6,6 +6,8 @@ package enum GatewayNotice: Sendable {
     case slowRequest(SlowRequest)
     /// A connection was closed for a reason that its protocol cannot tell the client. `event` names the protocol.
     case clientDropped(event: StaticString, address: String, reason: String)
+    /// Many frameworks swallow this error, and their service is then missing without a word.
+    case registrationRefused(address: String, reason: String)
     /// - Parameter abortReason: `nil` if the whole backup was sent.
     case backupEnded(bytes: UInt64, milliseconds: UInt64, abortReason: String?)
 }

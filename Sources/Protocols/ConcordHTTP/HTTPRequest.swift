@@ -62,6 +62,13 @@ import ConcordBytes
 
     @inlinable package var hasQuery: Bool { queryRange != nil }
 
+    /// Returns the request without the first bytes of its path.
+    package func droppingPathPrefix(_ count: Int) -> HTTPRequest {
+        HTTPRequest(
+            method: method, headers: headers, pathRange: pathRange.dropFirst(count), queryRange: queryRange, body: body,
+            keepAlive: keepAlive)
+    }
+
     /// The size of the head and the body.
     @inlinable package var bytesCount: Int { headers.head.count + body.count }
 

@@ -79,6 +79,12 @@ package final class ChildProcess: Sendable {
         while wait(milliseconds: 1000) == nil {}
     }
 
+    /// Also kills what the child has started, unless that has left its process group.
+    package func killGroupAndWait() {
+        exitStatus.withLock { if $0 == nil { _ = concord_kill(-identifier, SIGKILL) } }
+        killAndWait()
+    }
+
     // PR_SET_PDEATHSIG kills a child when the *thread* that started it exits, so all children are started from one
     // thread that never exits.
     private typealias Job = @Sendable () -> Void

@@ -40,6 +40,10 @@ final class ProbeAttempt {
     /// When the probe joined the queue of handshakes, while it is there.
     var queuedAt: UInt64?
     var drainsUntil: UInt64 = 0
+    /// When to give up on the address that is being connected, in favour of the next one.
+    var nextAddressAt = UInt64.max
+    /// The redirects that have led to this attempt.
+    var redirectsCount = 0
 
     init(id: ProbeID, _ probe: Probe, token: UInt64, now: UInt64, stalledBefore: UInt64) {
         self.id = id
@@ -49,6 +53,8 @@ final class ProbeAttempt {
         startedAt = now
         self.stalledBefore = stalledBefore
     }
+
+    var location: String? { exchange?.location }
 
     private static let allEdges: Interest = [.readable, .writable, .edges]
 

@@ -103,6 +103,9 @@ package struct ProbeExchange {
         return result ?? (remainingBytes == 0 ? ProbeExchange.endless : nil)
     }
 
+    /// The `Location` of an HTTP answer that redirects.
+    package var location: String? { if case .http(let http) = answer { http.location } else { nil } }
+
     /// Counts bytes that arrive after the result.
     mutating func skip(_ count: Int) { remainingBytes -= min(count, remainingBytes) }
 
@@ -130,6 +133,9 @@ private struct HTTPAnswer {
     /// The digits so far of the status, and whether the line still begins like `HTTP/1.1 200 `.
     private var digits = 0
     private var isStatusLine = true
+    /// The current line, if it is a header of a redirect.
+    private var line: [UInt8] = []
+    private(set) var location: String?
     private static let protocolName = Array("HTTP/1.".utf8)
 
     var result: ProbeResult? {
@@ -138,11 +144,13 @@ private struct HTTPAnswer {
         return .answered(verdict, reason: "HTTP status \(status)")
     }
 
+    private var isRedirect: Bool { [301, 302, 303, 307, 308].contains(status) }
+
     mutating func read(_ bytes: [UInt8]) -> ProbeResult? {
         let notHTTP = ProbeResult.failed("the answer is not HTTP")
         for byte in bytes where byte != 0x0D {
             guard byte == 0x0A else {
-                if status == nil { readStatusLine(byte) }
+                if status == nil { readStatusLine(byte) } else if isRedirect { line.append(byte) }
                 column += 1
                 if column == 7, !isStatusLine { return notHTTP }
                 continue
@@ -153,7 +161,10 @@ private struct HTTPAnswer {
             } else if column == 0 {
                 if let result { return result }
                 (status, digits) = (nil, 0)
+            } else if line.starts(with: "location:".utf8, by: { $0.asciiLowercased == $1 }) {
+                location = String(decoding: line.dropFirst(9).filter { $0 > 0x20 }, as: UTF8.self)
             }
+            line = []
             column = 0
         }
         return nil

@@ -24,6 +24,9 @@ package enum ProbeLimits {
     /// Ends a target that sends TLS records without content, which the limit on an answer's bytes does not see.
     static let readsMax = 1024
 
+    /// Consul and Go follow as many.
+    static let redirectsMax = 10
+
     /// How many HTTP targets may finish their response after it has been judged, and for how long.
     static let drainingMax = 128
     static let drainMilliseconds: UInt64 = 250

@@ -119,12 +119,14 @@ final class ProbeLoop: @unchecked Sendable {
     private func start(_ next: Waiting) {
         for name in filter.takeDueNames(now: now) { lookups.add(0, for: name, now: now) }
         lastToken += 1
-        let attempt = ProbeAttempt(
-            id: next.id, next.probe, token: lastToken, now: now, stalledBefore: stalledMilliseconds)
-        attempts[lastToken] = attempt
-        schedule(attempt, at: now + next.probe.timeoutMilliseconds)
-        guard let addresses = TargetFilter.literalAddresses(of: next.probe.host) else {
-            return lookups.add(lastToken, for: next.probe.host, now: now)
+        start(ProbeAttempt(id: next.id, next.probe, token: lastToken, now: now, stalledBefore: stalledMilliseconds))
+    }
+
+    private func start(_ attempt: ProbeAttempt) {
+        attempts[attempt.token] = attempt
+        schedule(attempt, at: attempt.startedAt + attempt.probe.timeoutMilliseconds)
+        guard let addresses = TargetFilter.literalAddresses(of: attempt.probe.host) else {
+            return lookups.add(attempt.token, for: attempt.probe.host, now: now)
         }
         connect(attempt, to: addresses)
     }
@@ -149,7 +151,7 @@ final class ProbeLoop: @unchecked Sendable {
         let port = attempt.probe.port
         guard filter.canJudge(port: port) else { return finish(attempt, .void) }
         var firstRefusal: String?
-        for address in resolved.map({ SocketAddress(ipBytes: $0, port: port) }) {
+        for address in ProbeLoop.alternatingFamilies(resolved).map({ SocketAddress(ipBytes: $0, port: port) }) {
             do throws(SystemError) {
                 let refusal = try filter.refusal(of: address, port: port)
                 if refusal == nil { attempt.addresses.append(address) }
@@ -163,9 +165,24 @@ final class ProbeLoop: @unchecked Sendable {
         connectToNextAddress(attempt)
     }
 
+    /// A network often drops all packets of one family (RFC 8305 §4).
+    private static func alternatingFamilies(_ addresses: [[UInt8]]) -> [[UInt8]] {
+        guard addresses.count > 2 else { return addresses }
+        let first = addresses.filter { $0.count == addresses[0].count }
+        let second = addresses.filter { $0.count != addresses[0].count }
+        return addresses.indices.flatMap { first.dropFirst($0).prefix(1) + second.dropFirst($0).prefix(1) }
+    }
+
     private func connectToNextAddress(_ attempt: ProbeAttempt) {
         guard attempt.connectToNextAddress(spares: &spares) else {
             return finish(attempt, attempt.connectFailure ?? .void)
+        }
+        attempt.nextAddressAt = .max
+        if !attempt.addresses.isEmpty {
+            // A silent address gets half of the time that is left.
+            let deadline = attempt.startedAt + attempt.probe.timeoutMilliseconds + delay(of: attempt)
+            attempt.nextAddressAt = now + (deadline - min(deadline, now)) / 2
+            schedule(attempt, at: attempt.nextAddressAt)
         }
         if attempt.isPlainHTTP { socketUsers[eventToken(of: attempt)] = attempt.token }
         proceed(attempt, Int(attempt.socket?.number ?? 0) < descriptorCeiling ? nil : .void)
@@ -255,12 +272,14 @@ final class ProbeLoop: @unchecked Sendable {
         if attempt.stage == .draining {
             drainingCount -= 1
         } else {
-            var status: CheckStatus?
-            if case .answered(let answered, _) = result { status = answered }
-            // The stall may have happened since the poll.
-            if status?.isGood != true { readClock() }
-            finished.append((attempt.id, status?.isGood != true && isOverdelayed(attempt) ? .void : result))
-            if status != nil, attempt.mayDrain, drainingCount < ProbeLimits.drainingMax {
+            var isAnswered = false
+            if case .answered = result { isAnswered = true }
+            if isAnswered, let location = attempt.location {
+                follow(location, of: attempt)
+            } else {
+                report(result, of: attempt)
+            }
+            if isAnswered, attempt.mayDrain, drainingCount < ProbeLimits.drainingMax {
                 drainingCount += 1
                 attempt.stage = .draining
                 attempt.drainsUntil = now + ProbeLimits.drainMilliseconds
@@ -271,6 +290,34 @@ final class ProbeLoop: @unchecked Sendable {
         if attempt.stage == .resolving { lookups.remove(attempt.token, for: attempt.probe.host) }
         attempt.close(spares: &spares)
         attempts[attempt.token] = nil
+    }
+
+    private func report(_ result: ProbeResult, of attempt: ProbeAttempt) {
+        if case .answered(let status, _) = result, status.isGood { return finished.append((attempt.id, result)) }
+        // The stall may have happened since the poll.
+        readClock()
+        guard !isOverdelayed(attempt) else { return finished.append((attempt.id, .void)) }
+        // The host has answered before, so it is not out of reach.
+        guard attempt.redirectsCount > 0, case .unanswered(.unreachable, let reason) = result else {
+            return finished.append((attempt.id, result))
+        }
+        finished.append((attempt.id, .failed("after a redirect, \(reason)")))
+    }
+
+    /// The next attempt has what is left of the timeout, and is judged by the allow-list like any other.
+    private func follow(_ location: String, of attempt: ProbeAttempt) {
+        guard let probe = attempt.probe.redirected(to: location) else {
+            return report(.answered(.warning, reason: "a redirect to another host was not followed"), of: attempt)
+        }
+        guard attempt.redirectsCount < ProbeLimits.redirectsMax else {
+            return report(.answered(.failing, reason: "too many redirects"), of: attempt)
+        }
+        lastToken += 1
+        let next = ProbeAttempt(
+            id: attempt.id, probe, token: lastToken, now: attempt.startedAt, stalledBefore: attempt.stalledBefore)
+        next.queuedMilliseconds = attempt.queuedMilliseconds
+        next.redirectsCount = attempt.redirectsCount + 1
+        start(next)
     }
 
     /// The time that the probe has lost through no fault of its target.
@@ -303,6 +350,10 @@ final class ProbeLoop: @unchecked Sendable {
                     ? attempt.drainsUntil : attempt.startedAt + attempt.probe.timeoutMilliseconds + delay(of: attempt)
                 if deadline <= polledAt || (!isDraining && isOverdelayed(attempt)) {
                     finish(attempt, attempt.timeoutResult)
+                } else if attempt.stage == .connecting, attempt.nextAddressAt <= polledAt {
+                    attempt.noteConnectFailure(.timeout("connect"))
+                    schedule(attempt, at: deadline)
+                    connectToNextAddress(attempt)
                 } else {
                     schedule(attempt, at: deadline)
                 }

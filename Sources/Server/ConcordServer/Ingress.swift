@@ -93,7 +93,8 @@ final class Ingress {
 
     private func addDNS(_ configuration: ServerConfiguration, beside other: Listener, log: Logger) throws(StartFailure)
     {
-        let dns = DNSFrontEnd<DatagramSocket.ReturnPath>(zone: Ingress.zone(of: configuration), gateway)
+        let dns = DNSFrontEnd<DatagramSocket.ReturnPath>(
+            zone: Ingress.zone(of: configuration), staleMilliseconds: configuration.dnsStaleMilliseconds, gateway)
         frontEnds.append(dns)
         guard let address = configuration.dns?.0 else { return }
         let (opened, text) = try listen(address, flag: "--dns-listen", beside: other)
@@ -124,10 +125,12 @@ final class Ingress {
         settings.ownHost = HostAndPort(peerAddress)?.host ?? settings.ownHost
         settings.probeAllowList = endpoints.settings.probeAllowList
         let consul = ConsulFrontEnd(settings: settings, gateway)
-        let http = HTTPFrontEnd(endpoints, gateway, service: consul)
-        frontEnds += [http, consul]
-        if configuration.consulListen != nil { [http, consul].forEach(gateway.add) }
-        return http
+        http.serviceOfAgents = consul
+        let own = HTTPFrontEnd(endpoints, gateway, service: consul)
+        frontEnds += [own, consul]
+        if configuration.consulListen != nil { gateway.add(own) }
+        gateway.add(consul)
+        return own
     }
 
     private static func zone(of configuration: ServerConfiguration) -> DNSZone? {

@@ -37,6 +37,7 @@ package struct ServerConfiguration: Sendable {
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
     var dns: (address: Address, zone: DNSZone)?
+    var dnsStaleMilliseconds = DNSLimits.staleMilliseconds
     var consulListen: Address?
     var consul = ConsulSettings()
     var servesEtcd = false

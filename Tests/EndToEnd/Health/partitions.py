@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from launcher import Member, check, cluster, run
+from machines import namespace
 from support import (
     CALM,
     Backend,
@@ -36,12 +37,7 @@ def prepare(_: Namespace) -> None:
 
 
 def member_in_namespace(name: str, number: int) -> Member:
-    host, router = f"10.1.{number}.2", f"10.1.{number}.1"
-    for command in [f"netns add {name}", f"link add to-{name} type veth peer name eth0 netns {name}",
-                    f"address add {router}/24 dev to-{name}", f"link set to-{name} up",
-                    f"-n {name} address add {host}/24 dev eth0", f"-n {name} link set eth0 up",
-                    f"-n {name} link set lo up", f"-n {name} route add default via {router}"]:
-        run("ip", *command.split())
+    host = namespace(name, number)
     member = Member(name, host, 7400, [*CALM, "--probe-allow", BACKENDS, "--dns-listen", f"{host}:8600",
                                        "--cluster-secret-file", "secret", "--allow-unauthenticated"])
     member.wrapper = ["ip", "netns", "exec", name]
@@ -67,7 +63,6 @@ def cut(members: Sequence[Member], network: str, is_silent: bool) -> Iterator[No
 
 
 def main(_: Namespace) -> None:
-    Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
     Path("secret").write_text("the secret of a cluster in namespaces")
     Path("secret").chmod(0o600)
     members = started(cluster([member_in_namespace(name, number) for number, name in enumerate("abc")]))
@@ -77,7 +72,7 @@ def main(_: Namespace) -> None:
         run("ip", "address", "add", address, "dev", "lo")
         backends[address] = Backend(address)
         web.register(address, backends[address].registration())
-    # An unreachable instance must outlive its `remove_after`.
+    # In a partition, an unreachable instance must outlive its `remove_after`.
     port = Service(members[1], "port")
     port.register(ONE, permanent(ONE, 8000, {"tcp": f"{ONE}:8000", "status": "passing"}, remove_after="3s"))
     becomes(web.listed, [ONE, TWO, SICK], "the list")
@@ -102,11 +97,8 @@ def main(_: Namespace) -> None:
     becomes(port.statuses, {ONE: "passing"}, "the status of the TCP check")
     with cut(members, ONE, is_silent=True):
         becomes(web.listed, [TWO], "the list with one instance that no member reaches", bound())
-        becomes(port.statuses, {ONE: "unreachable"}, "the status of the TCP check", bound())
-        equal(port.listed(), [ONE], "the list in panic")
-        members[1].call("PUT", "/v1/cluster/settings", {"settings": {"service_panic_percent": 0}})
-        equal(port.listed(), [], "the list with panic turned off")
-    print("an instance that no member reaches is unlisted while another is listed, or when panic is off")
+        becomes(port.statuses, {}, "an instance with remove_after that no member reaches", 2 * bound())
+    print("one machine that no member reaches is unlisted, and removed, while they reach another")
 
 
 def leader_alone(members: Sequence[Member], web: Service, backend: Backend, is_silent: bool) -> None:

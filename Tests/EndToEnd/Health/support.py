@@ -154,7 +154,9 @@ class Watch:
     """Records every list that a member streams for a service."""
 
     def __init__(self, service: Service) -> None:
-        self.process = Process("watch", ["curl", "-fsSN", f"{service.member.url}{service.target}?watch"])
+        member = service.member
+        flags = ["--cacert", "pki/ca.crt", "-H", f"Authorization: Bearer {member.token}"] if member.token else []
+        self.process = Process("watch", ["curl", "-fsSN", *flags, f"{member.url}{service.target}?watch"])
         until(self.lists, "the watch has its first list")
 
     def lists(self) -> list[list[str]]:

@@ -58,7 +58,7 @@ extension Operation {
         case 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
         case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))
-        case 90...95: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
+        case 90...97: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
     }

@@ -12,13 +12,17 @@ extension Operation {
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
         case .lease(.prolong): ModelLimits.leaseDeadlinesFeatureLevel
+        case .service(.registerWithHealth(_, let registration)) where registration.machine != nil:
+            MachineLimits.featureLevel
+        case .service(.changeHealth(let changes)) where changes.contains { $0.kind == .confirm }:
+            HealthLimits.confirmationFeatureLevel
         case .service(.registerWithHealth), .service(.report), .service(.changeHealth),
             .service(.setDraining(_, nil, _)), .service(.deregister(_, nil)):
             HealthLimits.featureLevel
         case .zooKeeper(let operation):
             operation.stepsCount > ModelLimits.stepsPerCommandMax ? ZNodeLimits.extensionsFeatureLevel : 3
         case .etcd: EtcdLimits.featureLevel
-        case .consul: ConsulLimits.featureLevel
+        case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3
         }

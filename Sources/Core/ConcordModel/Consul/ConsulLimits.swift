@@ -24,9 +24,13 @@ package enum ConsulLimits {
 
 /// The kinds of hidden nodes that hold Consul's data. The raw value is the second byte of their keys.
 package enum ConsulSpace: UInt8, Sendable {
+    /// Named by a machine and the lease of a session that ends with it.
+    case binding = 0x62
     /// A TTL node that exists while the key of the same name is in its lock delay.
     case delay = 0x64
     case key = 0x6B
+    /// Named by the machine's name in lower case.
+    case machine = 0x6D
     /// Named by the node's name in lower case.
     case node = 0x6E
     /// Named by the session's lease.

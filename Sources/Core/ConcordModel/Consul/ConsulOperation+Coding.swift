@@ -12,19 +12,32 @@ extension ConsulOperation {
         case .register: 93
         case .deregister: 94
         case .maintain: 95
+        case .attach: 96
+        case .report: 97
         }
     }
 
     func encodeBody(into writer: inout ByteWriter) {
-        writer.write(UInt16(0))
+        // The flag says that a machine follows a session or a registration.
+        writer.write(UInt16(kindByte < 96 && featureLevel == MachineLimits.featureLevel ? 1 : 0))
         switch self {
         case .transaction(let steps):
             precondition(steps.count <= ConsulLimits.stepsMax, "too many steps to encode")
             writer.write(UInt32(steps.count))
             for step in steps { step.encode(into: &writer) }
-        case .createSession(let session): session.encode(into: &writer)
+        case .createSession(let session):
+            session.encode(into: &writer)
+            if let machine = session.machine { writer.write(machine, limit: MachineLimits.nameBytesMax) }
         case .destroySession(let id): id.encode(into: &writer)
-        case .register(let registration): registration.encode(into: &writer)
+        case .register(let registration):
+            registration.encode(into: &writer)
+            registration.machine?.encode(into: &writer)
+        case .attach(let machine): machine.encode(into: &writer)
+        case .report(let machine, let reports):
+            precondition(reports.count <= MachineLimits.reportsMax, "too many reports to encode")
+            writer.write(machine, limit: MachineLimits.nameBytesMax)
+            writer.write(UInt32(reports.count))
+            for report in reports { report.encode(into: &writer) }
         case .deregister(let node, let part):
             writer.write(consulName: node)
             switch part {
@@ -41,7 +54,7 @@ extension ConsulOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        _ = try Operation.readFlags(&reader, known: 0)
+        let hasMachine = try Operation.readFlags(&reader, known: kind == 91 || kind == 93 ? 1 : 0) == 1
         switch kind {
         case 90:
             var steps: [ConsulStep] = []
@@ -49,9 +62,15 @@ extension ConsulOperation {
                 steps.append(try ConsulStep(decoding: &reader))
             }
             self = .transaction(steps)
-        case 91: self = .createSession(try ConsulSession(decoding: &reader))
+        case 91:
+            var session = try ConsulSession(decoding: &reader)
+            if hasMachine { session.machine = try reader.readMachineName() }
+            self = .createSession(session)
         case 92: self = .destroySession(try ConsulSessionID(decoding: &reader))
-        case 93: self = .register(try ConsulRegistration(decoding: &reader))
+        case 93:
+            var registration = try ConsulRegistration(decoding: &reader)
+            if hasMachine { registration.machine = try MachineClaim(decoding: &reader) }
+            self = .register(registration)
         case 94:
             let node = try reader.readConsulName()
             switch try reader.readUInt8() {
@@ -64,6 +83,14 @@ extension ConsulOperation {
             self = .maintain(
                 node: try reader.readConsulName(), serviceID: try reader.readBool() ? try reader.readConsulName() : nil,
                 reason: try reader.readOptionalBytes(limit: ConsulLimits.textBytesMax))
+        case 96: self = .attach(try Machine(decoding: &reader))
+        case 97:
+            let machine = try reader.readMachineName()
+            var reports: [MachineReport] = []
+            for _ in 0..<(try reader.readCount(limit: MachineLimits.reportsMax, bytesEach: 9)) {
+                reports.append(try MachineReport(decoding: &reader))
+            }
+            self = .report(machine: machine, reports)
         default: throw .invalid
         }
     }

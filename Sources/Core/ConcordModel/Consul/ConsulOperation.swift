@@ -9,12 +9,25 @@ package enum ConsulOperation: Equatable, Sendable {
     case deregister(node: [UInt8], ConsulPart?)
     /// Starts the maintenance of a node or of one service on it, or ends it if there is no reason.
     case maintain(node: [UInt8], serviceID: [UInt8]?, reason: [UInt8]?)
+    /// Gives a machine a lease, unless it has one.
+    indirect case attach(Machine)
+    /// Each report that changes a status takes a revision.
+    case report(machine: [UInt8], [MachineReport])
+
+    var featureLevel: UInt16 {
+        switch self {
+        case .attach, .report: MachineLimits.featureLevel
+        case .createSession(let session) where session.machine != nil: MachineLimits.featureLevel
+        case .register(let registration) where registration.machine != nil: MachineLimits.featureLevel
+        case .transaction, .createSession, .destroySession, .register, .deregister, .maintain: ConsulLimits.featureLevel
+        }
+    }
 
     var isBulk: Bool {
         switch self {
         case .transaction(let steps): steps.count > 1 || steps.first?.verb == .deleteTree
         case .register(let registration): registration.nodeDocument != nil
-        case .destroySession, .deregister(_, nil), .maintain(_, nil, _): true
+        case .destroySession, .deregister(_, nil), .maintain(_, nil, _), .attach, .report: true
         case .createSession, .deregister, .maintain: false
         }
     }
@@ -23,7 +36,8 @@ package enum ConsulOperation: Equatable, Sendable {
         switch self {
         case .transaction(let steps): steps.contains { [.set, .cas, .lock].contains($0.verb) }
         case .createSession, .register: true
-        case .destroySession, .deregister, .maintain: false
+        // Like the leader's findings, those of agents must not wait, or the lists would stand still.
+        case .destroySession, .deregister, .maintain, .attach, .report: false
         }
     }
 
@@ -54,6 +68,8 @@ package struct ConsulSession: Equatable, Sendable {
     package var deletesKeys: Bool
     /// What is only shown, as JSON.
     package var document: [UInt8]
+    /// The machine with whose lease it ends. Only the operation has this, because the state keeps it apart.
+    package var machine: [UInt8]?
 
     package init(
         secret: UInt64, leaseMilliseconds: UInt64, lockDelayMilliseconds: UInt64, deletesKeys: Bool, document: [UInt8]
@@ -87,6 +103,8 @@ package struct ConsulRegistration: Equatable, Sendable {
     /// Is used while the service has no other check. Its probe has `acceptsRefusal`.
     package var fallback: CheckDefinition?
     package var removeAfterMilliseconds: UInt64?
+    /// Set if the registration comes through the agent of `node`.
+    package var machine: MachineClaim?
 
     package struct Instance: Equatable, Sendable {
         package var name: ServiceInstanceKey

@@ -69,8 +69,8 @@ extension CheckDefinition {
         writer.write(initialStatus.rawValue | (label.isEmpty ? 0 : 0x80))
         if !label.isEmpty { writer.write(label, limit: ConsulLimits.documentBytesMax / 4) }
         switch source {
-        case .probed(let probe, let schedule):
-            writer.write(UInt8(1))
+        case .probed(let probe, let schedule), .local(let probe, let schedule):
+            writer.write(UInt8(isLocal ? 4 : 1))
             probe.encode(into: &writer)
             writer.write(schedule.intervalMilliseconds)
             writer.write(UInt8(clamping: schedule.fall))
@@ -89,12 +89,12 @@ extension CheckDefinition {
         guard let status = CheckStatus(rawValue: byte & 0x7F), label.isEmpty == (byte < 0x80) else { throw .invalid }
         initialStatus = status
         switch try reader.readUInt8() {
-        case 1:
+        case let kind where kind == 1 || kind == 4:
             let probe = try Probe(decoding: &reader)
             let schedule = ProbeSchedule(
                 intervalMilliseconds: try reader.readUInt64(), fall: Int(try reader.readUInt8()),
                 rise: Int(try reader.readUInt8()))
-            source = .probed(probe, schedule)
+            source = kind == 1 ? .probed(probe, schedule) : .local(probe, schedule)
         case 2: source = .reported(ttlMilliseconds: nil)
         case 3: source = .reported(ttlMilliseconds: try reader.readUInt64())
         default: throw .invalid
@@ -105,7 +105,11 @@ extension CheckDefinition {
 extension InstanceHealth {
     package func encode(into writer: inout ByteWriter) {
         precondition(checks.count <= HealthLimits.checksPerInstanceMax, "too many checks to encode")
-        writer.write(UInt8((removeAfterMilliseconds == nil ? 0 : 1) | (origin == nil ? 0 : 2)))
+        let flags = [
+            removeAfterMilliseconds != nil, origin != nil, isGone, source != nil, source == .file, silentSince != nil,
+        ]
+        writer.write(flags.reversed().reduce(UInt8(0)) { $0 << 1 | ($1 ? 1 : 0) })
+        if let silentSince { writer.write(silentSince) }
         if let removeAfterMilliseconds { writer.write(removeAfterMilliseconds) }
         origin?.encode(into: &writer)
         writer.write(optional: unreachableSince)
@@ -126,7 +130,10 @@ extension InstanceHealth {
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init()
         let flags = try reader.readUInt8()
-        guard flags < 4 else { throw .invalid }
+        guard flags < 64, flags & 24 != 16, flags & 40 == 0 || flags & 2 != 0 else { throw .invalid }
+        isGone = flags & 4 != 0
+        if flags & 8 != 0 { source = flags & 16 == 0 ? .request : .file }
+        if flags & 32 != 0 { silentSince = try reader.readUInt64() }
         if flags & 1 != 0 { removeAfterMilliseconds = try reader.readUInt64() }
         if flags & 2 != 0 { origin = try ConsulOrigin(decoding: &reader) }
         unreachableSince = try reader.readOptionalNumber()
@@ -146,7 +153,8 @@ extension InstanceHealth {
             checks.append(check)
         }
         guard removeAfterMilliseconds.map(HealthLimits.removeAfterMilliseconds.contains) ?? true,
-            unreachableSince.map({ $0 <= Int64.max && status == .unreachable }) ?? true
+            unreachableSince.map({ $0 <= Int64.max && status == .unreachable && !isGone }) ?? true,
+            silentSince ?? 0 <= Int64.max, isOutOfReach || !isGone
         else { throw .invalid }
     }
 }

@@ -5,6 +5,8 @@ package struct CheckDefinition: Hashable, Sendable {
         case probed(Probe, ProbeSchedule)
         /// A client reports the status. With a TTL, the check fails when the reports stop.
         case reported(ttlMilliseconds: UInt64?)
+        /// The agent of the instance's machine probes a target, and reports the status.
+        case local(Probe, ProbeSchedule)
     }
 
     /// Unique within the instance.
@@ -21,15 +23,33 @@ package struct CheckDefinition: Hashable, Sendable {
         self.initialStatus = initialStatus
     }
 
-    package var probe: Probe? { if case .probed(let probe, _) = source { probe } else { nil } }
+    /// What the members or an agent probe, and how often.
+    package var probing: (probe: Probe, schedule: ProbeSchedule)? {
+        switch source {
+        case .probed(let probe, let schedule), .local(let probe, let schedule): (probe, schedule)
+        case .reported: nil
+        }
+    }
 
+    package var probe: Probe? { probing?.probe }
+
+    /// Whether the members probe the check.
     package var isProbed: Bool { if case .probed = source { true } else { false } }
+
+    package var isLocal: Bool { if case .local = source { true } else { false } }
+
+    /// The check as it is registered through an agent.
+    package var localized: CheckDefinition {
+        var check = self
+        if let (probe, schedule) = probing { check.source = .local(probe, schedule) }
+        return check
+    }
 
     package var ttlMilliseconds: UInt64? { if case .reported(let ttl) = source { ttl } else { nil } }
 
     package var isWellFormed: Bool {
         guard CheckDefinition.isName(name), initialStatus != .unreachable else { return false }
-        guard case .probed(let probe, let schedule) = source else {
+        guard let (probe, schedule) = probing else {
             return ttlMilliseconds.map(HealthLimits.ttlMilliseconds.contains) ?? true
         }
         return probe.isWellFormed && HealthLimits.intervalMilliseconds.contains(schedule.intervalMilliseconds)
@@ -106,32 +126,6 @@ extension LeaseID {
     package var isHidden: Bool { rawValue >> 62 == 2 }
 }
 
-/// The health of a service instance.
-package struct InstanceHealth: Equatable, Sendable {
-    package var checks: [HealthCheck] = []
-    /// How long a check may be `failing` before the instance is removed; `nil` means for ever.
-    package var removeAfterMilliseconds: UInt64?
-    /// When a listed instance became `unreachable`, on the cluster clock. Panic lists only instances that have this
-    /// time. A `failing` check, a recovery and `HealthChange.endGrace` clear it.
-    package var unreachableSince: UInt64?
-    /// `nil` unless the instance was registered through Consul's API.
-    package var origin: ConsulOrigin?
-
-    package init() {}
-
-    /// The worst status of the checks; `passing` if there are none.
-    package var status: CheckStatus { checks.reduce(.passing) { max($0, $1.status) } }
-
-    /// When `HealthChange.endGrace` becomes valid, on the cluster clock.
-    package var graceEndsAt: UInt64? { unreachableSince.map { $0 + HealthLimits.panicGraceMilliseconds } }
-
-    /// When `HealthChange.remove` becomes valid, on the cluster clock.
-    package var removalDueAt: UInt64? {
-        guard let removeAfterMilliseconds else { return nil }
-        return checks.filter { $0.status == .failing }.map { $0.changedAt + removeAfterMilliseconds }.min()
-    }
-}
-
 /// A change of an instance's health that only the leader proposes.
 package struct HealthChange: Equatable, Sendable {
     package enum Kind: Equatable, Sendable {
@@ -139,8 +133,10 @@ package struct HealthChange: Equatable, Sendable {
         case status(check: String, definedAt: Revision, CheckStatus, reason: String)
         /// Clears `unreachableSince`. Ignored unless the panic grace has passed on the cluster clock.
         case endGrace
-        /// Deletes the instance. Ignored unless a check has been `failing` for `remove_after` on the cluster clock.
+        /// Deletes the instance. Ignored before its `removalDueAt` on the cluster clock.
         case remove
+        /// Ends the grace of an instance that is out of reach, and lets `remove_after` count that time.
+        case confirm
     }
 
     package var instance: ServiceInstanceKey

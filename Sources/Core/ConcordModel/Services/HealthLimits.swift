@@ -1,6 +1,8 @@
 /// The defaults and limits of health checks.
 package enum HealthLimits {
     package static let featureLevel: UInt16 = 4
+    /// The feature level that introduces `HealthChange.confirm`.
+    package static let confirmationFeatureLevel: UInt16 = 5
 
     /// An instance is one node, so all its checks are rewritten when one changes.
     package static let checksPerInstanceMax = 8

@@ -28,11 +28,12 @@ extension ServiceOperation {
         case .deregister(let instance, let lease): begin(instance, lease)
         case .registerWithHealth(let instance, let registration):
             precondition(registration.checks.count <= HealthLimits.checksPerInstanceMax, "too many checks to encode")
-            begin(instance, registration.lease)
+            begin(instance, registration.lease, flags: registration.machine == nil ? 0 : 1)
             writer.write(value: registration.document)
             writer.write(optional: registration.removeAfterMilliseconds)
             writer.write(UInt32(registration.checks.count))
             for check in registration.checks { check.encode(into: &writer) }
+            registration.machine?.encode(into: &writer)
         case .report(let instance, let report):
             begin(instance, report.lease)
             writer.write(report.check, limit: HealthLimits.checkNameBytesMax)
@@ -47,7 +48,8 @@ extension ServiceOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 41 ? 3 : kind == 40 || kind == 57 ? 0 : 2)
+        let known: UInt16 = kind == 41 || kind == 55 ? 3 : kind == 40 || kind == 57 ? 0 : 2
+        let flags = try Operation.readFlags(&reader, known: known)
         guard kind != 57 else {
             var changes: [HealthChange] = []
             for _ in 0..<(try reader.readCount(limit: HealthLimits.changesPerCommandMax, bytesEach: 9)) {
@@ -70,6 +72,7 @@ extension ServiceOperation {
             for _ in 0..<(try reader.readCount(limit: HealthLimits.checksPerInstanceMax, bytesEach: 6)) {
                 registration.checks.append(try CheckDefinition(decoding: &reader))
             }
+            if flags & 1 != 0 { registration.machine = try MachineClaim(decoding: &reader) }
             self = .registerWithHealth(instance, registration)
         case (56, _):
             let report = CheckReport(
@@ -105,6 +108,7 @@ extension HealthChange {
             writer.writeString(HealthCheck.shortened(reason))
         case .endGrace: writer.write(UInt8(2))
         case .remove: writer.write(UInt8(3))
+        case .confirm: writer.write(UInt8(4))
         }
     }
 
@@ -118,6 +122,7 @@ extension HealthChange {
                 reason: try reader.readString(limit: HealthLimits.reasonBytesMax))
         case 2: kind = .endGrace
         case 3: kind = .remove
+        case 4: kind = .confirm
         default: throw .invalid
         }
     }

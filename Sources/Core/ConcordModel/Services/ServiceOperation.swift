@@ -30,6 +30,8 @@ package struct InstanceRegistration: Equatable, Sendable {
     package var document: [UInt8]
     package var checks: [CheckDefinition]
     package var removeAfterMilliseconds: UInt64?
+    /// Set if the registration comes through an agent.
+    package var machine: MachineClaim?
 
     package init(
         lease: LeaseID?, document: [UInt8], checks: [CheckDefinition] = [], removeAfterMilliseconds: UInt64? = nil
@@ -72,6 +74,10 @@ package enum ServiceRule: UInt64, CaseIterable, Sendable {
     case checkIsProbed = 4
     case probedChecksLimit = 5
     case ttlChecksLimit = 6
+    /// A machine of this name is alive at another address.
+    case machineIsTaken = 7
+    /// The machine's lease has ended, or its secret is another.
+    case machineIsSilent = 8
 }
 
 /// Identifies a service instance. Instances are stored as nodes, so they have a history and are deleted with their

@@ -45,7 +45,7 @@ extension Replica {
         effects.replies.append(ReplicaReply(id: request, result: .outcome(outcome), revision: revision, epoch: epoch))
     }
 
-    /// Gives the hidden leases that were granted in this turn their deadlines, and forgets those that ended.
+    /// Gives the leases of checks and machines that were granted in this turn their deadlines, and forgets those that ended.
     mutating func followHiddenLeases() {
         for lease in state.takeChangedHiddenLeases() where tracksLeases {
             if let terms = state.leaseTerms(lease) {

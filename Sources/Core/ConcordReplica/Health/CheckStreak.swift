@@ -1,13 +1,13 @@
-import ConcordModel
+package import ConcordModel
 
 /// What a probe or a round says about a target.
-struct Finding: Sendable {
-    var status: CheckStatus
+package struct Finding: Sendable {
+    package var status: CheckStatus
     /// Short enough for a log entry or a peer message, whatever the prober said.
-    var reason: String
+    package var reason: String
 
     /// Returns `nil` for a void result.
-    init?(_ result: ProbeResult) {
+    package init?(_ result: ProbeResult) {
         switch result {
         case .answered(let status, let reason), .unanswered(let status, let reason):
             self.status = status
@@ -15,11 +15,14 @@ struct Finding: Sendable {
         case .void: return nil
         }
     }
+
+    /// Whether the prober's own allow-list kept it from the target, which then may well be alive.
+    var isRefusedByAllowList: Bool { reason.contains("--probe-allow") }
 }
 
 /// Counts a check's rounds in a row, and decides when they change its status. Void rounds never get here, so they
 /// neither extend nor end a streak.
-struct CheckStreak: Sendable {
+package struct CheckStreak: Sendable {
     /// The latest finding of a good streak, or the latest of the worst findings of a bad one.
     private var finding: Finding?
     /// The good or bad rounds in a row.
@@ -29,7 +32,9 @@ struct CheckStreak: Sendable {
     private var riseFactor = 1
     private var recoveredAt: UInt64?
 
-    mutating func add(_ new: Finding) {
+    package init() {}
+
+    package mutating func add(_ new: Finding) {
         if finding?.status.isGood != new.status.isGood {
             finding = nil
             count = 0
@@ -44,7 +49,7 @@ struct CheckStreak: Sendable {
 
     /// Returns the finding that should replace the replicated status, if any.
     /// - Parameter status: `nil` if the check has had no result yet.
-    func change(from status: CheckStatus?, _ schedule: ProbeSchedule) -> Finding? {
+    package func change(from status: CheckStatus?, _ schedule: ProbeSchedule) -> Finding? {
         guard let finding, let status else { return finding }
         let isDue =
             switch (status.isGood, finding.status.isGood) {
@@ -58,7 +63,9 @@ struct CheckStreak: Sendable {
     }
 
     /// Records that the replicated status has turned from bad to good, or the reverse.
-    mutating func turned(good isGood: Bool, now: UInt64) {
+    /// A check of Consul's API is not damped, because its client expects its own thresholds.
+    package mutating func turned(good isGood: Bool, _ check: CheckDefinition, now: UInt64) {
+        guard check.label.isEmpty else { return }
         guard !isGood else { return recoveredAt = now }
         let isFlapping = recoveredAt.map { now - $0 < HealthLimits.flappingMilliseconds } ?? false
         riseFactor = isFlapping ? min(2 * riseFactor, HealthLimits.rounds.upperBound) : 1

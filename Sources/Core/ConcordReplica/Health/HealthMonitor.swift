@@ -14,6 +14,8 @@ struct HealthMonitor: Sendable {
     let term: Term
     var rounds = HealthRounds()
     private var deadlines = InstanceDeadlines()
+    private(set) var silent = SilentInstances()
+    let beganAt: UInt64
 
     private var followed: Revision
     private var missedThrough = Revision.zero
@@ -25,8 +27,9 @@ struct HealthMonitor: Sendable {
     private var pendingSet: Set<ServiceInstanceKey> = []
     private var lastProposal = LogIndex.zero
 
-    init(term: Term, revision: Revision) {
+    init(term: Term, revision: Revision, now: UInt64) {
         self.term = term
+        beganAt = now
         followed = revision
         scan = (nil, revision)
     }
@@ -70,7 +73,8 @@ struct HealthMonitor: Sendable {
     private mutating func adopt(
         _ health: InstanceHealth?, of instance: ServiceInstanceKey, at revision: Revision, now: UInt64
     ) {
-        rounds.update(instance, health?.checks ?? [], at: revision, now: now)
+        rounds.update(instance, health, at: revision, now: now)
+        silent.update(instance, health)
         deadlines.set(instance, to: min(health?.removalDueAt ?? .max, health?.graceEndsAt ?? .max))
     }
 
@@ -98,9 +102,15 @@ struct HealthMonitor: Sendable {
     /// Queues the instances whose rounds or deadlines call for a change.
     mutating func collect(clock: UInt64, limit: Int) {
         let due = deadlines.takeDue(clock: clock, limit: pending.count < HealthLimits.probedChecksMax ? limit : 0)
-        for instance in rounds.takeChanged() + due where pendingSet.insert(instance).inserted {
-            pending.append(instance)
-        }
+        enqueue(rounds.takeChanged() + due)
+    }
+
+    mutating func review(_ census: AgentCensus, clock: UInt64, now: UInt64) {
+        enqueue(silent.review(census, clock: clock, now: now))
+    }
+
+    private mutating func enqueue(_ instances: [ServiceInstanceKey]) {
+        for instance in instances where pendingSet.insert(instance).inserted { pending.append(instance) }
     }
 
     /// Returns the changes of the first `limit` pending instances, which stay pending until `proposed` is called.
@@ -110,6 +120,11 @@ struct HealthMonitor: Sendable {
             guard let health = read(instance, from: state, now: now) else { continue }
             // A recovery comes first, because it saves the instance from removal.
             changes += rounds.changes(of: instance)
+            if !health.isGone, state.featureLevel >= HealthLimits.confirmationFeatureLevel,
+                rounds.confirms(instance) || silent.isConfirmed(instance)
+            {
+                changes.append(HealthChange(instance, .confirm))
+            }
             if health.removalDueAt ?? .max <= clock { changes.append(HealthChange(instance, .remove)) }
             if health.graceEndsAt ?? .max <= clock { changes.append(HealthChange(instance, .endGrace)) }
         }

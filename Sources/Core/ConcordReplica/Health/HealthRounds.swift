@@ -24,6 +24,22 @@ struct HealthRounds: Sendable {
         var rotation: UInt64
         /// The voters that have voided a round since the check began to fall. Asking them again would delay its fall.
         var skipped: [MemberID] = []
+        var contact = Contact()
+    }
+
+    /// What a check's rounds say about the way to its host.
+    private struct Contact: Sendable {
+        /// The start of the latest round that reached the host; 0 for none.
+        var heardAt: UInt64 = 0
+        /// The start of the first of the rounds in a row that did not.
+        var silentSince: UInt64?
+        /// Whether a partition was likely at the last round. If that has just healed, the next round may have begun before.
+        var wasDoubted = false
+        /// Whether the host is silent through no fault of the members.
+        var isConfirmed = false
+        /// Whether the replicated state takes the host to be alive, or confirms that it is gone.
+        var isExpected = false
+        var isGone = false
     }
 
     private struct Confirmation: Sendable {
@@ -42,6 +58,7 @@ struct HealthRounds: Sendable {
     private var confirmations: [ProbeID: Confirmation] = [:]
     /// The instances whose rounds have called for a change since the last `takeChanged`.
     private var changed: [ServiceInstanceKey] = []
+    private var census: HostCensus?
 
     var needsVoters: Bool { !unconfirmed.isEmpty }
     var awaitsVoters: Bool { !confirmations.isEmpty }
@@ -57,10 +74,11 @@ struct HealthRounds: Sendable {
     // MARK: Definitions
 
     /// Adopts an instance's checks as of `revision`. Those with an unchanged definition keep their rounds.
-    mutating func update(_ instance: ServiceInstanceKey, _ present: [HealthCheck], at revision: Revision, now: UInt64) {
+    mutating func update(_ instance: ServiceInstanceKey, _ health: InstanceHealth?, at revision: Revision, now: UInt64)
+    {
         let earlier = ids[instance] ?? []
         var kept: [UInt64] = []
-        for check in present {
+        for check in health?.checks ?? [] {
             guard case .probed(let probe, let schedule) = check.definition.source else { continue }
             let status = check.hasResult ? check.status : nil
             let known = earlier.first {
@@ -74,10 +92,12 @@ struct HealthRounds: Sendable {
                     schedule: schedule, status: status, rotation: id)
                 queue.insert(status == nil ? HealthRounds.onGrid(now) : start(of: id, schedule, after: now), id)
             } else if let before = checks[id]?.status, before.isGood != check.status.isGood {
-                checks[id]?.streak.turned(good: check.status.isGood, now: now)
+                checks[id]?.streak.turned(good: check.status.isGood, check.definition, now: now)
             }
             checks[id]?.status = status
             checks[id]?.seenAt = revision
+            checks[id]?.contact.isGone = health?.isGone == true
+            checks[id]?.contact.isExpected = check.status.isGood || health?.unreachableSince != nil
             kept.append(id)
         }
         for id in earlier where !kept.contains(id) { checks[id] = nil }
@@ -171,8 +191,41 @@ struct HealthRounds: Sendable {
         guard let finding else { return }
         check.streak.add(finding)
         if !check.streak.isFalling(check.schedule) { check.skipped = [] }
-        if check.streak.change(from: check.status, check.schedule) != nil { changed.append(check.instance) }
+        let change = check.streak.change(from: check.status, check.schedule)
+        if finding.status == .unreachable {
+            let since = check.contact.silentSince ?? check.startedAt
+            check.contact.silentSince = since
+            if change?.status ?? check.status == .unreachable, !check.contact.isGone {
+                let isDoubted = finding.isRefusedByAllowList || takeCensus(now: now).doubtsSilence(since: since)
+                check.contact.isConfirmed = !isDoubted && !check.contact.wasDoubted
+                check.contact.wasDoubted = isDoubted
+            }
+        } else {
+            check.contact = Contact(
+                heardAt: check.startedAt, isExpected: check.contact.isExpected, isGone: check.contact.isGone)
+        }
+        if change != nil || check.contact.isConfirmed && !check.contact.isGone { changed.append(check.instance) }
         checks[id] = check
+    }
+
+    /// Counts the hosts that should answer. If none should, those that are not known to be gone stand in for them.
+    private mutating func takeCensus(now: UInt64) -> HostCensus {
+        if let census, now < census.validUntil { return census }
+        var expected: [String: UInt64] = [:]
+        var others: [String: UInt64] = [:]
+        for check in checks.values {
+            let (contact, host) = (check.contact, check.probe.host)
+            if contact.heardAt > 0 && contact.silentSince == nil || contact.isExpected && !contact.isGone {
+                expected[host] = max(expected[host] ?? 0, contact.heardAt)
+            } else if !contact.isGone {
+                others[host] = 0
+            }
+        }
+        let taken = HostCensus(
+            heardAt: Array((expected.isEmpty ? others : expected).values),
+            validUntil: now + UInt64(checks.count / ReplicaLimits.checksPerCensusMillisecond))
+        census = taken
+        return taken
     }
 
     // MARK: Changes
@@ -180,6 +233,11 @@ struct HealthRounds: Sendable {
     mutating func takeChanged() -> [ServiceInstanceKey] {
         defer { changed = [] }
         return changed
+    }
+
+    /// Whether one of the instance's hosts is silent through no fault of the members.
+    func confirms(_ instance: ServiceInstanceKey) -> Bool {
+        ids[instance]?.contains { checks[$0]?.contact.isConfirmed == true } ?? false
     }
 
     /// Returns the changes that the instance's rounds call for now.

@@ -46,7 +46,7 @@ extension Replica {
 
     /// Follows the state just applied, and moves all rounds on.
     mutating func checkHealth() {
-        let monitors = tracksLeases && summary.checksCount > 0 && !isStateDiverged
+        let monitors = tracksLeases && summary.hasChecks && !isStateDiverged
         guard monitors || hasHealthMonitor || !probes.isIdle else { return }
         if healthMonitor != nil, !monitors || healthMonitor?.term != raftStatus.term {
             probes.abandonRounds()
@@ -59,7 +59,9 @@ extension Replica {
         }
         sendReports()
         guard monitors else { return }
-        if !hasHealthMonitor { healthMonitor = HealthMonitor(term: raftStatus.term, revision: state.revision) }
+        if !hasHealthMonitor {
+            healthMonitor = HealthMonitor(term: raftStatus.term, revision: state.revision, now: now)
+        }
         hasHealthMonitor = true
         let limit = instancesPerTurn
         healthMonitor?.follow(state, limit: limit, now: now)
@@ -69,6 +71,13 @@ extension Replica {
             begin(probe, for: .round(check: check))
         }
         healthMonitor?.collect(clock: raftPosition.clusterClock, limit: limit)
+        if now >= healthMonitor?.silent.nextReview ?? .max { reviewSilentMachines() }
+    }
+
+    private mutating func reviewSilentMachines() {
+        let watched = now - (healthMonitor?.beganAt ?? now)
+        let census = AgentCensus(state.machines, watchedMilliseconds: watched, remaining: leaseExpiry.remaining)
+        healthMonitor?.review(census, clock: raftPosition.clusterClock, now: now)
     }
 
     private mutating func sendReports() {
@@ -116,6 +125,7 @@ extension Replica {
         guard let monitor = healthMonitor else { return deadline }
         if monitor.isBehind(state.revision) { return now }
         if monitor.rounds.awaitsVoters { deadline = probes.nextSweep }
+        deadline = min(deadline, monitor.silent.nextReview)
         if probes.room > 0 { deadline = min(deadline, monitor.rounds.nextStart) }
         let due = monitor.nextChange(applied: appliedIndex)
         guard due < .max, mayShareState, let clock = raft?.clusterClock else { return deadline }

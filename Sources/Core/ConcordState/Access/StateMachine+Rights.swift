@@ -219,8 +219,10 @@ extension Right {
             self.init(level, service: key.bytes.dropFirst(ServiceInstanceKey.root.count).prefix { $0 != Key.separator })
         } else if ConsulSpace(of: key.bytes) == .key {
             self.init(.consul, level, Key(Array(key.bytes.dropFirst(2))))
-        } else if ConsulSpace(of: key.bytes) == .session {
+        } else if [.session, .binding].contains(ConsulSpace(of: key.bytes)) {
             self.init(.leases, level)
+        } else if ConsulSpace(of: key.bytes) == .machine {
+            self.init(.services, level, Right(toRunMachine: Array(key.bytes.dropFirst(2))).path)
         } else {
             self.init(.auth, .admin)
         }

@@ -80,13 +80,15 @@ extension NodeRecord {
     /// Whether `apply` could have made this node.
     var isValidForConsul: Bool {
         guard !isCounted, body.keyCount <= 2 + ConsulLimits.keyBytesMax, body.lease?.isEtcd != true,
-            body.hasAttributes == (consulSpace == .delay)
+            body.hasAttributes == (consulSpace == .delay || consulSpace == .machine && !body.hasLease)
         else { return false }
         return switch consulSpace {
         case .key: consulEntry != nil
         case .session: consulSession != nil
         case .node: consulNode != nil && !body.hasLease
         case .delay: body.lifetime?.kind == .ttl && !body.hasLease
+        case .machine: machine != nil && (body.hasLease || body.lifetime?.kind == .ttl)
+        case .binding: body.hasLease
         case nil: false
         }
     }

@@ -23,6 +23,10 @@ extension StateMachine {
         case .register(let registration): try register(registration, change)
         case .deregister(let node, let part): deregister(part, on: node, change)
         case .maintain(let node, let serviceID, let reason): try maintain(serviceID, on: node, reason: reason, change)
+        case .attach(let machine): try attach(machine, owner: tokenID(of: command), change)
+        case .report(let machine, let reports):
+            apply(reports, of: machine, wallMilliseconds: change.wallMilliseconds)
+            return outcome(.consulChanged, number: 1)
         }
         if tree.history.next != eventsBefore { revision = Revision(change.revision) }
         let hasFailed = if case .failures = result { true } else { false }
@@ -38,6 +42,7 @@ extension StateMachine {
 
     private mutating func create(_ session: ConsulSession, owner: [UInt8], _ change: ChangeContext) throws(RefusalError)
     {
+        if let machine = session.machine { try checkMayBindSession(to: machine) }
         var value = ByteWriter()
         session.encode(into: &value)
         try tree.checkCapacity(
@@ -49,6 +54,7 @@ extension StateMachine {
         tree.create(
             Key(ConsulSpace.session.stored(lease.recordKey)), value: value.bytes, lease: lease, isCounted: false, change
         )
+        if let machine = session.machine { bind(lease, to: machine, change) }
     }
 }
 

@@ -4,6 +4,10 @@ import ConcordModel
 
 extension StateMachine {
     mutating func register(_ registration: ConsulRegistration, _ change: ChangeContext) throws(RefusalError) {
+        try verify(registration.machine, for: registration.checks)
+        guard (registration.machine?.name ?? registration.node) == registration.node else {
+            throw RefusalError(.invalidRequest)
+        }
         var node = consulNode(registration.node) ?? ConsulNode(name: registration.node.folded)
         let changesNode = registration.nodeDocument.map { $0 != node.document } ?? false
         if changesNode {
@@ -38,9 +42,14 @@ extension StateMachine {
             guard let stated = registration.checks.first(where: { $0.name == check.definition.name }) else {
                 return false
             }
-            return stated.source == .reported(ttlMilliseconds: nil) && stated.initialStatus != check.status
+            return registration.machine == nil && stated.source == .reported(ttlMilliseconds: nil)
+                && stated.initialStatus != check.status
         }
-        var health = health(of: merged, replacing: kept, change)
+        var health = health(of: merged, replacing: kept, silentSince: silence(ofNode: registration.node), change)
+        health.source = old?.value.health?.source
+        if let claim = registration.machine, registration.instance != nil || health.source == nil {
+            health.source = claim.isFromFile ? .file : .request
+        }
         health.origin = old?.value.health?.origin ?? ConsulOrigin(node: registration.node, serviceID: serviceID)
         let value = InstanceValue(
             isDraining: old?.value.isDraining ?? (node.maintenance != nil), document: merged.document, health: health)
@@ -77,6 +86,7 @@ extension StateMachine {
     mutating func deregister(_ part: ConsulPart?, on node: [UInt8], _ change: ChangeContext) {
         guard let part else {
             for key in tree.services.instances(on: node) { tree.remove(key, change) }
+            if silence(ofNode: node) != nil { tree.remove(Key(ConsulSpace.machine.stored(node.folded)), change) }
             return store(ConsulNode(name: node.folded), changesDraining: false, change)
         }
         guard let key = tree.services.instance(with: part, on: node) else { return }
@@ -86,7 +96,7 @@ extension StateMachine {
     private mutating func removeCheck(_ name: [UInt8], of key: Key, _ change: ChangeContext) {
         guard var instance = instance(at: key), var health = instance.value.health else { return }
         health.checks.removeAll { $0.definition.name.utf8.elementsEqual(name) }
-        if health.status != .unreachable { health.unreachableSince = nil }
+        health.settle(wasListed: false, clock: clock)
         if health.checks.isEmpty { health.removeAfterMilliseconds = nil }
         instance.value.health = health
         rewrite(instance, change)

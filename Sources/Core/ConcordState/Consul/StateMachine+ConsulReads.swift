@@ -122,7 +122,7 @@ extension StateMachine {
         switch subject {
         case .key, .session: isSingle = true
         case .service(let name): prefixes = spellings(of: name)
-        case .catalog: prefixes.append(ConsulSpace.node.stored([]))
+        case .catalog: prefixes += [ConsulSpace.node.stored([]), ConsulSpace.machine.stored([])]
         case .prefix, .sessions: break
         }
         for prefix in prefixes {
@@ -155,7 +155,8 @@ extension StateMachine {
             tree.history.events.read(number) { event -> Key? in
                 if event.body.mayBeInstance { return Key(event.body.key.bytes.folded) }
                 guard event.body.isConsul else { return nil }
-                return ConsulSpace(of: event.body.bytes) == .node ? Key(ServiceInstanceKey.root) : event.body.sharedKey
+                let isInCatalog = [.node, .machine].contains(ConsulSpace(of: event.body.bytes))
+                return isInCatalog ? Key(ServiceInstanceKey.root) : event.body.sharedKey
             }
         }
         return (keys, end == tree.history.next)

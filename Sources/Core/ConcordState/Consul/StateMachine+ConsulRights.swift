@@ -19,6 +19,9 @@ extension StateMachine {
                 let lease = step.verb == .lock || step.verb == .unlock ? step.session?.lease : nil
                 return missing(step.right, caller) ?? lease.flatMap { missing(toUse: $0, caller) }
             }.first
+        case .attach(let machine):
+            return missing(Right(toRunMachine: machine.name), caller) ?? missing(Right(.leases, .write), caller)
+        case .report(let machine, _): return missing(Right(toRunMachine: machine), caller)
         case .createSession: return missing(Right(.leases, .write), caller)
         case .destroySession(let id):
             return missing(toUse: id.lease, caller) ?? missing(.write, onContentsOf: id.lease, caller)

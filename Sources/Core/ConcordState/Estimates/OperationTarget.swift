@@ -130,6 +130,10 @@ extension ConsulOperation {
                 if step.verb == .lock { visit(.lease(step.session?.lease)) }
             }
         case .createSession: visit(.lease(nil))
+        case .attach(let machine):
+            visit(.node(Key(ConsulSpace.machine.stored(machine.name.folded)), valueBytes: 0))
+            visit(.instances(node: machine.name, countMax: .max))
+        case .report(_, let reports): for report in reports { visit(.health(report.instance.key)) }
         case .destroySession(let id): visit(.wholeLease(id.lease))
         case .register(let registration):
             if let instance = registration.instance {

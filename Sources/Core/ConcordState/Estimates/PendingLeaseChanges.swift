@@ -37,6 +37,7 @@ package struct PendingLeaseChanges: Sendable {
                 {
                     leases.insert(owner)
                 }
+                if let machine = state.machine(owning: lease) { leases.formUnion(state.sessions(boundTo: machine)) }
                 if !state.tree.leases.paths(of: lease, .claim, limit: 1).isEmpty { passesLocksOn = true }
             case .tokens: changesTokens = true
             case .etcd(.revoke(let id)): if let lease = state.etcdLease(id) { leases.insert(lease) }

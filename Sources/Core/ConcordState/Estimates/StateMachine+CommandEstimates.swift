@@ -76,6 +76,7 @@ extension StateMachine {
             // Each of them changes the lease's record as well.
             estimate.changes += 1 + Int(tree.leases.record(lease)?.ownedCount ?? 0)
             guard estimate.left >= 0 else { return }
+            if let machine = machine(owning: lease) { addSilence(of: machine, ending: lease, to: &estimate) }
             for owned in tree.leases.paths(of: lease, .node) {
                 add(.node(owned.path, valueBytes: 0), to: &estimate)
                 guard ConsulSpace(of: owned.path.bytes) == .key else { continue }
@@ -99,6 +100,13 @@ extension StateMachine {
         case .dueNodes:
             let count = Swift.min(StateLimits.nodesPerExpiryMax, tree.deadlines.records.count)
             estimate.addEvents(Int(count), bytes: Int(count * (tree.bytes / tree.nodes.count)))
+        }
+    }
+
+    private func addSilence(of machine: [UInt8], ending lease: LeaseID, to estimate: inout EntryEstimate) {
+        add(.instances(node: machine, countMax: .max), to: &estimate)
+        for session in sessions(boundTo: machine) where estimate.left >= 0 && session != lease {
+            add(.wholeLease(session), to: &estimate)
         }
     }
 

@@ -17,7 +17,9 @@ struct InstanceValue: Equatable {
         guard let health else { return [isDraining ? 1 : 0] + document }
         var writer = ByteWriter(capacity: document.count + 160)
         writer.write(InstanceValue.marker)
-        writer.write(UInt8((isDraining ? 1 : 0) | (health.unreachableSince == nil ? 0 : 2)))
+        let flags =
+            (isDraining ? 1 : 0) | (health.unreachableSince == nil ? 0 : 2) | (health.silentSince == nil ? 0 : 4)
+        writer.write(UInt8(flags))
         writer.write(health.status.rawValue)
         writer.writeBytes(document)
         health.encode(into: &writer)
@@ -46,6 +48,7 @@ struct InstanceSummary {
     private(set) var status = CheckStatus.passing
     /// Whether the instance was listed when it became `unreachable`, and its grace has not ended.
     private(set) var hasGrace = false
+    private(set) var isMachineSilent = false
 
     /// Returns `nil` if the node is not an instance. A restored image may hold any node below the services' prefix.
     init?(_ body: Body) {
@@ -61,11 +64,12 @@ struct InstanceSummary {
             if body.hasLease { return } else { return nil }
         }
         var reader = ByteReader(body.bytes, in: document)
-        guard let flags = try? reader.readUInt8(), flags < 4, let worst = try? CheckStatus(decoding: &reader),
+        guard let flags = try? reader.readUInt8(), flags < 8, let worst = try? CheckStatus(decoding: &reader),
             let text = try? reader.skipBytes(limit: ModelLimits.valueBytesMax), reader.remaining > 0
         else { return nil }
         isDraining = flags & 1 != 0
         hasGrace = flags & 2 != 0
+        isMachineSilent = flags & 4 != 0
         status = worst
         document = text
         healthRange = text.upperBound..<end
@@ -77,7 +81,7 @@ struct InstanceSummary {
         guard !healthRange.isEmpty else { return nil }
         var reader = ByteReader(body.bytes, in: healthRange)
         guard let health = try? InstanceHealth(decoding: &reader), reader.remaining == 0, health.status == status,
-            (health.unreachableSince != nil) == hasGrace
+            (health.unreachableSince != nil) == hasGrace, (health.silentSince != nil) == isMachineSilent
         else { return nil }
         return health
     }

@@ -8,6 +8,8 @@ struct ServiceTally: IndexedRecord {
     var undrained = 0
     var listed = 0
     var listedInPanic = 0
+    /// Those of `listedInPanic` whose machine is silent. The leader ends their grace at once unless it doubts its view.
+    var doubted = 0
 
     var keyBytes: [UInt8] { key }
     var keyCount: Int { key.count }
@@ -17,7 +19,8 @@ struct ServiceTally: IndexedRecord {
     var mayPanic: Bool { listedInPanic > listed }
 
     func isInPanic(_ settings: ReplicatedSettings) -> Bool {
-        mayPanic && listed * 100 < Int(settings[.servicePanicPercent]) * undrained
+        let percent = Int(settings[.servicePanicPercent])
+        return mayPanic && (listed * 100 < percent * undrained || doubted > 0 && percent > 0)
     }
 }
 
@@ -33,12 +36,15 @@ struct ServiceIndex: Sendable {
     /// by the instance's key, which starts at the position.
     private(set) var parts = OrderedIndex<OwnedRecord>()
     private(set) var checksCount = 0
+    /// The instances that came through an agent, or whose machine is silent.
+    private(set) var machineInstancesCount = 0
     private(set) var probedChecksCount = 0
     private(set) var ttlChecksCount = 0
     /// The undrained instances, by the raw value of their status.
     private(set) var statusCounts = [Int](repeating: 0, count: CheckStatus.allCases.count)
     private(set) var drainingCount = 0
-    /// The hidden leases that began or ended since the replica last asked.
+    /// The leases that began or ended as a side effect since the replica last asked: those of checks, machines and their
+    /// sessions.
     var changedLeases: [LeaseID] = []
     /// The changes of status that this copy of the state has applied.
     var statusChangesCount: UInt64 = 0
@@ -69,6 +75,7 @@ struct ServiceIndex: Sendable {
                 if step > 0 { parts.insert(record) }
             }
         }
+        if health?.source != nil || health?.silentSince != nil { machineInstancesCount += step }
         for check in health?.checks ?? [] {
             checksCount += step
             if check.definition.isProbed { probedChecksCount += step }
@@ -95,6 +102,7 @@ struct ServiceIndex: Sendable {
         }
         if summary.isListed(inPanic: false) { tally.listed += step }
         if summary.isListed(inPanic: true) { tally.listedInPanic += step }
+        if summary.isMachineSilent, summary.isListed(inPanic: true) { tally.doubted += step }
         guard tally.registered > 0 else { return }
         tallies.insert(tally)
         if tally.mayPanic { endangered.insert(tally) }

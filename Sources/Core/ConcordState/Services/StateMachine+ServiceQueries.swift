@@ -122,7 +122,7 @@ extension StateMachine {
         return InstanceSummary(body)?.health(in: body)
     }
 
-    /// Looks at the next `limit` instances, and returns those that have checks.
+    /// Looks at the next `limit` instances, and returns those that have checks or a silent machine.
     /// - Returns: in `next`, the value of `after` for the next call; `nil` at the end.
     package func checkedInstances(after: ServiceInstanceKey?, limit: Int) -> (
         found: [(ServiceInstanceKey, InstanceHealth)], next: ServiceInstanceKey?
@@ -134,7 +134,9 @@ extension StateMachine {
             tree.nodes.advance(&cursor)
             guard let summary = InstanceSummary(body) else { continue }
             let instance = ServiceInstanceKey(service: Array(body.bytes[summary.service]), id: summary.id(in: body))
-            if let health = summary.health(in: body), !health.checks.isEmpty { found.append((instance, health)) }
+            if let health = summary.health(in: body), !health.checks.isEmpty || health.silentSince != nil {
+                found.append((instance, health))
+            }
             count += 1
             if count >= limit { return (found, instance) }
         }
@@ -152,7 +154,7 @@ extension StateMachine {
         return (events.compactMap { ServiceInstanceKey($0.key) }, through)
     }
 
-    /// Returns the hidden leases that began or ended since the last call.
+    /// Returns the leases that began or ended as a side effect since the last call.
     package mutating func takeChangedHiddenLeases() -> [LeaseID] {
         guard !tree.services.changedLeases.isEmpty else { return [] }
         defer { tree.services.changedLeases = [] }
@@ -219,6 +221,10 @@ extension HistoryEvent {
             case let earlier = old.health?.checks ?? [], earlier.map(\.definition) == checks.map(\.definition)
         else { return [.registered] }
         guard old.isDraining == new.isDraining else { return [.draining(new.isDraining)] }
+        if case let isSilent = new.health?.silentSince != nil, isSilent != (old.health?.silentSince != nil) {
+            let reason = isSilent ? InstanceHealth.silentReason : "the machine's agent has returned"
+            return [.status(check: InstanceHealth.machineCheck, isSilent ? .unreachable : .passing, reason: reason)]
+        }
         return zip(earlier, checks).filter { $0.status != $1.status || $0.reason != $1.reason }.map {
             .status(check: $1.definition.name, $1.status, reason: $1.reason)
         }

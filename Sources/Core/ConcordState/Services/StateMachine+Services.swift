@@ -7,6 +7,8 @@ struct Instance {
     let key: Key
     let lease: LeaseID?
     var value: InstanceValue
+
+    var isListedWithoutPanic: Bool { !value.isDraining && value.health?.status.isGood != false }
 }
 
 extension StateMachine {
@@ -19,6 +21,7 @@ extension StateMachine {
             done = try register(name.key, InstanceRegistration(lease: lease, document: document), change)
         case .registerWithHealth(let name, let registration):
             guard registration.isWellFormed else { throw RefusalError(.invalidRequest) }
+            try verify(registration.machine, for: registration.checks)
             done = try register(name.key, registration, change)
         case .setDraining(let name, let lease, let isDraining):
             var instance = try instance(at: name.key, ownedBy: lease)
@@ -88,6 +91,10 @@ extension StateMachine {
         if lease == nil || !registration.checks.isEmpty {
             try checkLimits(adding: registration.checks, replacing: present?.value.health?.checks ?? [])
             value.health = health(of: registration, replacing: present, change)
+            if let claim = registration.machine, let name = ServiceInstanceKey(key) {
+                value.health?.origin = ConsulOrigin(node: claim.name, serviceID: name.service + ":".utf8 + name.id)
+                value.health?.source = claim.isFromFile ? .file : .request
+            }
             if present?.lease == lease, present?.value == value {
                 if let lease { try tree.leases.checkAlive(lease, change) }
                 let node = tree.currentVersion(key.bytes, key.bytes.count)
@@ -120,9 +127,11 @@ extension StateMachine {
 
     /// An unchanged check keeps its status, except that a new lease does not inherit the reports of the old process.
     func health(
-        of registration: InstanceRegistration, replacing present: Instance?, _ change: ChangeContext
+        of registration: InstanceRegistration, replacing present: Instance?, silentSince: UInt64? = nil,
+        _ change: ChangeContext
     ) -> InstanceHealth {
         var health = InstanceHealth()
+        health.silentSince = silentSince
         health.removeAfterMilliseconds = registration.removeAfterMilliseconds
         for (position, definition) in registration.checks.enumerated() {
             if var kept = present?.value.health?.checks.first(where: { $0.definition.name == definition.name }),
@@ -138,7 +147,9 @@ extension StateMachine {
             check.replaceHiddenLease(position: position, change)
             health.checks.append(check)
         }
-        if health.status == .unreachable { health.unreachableSince = present?.value.health?.unreachableSince }
+        health.unreachableSince = present?.value.health?.unreachableSince
+        health.isGone = present?.value.health?.isGone == true
+        health.settle(wasListed: false, clock: clock)
         return health
     }
 
@@ -149,7 +160,6 @@ extension StateMachine {
         _ status: CheckStatus, reason: String, ofCheck position: Int, of instance: Instance, _ change: ChangeContext
     ) {
         guard var health = instance.value.health else { return }
-        let wasListed = !instance.value.isDraining && health.status.isGood
         var check = health.checks[position]
         if check.status != status {
             check.changedAt = clock
@@ -161,11 +171,7 @@ extension StateMachine {
         check.hasResult = true
         check.replaceHiddenLease(position: position, change)
         health.checks[position] = check
-        if health.status != .unreachable {
-            health.unreachableSince = nil
-        } else if wasListed {
-            health.unreachableSince = clock
-        }
+        health.settle(wasListed: instance.isListedWithoutPanic, clock: clock)
         var instance = instance
         instance.value.health = health
         rewrite(instance, change)
@@ -189,6 +195,11 @@ extension StateMachine {
             guard let end = health.graceEndsAt, end <= clock else { return false }
             instance.value.health?.unreachableSince = nil
             rewrite(instance, change)
+        case .confirm:
+            guard health.isOutOfReach, !health.isGone else { return false }
+            instance.value.health?.unreachableSince = nil
+            instance.value.health?.isGone = true
+            rewrite(instance, change)
         case .remove:
             guard let due = health.removalDueAt, due <= clock else { return false }
             tree.remove(instance.key, change)
@@ -201,7 +212,7 @@ extension StateMachine {
 
     /// A report in the log always replaces the hidden lease, because the leader may have proposed its expiry already.
     /// - Returns: whether the report took a revision.
-    private mutating func apply(_ report: CheckReport, to key: Key, _ change: ChangeContext) throws(RefusalError)
+    mutating func apply(_ report: CheckReport, to key: Key, _ change: ChangeContext) throws(RefusalError)
         -> Bool
     {
         let (instance, position, check) = try subject(of: report, at: key)
@@ -262,7 +273,7 @@ extension HealthCheck {
 }
 
 extension RefusalError {
-    fileprivate init(_ rule: ServiceRule) { self.init(.serviceRule, number: rule.rawValue) }
+    init(_ rule: ServiceRule) { self.init(.serviceRule, number: rule.rawValue) }
 }
 
 extension Operation {

@@ -266,7 +266,7 @@ extension StateMachine {
             &+ tree.deadlines.digest &+ tree.etcd.digest
         return StateSummary(
             revision: revision, epoch: epoch, featureLevel: featureLevel, nodesCount: nodesCount, bytes: stateBytes,
-            checksCount: checksCount, nextDeadline: nextDeadline,
+            hasChecks: checksCount + tree.services.machineInstancesCount > 0, nextDeadline: nextDeadline,
             clock: clock, floor: tree.history.floor, settings: settings, tablesDigest: tables)
     }
 

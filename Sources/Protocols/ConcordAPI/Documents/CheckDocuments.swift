@@ -155,9 +155,18 @@ package struct CheckDocument: Codable, Equatable, Sendable {
         kind = check.definition.probe?.kindName ?? "report"
         target = check.definition.probe?.shownTarget
         status = check.status.name
-        let awaited = check.definition.isProbed ? "not probed yet" : "no report yet"
+        let awaited = check.definition.probe != nil ? "not probed yet" : "no report yet"
         reason = check.hasResult || check.status.isGood ? check.reason : awaited
         sinceMilliseconds = check.changedWallMilliseconds
+    }
+
+    /// Stands for the machine of an instance while its agent is silent. `GET /v1/machines` says since when.
+    package static var silentMachine: CheckDocument {
+        let definition = CheckDefinition(
+            name: InstanceHealth.machineCheck, source: .reported(ttlMilliseconds: nil), initialStatus: .unreachable)
+        var document = CheckDocument(HealthCheck(definition: definition, definedAt: .zero, changedAt: 0))
+        document.reason = InstanceHealth.silentReason
+        return document
     }
 
     private enum CodingKeys: String, CodingKey {

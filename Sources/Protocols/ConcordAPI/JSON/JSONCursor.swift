@@ -4,7 +4,7 @@ import ConcordBytes
 /// reading stops at the first value that the schema does not allow and nothing is built for it.
 package struct JSONCursor {
     private let bytes: [UInt8]
-    private var position = 0
+    package private(set) var position = 0
     /// The member whose value is being read, for messages.
     private var member: String?
 

@@ -13,6 +13,8 @@ package struct ProbeAllowList: Equatable, Sendable {
     package static let none = ProbeAllowList()
     /// Refuses nothing. It is for a program that probes on behalf of its own user.
     package static let everything = ProbeAllowList(isUnrestricted: true)
+    /// What an agent may probe: every address that is not always refused, and loopback too.
+    package static let ofAgents = (try? ProbeAllowList(parsing: "0.0.0.0/0,::/0,127.0.0.0/8,::1")) ?? .none
     /// Every probe searches the list, so the list is short. This bounds networks times port ranges.
     package static let rulesMax = 1024
 

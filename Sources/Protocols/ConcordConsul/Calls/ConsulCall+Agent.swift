@@ -13,7 +13,10 @@ import ConcordState
 enum AgentList: Sendable { case services, service, checks }
 
 extension ConsulCall {
-    private var reader: RegistrationReader { RegistrationReader(node: node, allowList: settings.probeAllowList) }
+    private var reader: RegistrationReader {
+        machine.map(RegistrationReader.init)
+            ?? RegistrationReader(address: callerAddress, allowList: settings.probeAllowList)
+    }
 
     // MARK: Writes
 
@@ -61,6 +64,7 @@ extension ConsulCall {
                 ConsulPart.service(id: try id.asName("ServiceID"))
             }
             if let refusal = refusal(ofDatacenter: try fields.bytes("Datacenter")) { throw refusal }
+            try fields.refuseOtherScopes()
             guard let node = try fields.first("Node") else { throw Reply(500, "Must provide node") }
             write(.deregister(node: try node.asName("Node"), service ?? check), answering: Reply(.bool(true)))
         }
@@ -143,10 +147,14 @@ extension ConsulCall {
 
     /// Answers with what this member knows, even without a leader.
     func describe(_ render: @escaping (StateMachine) -> JSON) {
+        withOwnState { [self] in respond(Reply(render($0))) }
+    }
+
+    private func withOwnState(_ body: @escaping (StateMachine) throws(Reply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         let answer = { [self] (state: StateMachine) throws(Reply) in
             try require(nil, in: state)
-            respond(Reply(render(state)))
+            try body(state)
         }
         frontEnd.barriers.appendReady(self) { [self] state in
             // This member may lag, so it denies nothing before a read barrier.
@@ -164,27 +172,63 @@ extension ConsulCall {
             "Datacenter": JSON(settings.datacenter), "NodeName": JSON(node), "NodeID": id, "Revision": "",
             "Server": .bool(false), "Version": JSON(ConsulSettings.version),
         ]
-        let member = memberDocument(name: node, host: node, port: 0, tags: ["id": id, "role": "node"])
+        let member = GossipMember(name: node, host: callerAddress, tags: ["id": id, "role": "node"])
+        // Nomad looks here for a service mesh.
+        let mesh: JSON = ["ConnectEnabled": .bool(false), "GRPCPort": -1, "GRPCTLSPort": -1]
         return [
-            "Config": configuration, "DebugConfig": configuration, "Coord": .null, "Member": member, "Stats": [:],
-            "Meta": CatalogNode.agentMeta,
+            "Config": configuration, "DebugConfig": configuration.adding(mesh), "Coord": .null,
+            "Member": member.json(in: settings.datacenter), "Stats": [:], "Meta": CatalogNode.agentMeta,
         ]
     }
 
-    func memberDocument(_ member: ClusterMember) -> JSON {
-        let (host, port) = member.hostAndPort
-        let tags: JSON = ["id": JSON(member.id.uuid), "role": "consul", "port": JSON("\(port)"), "raft_vsn": "3"]
-        return memberDocument(name: member.name, host: host, port: port, tags: tags)
+    /// Lists the members and the machines with agents.
+    func listMembers() throws(Reply) {
+        let datacenter = settings.datacenter
+        let example = GossipMember(name: "", host: "", tags: [:])
+        let filter = try Filter(target["filter"], example: example.json(in: datacenter))
+        withOwnState { [self] state throws(Reply) in
+            let size = Int(state.machinesCount) * StateLimits.consulInstanceBytes
+            try compute(isLarge: size > settings.inlineBytes) {
+                let all = state.members.members.map(GossipMember.init) + state.machines.map(GossipMember.init)
+                return Reply(.array(all.map { $0.json(in: datacenter) }.filter(filter.holds)))
+            } then: { [self] in
+                respond($0)
+            }
+        }
     }
+}
 
-    private func memberDocument(name: String, host: String, port: UInt16, tags: JSON) -> JSON {
+/// A member or a machine, as Consul's gossip would know it.
+private struct GossipMember {
+    var name: String
+    var host: String
+    var port: UInt16 = 0
+    var tags: JSON
+    var isAlive = true
+
+    func json(in datacenter: String) -> JSON {
         let common: JSON = [
-            "build": JSON(ConsulSettings.version + ":"), "dc": JSON(settings.datacenter), "segment": "", "vsn": "2",
+            "build": JSON(ConsulSettings.version + ":"), "dc": JSON(datacenter), "segment": "", "vsn": "2",
             "vsn_max": "3", "vsn_min": "2",
         ]
         return [
-            "Name": JSON(name), "Addr": JSON(host), "Port": JSON(port), "Tags": common.adding(tags), "Status": 1,
-            "ProtocolMin": 1, "ProtocolMax": 5, "ProtocolCur": 2, "DelegateMin": 2, "DelegateMax": 5, "DelegateCur": 4,
+            "Name": JSON(name), "Addr": JSON(host), "Port": JSON(port), "Tags": .map(common.members + tags.members),
+            "Status": isAlive ? 1 : 4, "ProtocolMin": 1, "ProtocolMax": 5, "ProtocolCur": 2, "DelegateMin": 2,
+            "DelegateMax": 5, "DelegateCur": 4,
         ]
+    }
+}
+
+extension GossipMember {
+    init(_ member: ClusterMember) {
+        let (host, port) = member.hostAndPort
+        let tags: JSON = ["id": JSON(member.id.uuid), "role": "consul", "port": JSON("\(port)"), "raft_vsn": "3"]
+        self.init(name: member.name, host: host, port: port, tags: tags)
+    }
+
+    init(_ stored: StoredMachine) {
+        let tags: JSON = ["id": JSON(CatalogNode.id(of: stored.machine.name)), "role": "node"]
+        self.init(
+            name: stored.machine.name.text, host: stored.machine.address.text, tags: tags, isAlive: stored.lease != nil)
     }
 }

@@ -16,7 +16,7 @@ extension ConsulCall {
         case .sessionsOfNode: listSessions(on: name)
         case .catalog(let list):
             if let datacenterRefusal { throw datacenterRefusal }
-            read(try CatalogQuery(list, name: name, target, datacenter: settings.datacenter).read)
+            read(try CatalogQuery(list, name: name, target, caller: node, datacenter: settings.datacenter).read)
         case .registerInCatalog: try registerInCatalog()
         case .deregisterInCatalog: try deregisterInCatalog()
         case .registerService: try register { reader, fields throws(Reply) in try reader.agentService(fields) }
@@ -29,7 +29,14 @@ extension ConsulCall {
         case .agent(let list): try readAgent(list)
         case .datacenters: describe { [settings] _ in .array([JSON(settings.datacenter)]) }
         case .describeAgent: describe { [self] _ in agentDocument }
-        case .members: describe { [self] in .array($0.members.members.map(memberDocument)) }
+        case .describeHost: describe { [self] _ in hostDocument }
+        case .agentHealth(let byID): readAgentHealth(byID: byID)
+        case .attachMachine: try attachMachine()
+        case .readMachine: try readMachine()
+        case .reportOfMachine: try reportOfMachine()
+        case .listMachines: listMachines()
+        case .lookUpAddresses: try lookUpAddresses()
+        case .members: try listMembers()
         case .leader: describe { [self] in JSON(leader(in: $0)?.address ?? "") }
         case .peers: describe { .array($0.members.members.filter { $0.role != .learner }.map { JSON($0.address) }) }
         }

@@ -12,18 +12,21 @@ extension ConsulCall {
         let (caller, secret, shortest) = (Array(node.utf8), gateway.randomNumber(), settings.sessionMillisecondsMin)
         try withBody { json throws(Reply) -> (node: [UInt8], session: ConsulSession) in
             let fields = try Fields(json)
+            try fields.refuseOtherScopes()
             let node = try fields.first("Node") ?? caller
             return (node, try ConsulSession(fields, node: node, secret: secret, shortest: shortest))
         } then: { [self] node, session in
-            guard node != caller else { return create(session) }
+            guard node != caller || machine != nil else { return create(session) }
             afterBarrier { [self] state throws(Reply) in
                 try require(Right(.leases, .write), in: state)
                 let catalog = Catalog(state, datacenter: settings.datacenter)
                 guard catalog.mayHaveNode(node) else { throw Reply(500, "Missing node registration") }
-                guard catalog.node(node).hasAgent || JSON(stored: session.document)["NodeChecks"].elements.isEmpty
-                else {
+                let isBound = !JSON(stored: session.document)["NodeChecks"].elements.isEmpty
+                guard catalog.node(node).hasAgent || !isBound else {
                     throw Reply(500, "Missing check '\(CatalogCheck.serfID)' registration")
                 }
+                var session = session
+                if isBound { session.machine = state.machine(named: node)?.machine.name }
                 create(session)
             }
         }

@@ -27,6 +27,7 @@ package struct Catalog {
     /// Whether a node is known without a look at the native instances.
     func hasNode(_ name: [UInt8]) -> Bool {
         state.consulNode(name) != nil || state.consulInstancesCount(on: name) > 0 || member(named: name) != nil
+            || state.machine(named: name) != nil
     }
 
     /// Any address is the node of a caller that may have registered nothing.
@@ -39,7 +40,9 @@ package struct Catalog {
     func node(_ name: [UInt8]) -> CatalogNode {
         let (stored, member) = (state.consulNode(name), member(named: name))
         var node = member.map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
-        if let stored { node.adopt(stored, isMember: member != nil) }
+        let machine = state.machine(named: name)
+        if let machine { node = CatalogNode(machine, datacenter: datacenter) }
+        if let stored { node.adopt(stored, hasAgent: member != nil || machine != nil) }
         return node
     }
 
@@ -52,7 +55,7 @@ package struct Catalog {
 
     /// All nodes, in the order of their names.
     func nodes(of services: [CatalogService]) -> [CatalogNode] {
-        let all = state.consulNodes.map { node($0.name) } + services.map(\.node)
+        let all = (state.consulNodes.map(\.name) + state.machines.map(\.machine.name)).map(node) + services.map(\.node)
         return Dictionary(all.map { ($0.name.folded, $0) }) { first, _ in first }
             .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.value)
     }
@@ -88,12 +91,12 @@ package struct Catalog {
 
     package typealias Address = (host: ArraySlice<UInt8>, port: UInt16, weight: UInt32)
 
-    /// Where to reach the instances that have no critical check.
+    /// Where to reach the instances that have no critical check, or that panic lists.
     /// - Parameter tag: empty for any.
     package mutating func addresses(ofService name: [UInt8], tag: [UInt8]) -> [Address] {
         services(named: name).compactMap { service in
             let status = service.status
-            guard status.isGood, tag.isEmpty || service.has(tag: tag) else { return nil }
+            guard status.isGood || service.isInPanic, tag.isEmpty || service.has(tag: tag) else { return nil }
             let weight = status == .warning ? service.weights.warning : service.weights.passing
             return ((service.address.isEmpty ? service.node.address : service.address)[...], service.port, weight)
         }

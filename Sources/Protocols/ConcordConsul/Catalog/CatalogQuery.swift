@@ -5,16 +5,18 @@ import ConcordState
 /// The reads under /v1/catalog and /v1/health.
 enum CatalogList: Sendable {
     case health, service, checksOfService
-    case services, nodes, node, checksOfNode, checksInState
+    case services, nodes, node, servicesOfNode, checksOfNode, checksInState
 
     fileprivate var isOfOneService: Bool { [.health, .service, .checksOfService].contains(self) }
+
+    fileprivate var isOfOneNode: Bool { [.node, .servicesOfNode, .checksOfNode].contains(self) }
 
     fileprivate var example: JSON {
         let service = CatalogService.example
         return switch self {
         case .health: service.healthJSON
-        case .service: service.flatJSON
-        case .node, .services: service.json
+        case .service, .services: service.flatJSON
+        case .node, .servicesOfNode: service.json
         case .nodes: service.node.json
         case .checksOfService, .checksOfNode, .checksInState: service.checks[0].json
         }
@@ -34,17 +36,20 @@ struct CatalogQuery: Sendable {
     private let nodeMeta: [(name: String, value: [UInt8])]
     private let isPassingOnly: Bool
     private let filter: Filter
+    /// Whether the path names the caller's own node, which exists even if nothing is registered on it.
+    private let isOfCaller: Bool
 
-    init(_ list: CatalogList, name: [UInt8], _ target: Target, datacenter: String) throws(Reply) {
+    init(_ list: CatalogList, name: [UInt8], _ target: Target, caller: String, datacenter: String) throws(Reply) {
+        isOfCaller = list.isOfOneNode && name.folded == Array(caller.utf8).folded
         self.list = list
         self.name = name
         self.datacenter = datacenter
         tags = target.all("tag")
-        nodeMeta = (list == .node || list == .checksOfNode ? [] : target.all("node-meta")).map { pair in
+        nodeMeta = (list.isOfOneNode ? [] : target.all("node-meta")).map { pair in
             let name = pair.prefix { $0 != UInt8(ascii: ":") }
             return (name.text, Array(pair.dropFirst(name.count + 1)))
         }
-        filter = try Filter(list == .services ? nil : target["filter"], example: list.example)
+        filter = try Filter(target["filter"], example: list.example)
         let passing = list == .health ? target["passing"] : nil
         guard let flag = passing.map({ $0.isEmpty ? true : Target.flag($0) }) ?? false else {
             throw Reply(400, "Invalid value for ?passing")
@@ -56,8 +61,8 @@ struct CatalogQuery: Sendable {
         let service = name.escaping("/")
         return IndexedRead(
             subject: list.isOfOneService ? .service(service) : .catalog,
-            right: list.isOfOneService ? Right(toRead: service) : Right(.services, .read), render: render
-        )
+            right: list.isOfOneService ? Right(toRead: service) : Right(.services, .read),
+            isOfCaller: isOfCaller, render: render)
     }
 
     private func render(_ state: StateMachine) -> Reply {
@@ -65,10 +70,13 @@ struct CatalogQuery: Sendable {
         let services = catalog.services(named: list.isOfOneService ? name : nil).filter { selects($0.node) }
         var tagged: [CatalogService] { services.filter { tags.allSatisfy($0.has) } }
         var nodes: [CatalogNode] { catalog.nodes(of: services).filter(selects) }
-        var named: CatalogNode? { nodes.first { $0.name.folded == name.folded } }
+        var named: CatalogNode? {
+            nodes.first { $0.name.folded == name.folded } ?? (isOfCaller ? catalog.node(name) : nil)
+        }
         var onNode: [CatalogService] { services.filter { $0.node.name.folded == name.folded } }
         switch list {
-        case .health: return reply(tagged.filter { !isPassingOnly || $0.status == .passing }, \.healthJSON)
+        case .health:
+            return reply(tagged.filter { !isPassingOnly || $0.status == .passing || $0.isInPanic }, \.healthJSON)
         case .service: return reply(tagged, \.flatJSON)
         case .checksOfService: return reply(checks: services.flatMap(\.checks))
         case .nodes: return reply(nodes, \.json)
@@ -80,8 +88,12 @@ struct CatalogQuery: Sendable {
         case .node:
             let listed = onNode.map { (name: $0.id.text, value: $0.json) }.filter { filter.holds(for: $0.value) }
             return Reply(named.map { ["Node": $0.json, "Services": .map(listed)] } ?? .null)
+        case .servicesOfNode:
+            let listed = onNode.map(\.json).filter(filter.holds)
+            return Reply(["Node": named?.json ?? .null, "Services": named == nil ? .null : .array(listed)])
         case .services:
-            let names = Dictionary(grouping: services, by: \.name).sorted { $0.key.lexicographicallyPrecedes($1.key) }
+            let chosen = filter.isEmpty ? services : services.filter { filter.holds(for: $0.flatJSON) }
+            let names = Dictionary(grouping: chosen, by: \.name).sorted { $0.key.lexicographicallyPrecedes($1.key) }
             let members = names.map { name, instances in
                 (name.text, JSON(strings: Set(instances.flatMap(\.tags)).sorted { $0.lexicographicallyPrecedes($1) }))
             }

@@ -14,6 +14,7 @@ struct CatalogNode: Sendable {
     /// Whether the node stands for a machine that talks to the cluster, rather than for an external one.
     private(set) var hasAgent = true
     private(set) var maintenance: [UInt8]?
+    private var isSilent = false
 
     static let agentMeta = JSON.map([("consul-network-segment", "")])
 
@@ -28,12 +29,19 @@ struct CatalogNode: Sendable {
         taggedAddresses = .map(["lan", "lan" + family, "wan", "wan" + family].map { ($0, JSON(address)) })
     }
 
+    init(_ stored: StoredMachine, datacenter: String) {
+        self.init(agentAt: stored.machine.address, datacenter: datacenter)
+        id = Array(CatalogNode.id(of: stored.machine.name).utf8)
+        name = stored.machine.name
+        isSilent = stored.lease == nil
+    }
+
     /// Takes over what was registered about the node.
-    mutating func adopt(_ stored: ConsulNode, isMember: Bool) {
+    mutating func adopt(_ stored: ConsulNode, hasAgent: Bool) {
         indexes = Indexes(created: stored.created, modified: stored.modified)
         maintenance = stored.maintenance
         guard let document = stored.document.map(JSON.init(stored:)) else { return }
-        hasAgent = isMember || ProbeAllowList.addressBytes(name.text) != nil
+        self.hasAgent = hasAgent || ProbeAllowList.addressBytes(name.text) != nil
         id = document["ID"].string ?? []
         name = document["Node"].string ?? name
         address = document["Address"].string ?? address
@@ -43,7 +51,8 @@ struct CatalogNode: Sendable {
 
     var checks: [CatalogCheck] {
         var serf = CatalogCheck(id: Array(CatalogCheck.serfID.utf8), title: "Serf Health Status", node: name, indexes)
-        serf.output = "Agent alive and reachable"
+        serf.output = isSilent ? "Agent not live or unreachable" : "Agent alive and reachable"
+        if isSilent { serf.status = .unreachable }
         let draining = maintenance.map { CatalogCheck(maintenanceOf: nil, reason: $0, node: name, indexes) }
         return [draining, hasAgent ? serf : nil].compactMap { $0 }
     }
@@ -69,6 +78,8 @@ struct CatalogService: Sendable {
     private(set) var weights: (passing: UInt32, warning: UInt32) = (1, 1)
     /// In the order of their ids.
     private(set) var checks: [CatalogCheck] = []
+    /// Whether the instance is to be used although it is unreachable, because the members doubt their own view.
+    private(set) var isInPanic = false
     private var meta = JSON.null
     private var taggedAddresses = JSON.null
     private var overridesTags = JSON.bool(false)
@@ -98,10 +109,11 @@ struct CatalogService: Sendable {
         taggedAddresses = own["TaggedAddresses"].asMap
         if !own.isNull { overridesTags = own["EnableTagOverride"] }
         indexes = Indexes(created: created, modified: view.revision)
+        isInPanic = view.isInPanic
 
         let prefix = Array("service:".utf8) + id
         var found = (health?.checks ?? []).map {
-            CatalogCheck($0, prefix: prefix, isInPanic: view.isInPanic, node: node.name, indexes)
+            CatalogCheck($0, prefix: prefix, node: node.name, indexes)
         }
         // Fabio skips a service without a check.
         if found.isEmpty, own.isNull {
@@ -170,7 +182,7 @@ struct CatalogCheck: Sendable {
     static let serfID = "serfHealth"
 
     let id: [UInt8]
-    private(set) var status = CheckStatus.passing
+    fileprivate(set) var status = CheckStatus.passing
     fileprivate var service: (id: [UInt8], name: [UInt8], tags: [[UInt8]]) = ([], [], [])
     fileprivate var output: JSON = ""
     private let title: JSON
@@ -187,13 +199,13 @@ struct CatalogCheck: Sendable {
     }
 
     /// - Parameter prefix: the start of a native check's id.
-    fileprivate init(_ check: HealthCheck, prefix: [UInt8], isInPanic: Bool, node: [UInt8], _ indexes: Indexes) {
+    fileprivate init(_ check: HealthCheck, prefix: [UInt8], node: [UInt8], _ indexes: Indexes) {
         let definition = check.definition
         let label = JSON(stored: definition.label)
         self.init(
             id: label["ID"].string ?? prefix + ":".utf8 + definition.name.utf8,
             title: label.isNull ? JSON(definition.name) : label["Name"], node: node, indexes)
-        status = isInPanic && !check.status.isGood ? .passing : check.status
+        status = check.status
         notes = JSON(label["Notes"].string ?? [])
         output = check.hasResult ? JSON(check.reason) : JSON(label["Output"].string ?? [])
         type = label.isNull ? JSON(definition.probe?.kindName ?? "ttl") : label["Type"]
@@ -232,8 +244,4 @@ private struct Indexes {
 extension JSON {
     /// Go writes an empty map as `null`.
     fileprivate var asMap: JSON { members.isEmpty ? .null : .map(members) }
-
-    fileprivate func integer<Number: FixedWidthInteger>() -> Number? {
-        if case .number(let text) = self { Number(text) } else { nil }
-    }
 }

@@ -41,28 +41,32 @@ struct CheckReader {
 
     func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(Reply) {
         let leftOut = [
-            ("Docker", ["DockerContainerID"]), ("script", ["Args", "ScriptArgs", "Script"]),
-            ("alias", ["AliasNode", "AliasService"]), ("UDP", ["UDP"]), ("H2PING", ["H2PING"]),
+            ("Docker", ["DockerContainerID"]), ("alias", ["AliasNode", "AliasService"]), ("UDP", ["UDP"]),
+            ("H2PING", ["H2PING"]), ("OSService", ["OSService"]),
         ]
         if let kind = leftOut.first(where: { $0.1.contains(where: fields.isSet) }) {
             throw .unsupported("\(kind.0) checks")
         }
+        try refuseLeftOutOptions()
         let (ttl, interval) = (try fields.milliseconds("TTL"), try fields.milliseconds("Interval"))
         let source: CheckDefinition.Source
-        if let probe = try probe(reader) {
+        if ["Args", "ScriptArgs", "Script"].contains(where: fields.isSet) {
+            guard reader.machine?.isFromFile == true else {
+                throw .unsupported("script checks, except in the service files of an agent")
+            }
+            _ = try command()
+            source = .reported(ttlMilliseconds: nil)
+        } else if let probe = try probe(reader) {
             guard interval > 0, ttl == 0 else {
                 throw Reply(400, "Invalid check: HTTP, TCP and gRPC checks need an Interval above 0, and no TTL")
             }
-            let schedule = ProbeSchedule(
-                intervalMilliseconds: max(interval, HealthLimits.intervalMilliseconds.lowerBound),
-                fall: max(try fields.number("FailuresBeforeCritical"), 1),
-                rise: max(try fields.number("SuccessBeforePassing"), 1))
-            source = .probed(probe, schedule)
+            source = reader.machine == nil ? .probed(probe, try schedule()) : .local(probe, try schedule())
         } else {
             guard ttl > 0 else { throw Reply(400, "Invalid check: TTL must be > 0 for TTL checks") }
             source = .reported(ttlMilliseconds: max(ttl, HealthLimits.ttlMilliseconds.lowerBound))
         }
-        let type = if case .probed(let probe, _) = source { probe.kindName } else { "ttl" }
+        let check = CheckDefinition(name: "", source: source)
+        let type = check.probe?.kindName ?? (check.ttlMilliseconds == nil ? "script" : "ttl")
         try add(source, showing: ["Type": JSON(type)], to: &registration)
 
         let removal = try fields.milliseconds("DeregisterCriticalServiceAfter")
@@ -70,6 +74,38 @@ struct CheckReader {
         // Consul's minimum is a minute.
         let bounded = min(max(removal, 60_000), HealthLimits.removeAfterMilliseconds.upperBound)
         registration.removeAfterMilliseconds = min(registration.removeAfterMilliseconds ?? .max, bounded)
+    }
+
+    /// Ignoring one of these would change the check's result.
+    private func refuseLeftOutOptions() throws(Reply) {
+        try fields.refuseOtherScopes()
+        if fields.isSet("TCP"), fields.isSet("TCPUseTLS") { throw .unsupported("TCPUseTLS; use an HTTP or gRPC check") }
+        if fields.isSet("HTTP"), fields.isSet("DisableRedirects") { throw .unsupported("DisableRedirects") }
+        let warning: Int = try fields.number("FailuresBeforeWarning")
+        guard warning > 0, warning < (try fields.number("FailuresBeforeCritical")) else { return }
+        throw .unsupported("a FailuresBeforeWarning below FailuresBeforeCritical")
+    }
+
+    private func schedule() throws(Reply) -> ProbeSchedule {
+        ProbeSchedule(
+            intervalMilliseconds: max(
+                try fields.milliseconds("Interval"), HealthLimits.intervalMilliseconds.lowerBound),
+            fall: max(try fields.number("FailuresBeforeCritical"), 1),
+            rise: max(try fields.number("SuccessBeforePassing"), 1))
+    }
+
+    /// Returns the program of a script check, or `nil` for any other check.
+    func command() throws(Reply) -> ServiceFile.Command? {
+        guard !fields.isSet("Script") else { throw Reply(400, "Invalid check: give the script's words as Args") }
+        let words = try fields.strings("Args") + fields.strings("ScriptArgs")
+        guard !words.isEmpty else { return nil }
+        guard try fields.milliseconds("Interval") > 0 else {
+            throw Reply(400, "Invalid check: a script needs an Interval")
+        }
+        let timeout = try fields.milliseconds("Timeout")
+        return ServiceFile.Command(
+            check: CheckReader.name(of: id).text, arguments: words.map(\.text), schedule: try schedule(),
+            timeoutMilliseconds: timeout == 0 ? 30_000 : timeout, warnsWithOne: true)
     }
 
     private func add(_ source: CheckDefinition.Source, showing shown: JSON, to registration: inout ConsulRegistration)
@@ -93,11 +129,13 @@ struct CheckReader {
 
     private func probe(_ reader: RegistrationReader) throws(Reply) -> Probe? {
         guard var probe = try givenProbe() else { return nil }
-        // The caller means its own machine, where an agent would run.
-        if probe.host.lowercased() == "localhost" || Catalog.isLoopback(probe.host) && !Catalog.isLoopback(reader.node)
-        {
+        // The caller means its own machine, which is loopback only to an agent.
+        let isUnspecified = ProbeAllowList.addressBytes(probe.host)?.allSatisfy { $0 == 0 } == true
+        let isLoopback =
+            probe.host.lowercased() == "localhost" || Catalog.isLoopback(probe.host) && !Catalog.isLoopback(reader.node)
+        if isUnspecified || isLoopback && reader.machine == nil {
             if probe.tls?.serverName == nil { probe.tls?.serverName = probe.host }
-            probe.host = reader.node
+            probe.host = reader.machine == nil ? reader.node : "localhost"
         }
         guard let cause = reader.refusal(ofHost: probe.host, port: probe.port) else { return probe }
         let target = AuthorityText.text(address: probe.host, port: probe.port)

@@ -7,37 +7,66 @@ import ConcordState
 struct RegistrationReader: Sendable {
     /// The caller's node.
     let node: String
-    let allowList: ProbeAllowList
+    let address: String
+    /// Set if the node has an agent, which runs its checks.
+    let machine: MachineClaim?
+    private let allowList: ProbeAllowList
+
+    /// For a caller without an agent, whose node is its address.
+    init(address: String, allowList: ProbeAllowList) {
+        node = address
+        self.address = address
+        machine = nil
+        self.allowList = allowList
+    }
+
+    init(_ header: MachineHeader) {
+        node = header.claim.name.text
+        address = header.address
+        machine = header.claim
+        allowList = .ofAgents
+    }
+
+    private var emptyRegistration: ConsulRegistration {
+        var registration = ConsulRegistration(node: Array(node.utf8))
+        registration.machine = machine
+        return registration
+    }
 
     /// Reads `PUT /v1/agent/service/register`.
     func agentService(_ fields: Fields) throws(Reply) -> ConsulRegistration {
         let service = try ServiceReader(fields, nameMember: "Name")
         guard !service.name.isEmpty else { throw Reply(400, "Missing service name") }
-        var registration = ConsulRegistration(node: Array(node.utf8))
-        try service.add(to: &registration, nodeAddress: Array(node.utf8), byAgent: true)
-
-        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in
-            try Fields(json, named: "a check")
-        }
-        let checks = given.dropFirst(given[0].isEmpty ? 1 : 0)
-        for (position, check) in checks.enumerated() {
-            let suffix = checks.count > 1 ? ":\(position + 1)" : ""
-            let id = try check.first("CheckID") ?? "service:".utf8 + service.id + suffix.utf8
-            let title = try check.first("Name") ?? "Service '".utf8 + service.name + "' check".utf8
-            try CheckReader(check, id: id, title: title).addAgentCheck(to: &registration, self)
-        }
+        var registration = emptyRegistration
+        try service.add(to: &registration, nodeAddress: Array(address.utf8), byAgent: true)
+        for check in try checks(of: fields) { try check.addAgentCheck(to: &registration, self) }
         // Without an agent, nothing else would notice that the machine has died.
-        let host = service.address.isEmpty ? node : service.address.text
-        if service.port > 0, refusal(ofHost: host, port: service.port) == nil {
+        let host = service.address.isEmpty ? address : service.address.text
+        if machine == nil, service.port > 0, refusal(ofHost: host, port: service.port) == nil {
             registration.fallback = CheckReader.fallback(for: service.id, host: host, port: service.port)
         }
         return registration
     }
 
+    /// Returns the checks in the registration of a service.
+    func checks(of fields: Fields) throws(Reply) -> [CheckReader] {
+        let service = try ServiceReader(fields, nameMember: "Name")
+        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in
+            try Fields(json, named: "a check")
+        }
+        let checks = given.dropFirst(given[0].isEmpty ? 1 : 0)
+        return try checks.enumerated().map { position, check throws(Reply) in
+            let suffix = checks.count > 1 ? ":\(position + 1)" : ""
+            let id = try check.first("CheckID", "ID") ?? "service:".utf8 + service.id + suffix.utf8
+            let title = try check.first("Name") ?? "Service '".utf8 + service.name + "' check".utf8
+            return try CheckReader(check, id: id, title: title)
+        }
+    }
+
     /// Reads `PUT /v1/agent/check/register`.
     func agentCheck(_ fields: Fields) throws(Reply) -> ConsulRegistration {
         guard let title = try fields.first("Name") else { throw Reply(400, "Missing check name") }
-        var registration = ConsulRegistration(node: Array(node.utf8))
+        var registration = emptyRegistration
         try CheckReader(fields, id: try fields.first("ID") ?? title, title: title).addAgentCheck(
             to: &registration, self)
         guard let serviceID = try fields.first("ServiceID") else {
@@ -64,6 +93,7 @@ struct RegistrationReader: Sendable {
     /// - Parameter kept: the node, if it exists and is to stay as it is.
     static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(Reply) -> ConsulRegistration
     {
+        try fields.refuseOtherScopes()
         var registration = ConsulRegistration(node: try node.asName("Node"))
         let given = try fields.first("Address")
         guard let address = kept?.address ?? given else {
@@ -139,7 +169,9 @@ private struct ServiceReader {
         guard !hasSidecar, !["Kind", "Proxy", "Connect"].contains(where: fields.isSet) else {
             throw .unsupported("the service mesh")
         }
-        guard !fields.isSet("Namespace") else { throw .unsupported("namespaces") }
+        try fields.refuseOtherScopes()
+        guard !fields.isSet("SocketPath") else { throw .unsupported("services on a Unix socket") }
+        guard !fields.isSet("Ports") else { throw .unsupported("services with several ports") }
         guard !["0.0.0.0", "::", "[::]"].contains(address.text) else {
             throw Reply(byAgent ? 400 : 500, "Invalid service address")
         }
@@ -158,7 +190,7 @@ private struct ServiceReader {
         ]
         let key = ServiceInstanceKey(
             service: try name.asName("the service's name").escaping("/"),
-            id: try id.asName("ID").escaping("%/") + "@".utf8 + registration.node.folded.escaping("%/@"))
+            id: try id.asName("ID").asInstanceID(on: registration.node))
         guard max(key.service.count, key.id.count) <= NodePath.nameBytesMax else {
             throw Reply(
                 400, "a service's name, and its ID with its node, may have \(NodePath.nameBytesMax) bytes at most")
@@ -210,12 +242,15 @@ extension [UInt8] {
         return self
     }
 
+    /// Returns the id that Concord's own API shows for a service with this id.
+    func asInstanceID(on node: [UInt8]) -> [UInt8] { escaping("%/") + "@".utf8 + node.folded.escaping("%/@") }
+
     func escaping(_ characters: String) -> [UInt8] {
         flatMap { characters.utf8.contains($0) ? Array(("%" + String($0, radix: 16, uppercase: true)).utf8) : [$0] }
     }
 
     /// Addresses end up in URLs and in the configurations of proxies.
-    fileprivate func checkHost() throws(Reply) {
+    func checkHost() throws(Reply) {
         guard !AddressLiteral.isHost(self[...]) else { return }
         throw Reply(400, "Invalid address \(quoted): it must be an IP address without brackets, or a host's name")
     }

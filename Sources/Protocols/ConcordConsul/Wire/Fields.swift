@@ -31,6 +31,14 @@ struct Fields: Sendable {
 
     var isEmpty: Bool { members.values.allSatisfy(\.isDefault) }
 
+    func refuseOtherScopes() throws(Reply) {
+        guard !isSet("Namespace") else { throw .unsupported("namespaces") }
+        guard !isSet("Partition") || self["Partition"].string?.text == "default" else {
+            throw .unsupported("partitions")
+        }
+        guard !isSet("PeerName") else { throw .unsupported("peering") }
+    }
+
     func bytes(_ name: String) throws(Reply) -> [UInt8] {
         guard let bytes = self[name].isNull ? [] : self[name].string else { throw Fields.mismatch(name, "a string") }
         return bytes

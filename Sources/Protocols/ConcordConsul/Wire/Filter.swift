@@ -23,6 +23,8 @@ indirect enum Filter: Sendable {
         guard parser.isAtEnd else { throw parser.unexpected }
     }
 
+    var isEmpty: Bool { if case .all(let parts) = self { parts.isEmpty } else { false } }
+
     func holds(for element: JSON) -> Bool {
         switch self {
         case .all(let parts): parts.allSatisfy { $0.holds(for: element) }
@@ -37,6 +39,8 @@ indirect enum Filter: Sendable {
 extension Filter.Test {
     fileprivate func holds(at selector: ArraySlice<String>, in value: JSON, isNegated: Bool) -> Bool {
         guard let name = selector.first else { return (holds(for: value) ?? false) != isNegated }
+        // Only the services of a mesh have a kind, and Go leaves out an empty one.
+        if selector == ["Kind"], case .object = value { return (holds(for: "") ?? false) != isNegated }
         guard case .array(let elements) = value else {
             return holds(at: selector.dropFirst(), in: value[name], isNegated: isNegated)
         }
@@ -62,6 +66,7 @@ extension Filter.Test {
 
     fileprivate func applies(at selector: ArraySlice<String>, in example: JSON) -> Bool {
         guard let name = selector.first else { return !example.isNull && holds(for: example) != nil }
+        if selector == ["Kind"], !example["EnableTagOverride"].isNull { return holds(for: "") != nil }
         return switch example {
         case .array(let elements): elements.contains { applies(at: selector, in: $0) }
         case .map(let members): members.contains { applies(at: selector.dropFirst(), in: $0.value) }

@@ -34,6 +34,10 @@ enum JSON: Sendable {
         }
     }
 
+    func integer<Number: FixedWidthInteger>() -> Number? {
+        if case .number(let text) = self { Number(text) } else { nil }
+    }
+
     var isNull: Bool { if case .null = self { true } else { false } }
 
     subscript(name: String) -> JSON { members.last { $0.name == name }?.value ?? .null }
@@ -74,7 +78,7 @@ enum JSON: Sendable {
     /// Reads a document that this module or the native API has written.
     init(stored bytes: [UInt8]) { self = (try? JSON(parsing: bytes)) ?? .null }
 
-    private init(_ cursor: inout JSONCursor, depthMax: Int) throws(Problem) {
+    init(_ cursor: inout JSONCursor, depthMax: Int) throws(Problem) {
         guard depthMax > 0 else { throw Problem(.invalidRequest, "the JSON is nested too deeply") }
         switch cursor.peek() {
         case UInt8(ascii: "{"):

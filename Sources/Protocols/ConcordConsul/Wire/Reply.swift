@@ -101,6 +101,8 @@ extension Reply {
         switch refusal.code {
         case .unauthenticated: self.init(.unauthenticated, of: principal)
         case .forbidden: self.init(403, "Permission denied")
+        case .featureLevelTooLow where refusal.number == UInt64(ConsulLimits.featureLevel):
+            self.init(500, "agents need feature level \(MachineLimits.featureLevel): upgrade all members first")
         case .featureLevelTooLow:
             self.init(500, "Consul's API needs feature level \(ConsulLimits.featureLevel): upgrade all members first")
         case .tooLarge: self.init(413, "nothing happened: the request is too large for \(limit)")
@@ -109,6 +111,10 @@ extension Reply {
         case .limitExceeded, .noSpace, .invalidRequest: self.init(500, "nothing happened, because of \(limit)")
         case .serviceRule where refusal.number == ServiceRule.instanceIsLeased.rawValue:
             self.init(500, "nothing happened: an instance of this name belongs to a lease of Concord's own API")
+        case .serviceRule where refusal.number == ServiceRule.machineIsTaken.rawValue:
+            self.init(409, "a machine of this name is alive at another address; give each its own --name")
+        case .serviceRule where refusal.number == ServiceRule.machineIsSilent.rawValue:
+            self.init(500, "Check 'serfHealth' is in critical state: the machine's agent is not attached")
         case .serviceRule: self.init(500, "nothing happened: the cluster has too many checks of this kind")
         default: self.init(500, "nothing happened: the request was refused as \(refusal.code)")
         }

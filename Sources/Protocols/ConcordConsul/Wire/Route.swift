@@ -10,7 +10,8 @@ struct Route: Sendable {
         case registerInCatalog, deregisterInCatalog, catalog(CatalogList), datacenters
         case registerService, deregisterService, maintainService, maintainNode, agent(AgentList)
         case registerCheck, deregisterCheck, report(CheckStatus?)
-        case describeAgent, members, leader, peers
+        case describeAgent, describeHost, agentHealth(byID: Bool), members, leader, peers
+        case attachMachine, readMachine, reportOfMachine, listMachines, lookUpAddresses
     }
 
     let method: HTTPMethod
@@ -50,6 +51,7 @@ struct Route: Sendable {
         Route(.get, "/v1/catalog/service/", .catalog(.service), needs: "service name"),
         Route(.get, "/v1/catalog/nodes", .catalog(.nodes)),
         Route(.get, "/v1/catalog/node/", .catalog(.node), needs: "node name"),
+        Route(.get, "/v1/catalog/node-services/", .catalog(.servicesOfNode), needs: "node name"),
         Route(.get, "/v1/catalog/datacenters", .datacenters),
         Route(.put, "/v1/agent/service/register", .registerService),
         Route(.put, "/v1/agent/service/deregister/", .deregisterService),
@@ -68,6 +70,14 @@ struct Route: Sendable {
         Route(.get, "/v1/agent/members", .members),
         Route(.get, "/v1/status/leader", .leader),
         Route(.get, "/v1/status/peers", .peers),
+        Route(.get, "/v1/agent/host", .describeHost),
+        Route(.get, "/v1/agent/health/service/id/", .agentHealth(byID: true), needs: "serviceID"),
+        Route(.get, "/v1/agent/health/service/name/", .agentHealth(byID: false), needs: "service Name"),
+        Route(.get, "/v1/machines/", .readMachine),
+        Route(.put, "/v1/machines/", .attachMachine),
+        Route(.post, "/v1/machines/", .reportOfMachine),
+        Route(.get, "/v1/machines", .listMachines),
+        Route(.get, AddressQuery.path, .lookUpAddresses),
     ]
 
     /// Returns the positions of the routes that share the first path that matches.
@@ -79,7 +89,7 @@ struct Route: Sendable {
                 && head.has(route.path, at: range.lowerBound)
         }
         guard let first else { return 0..<0 }
-        return first..<first + (all[first].action == .readKeys ? 3 : 1)
+        return first..<first + ([.readKeys, .readMachine].contains(all[first].action) ? 3 : 1)
     }
 
     /// Answers a request that no route takes.
@@ -107,6 +117,7 @@ struct Route: Sendable {
         (
             "the service mesh",
             ["connect/", "agent/connect/", "catalog/connect/", "health/connect/", "config", "discovery-chain/"]
+                + ["health/ingress/", "catalog/gateway-services/"]
         ),
         ("gossip and joining agents", ["agent/join/", "agent/leave", "agent/force-leave/", "operator/keyring"]),
         ("ACL management; use 'concord token' and 'concord role'", ["acl/", "agent/token/"]),
@@ -117,8 +128,11 @@ struct Route: Sendable {
         ("snapshots; use 'concord snapshot'", ["snapshot"]),
         ("the operator routes; use 'concord member'", ["operator/"]),
         ("Consul's UI", ["internal/"]),
-        ("this route of the agent", ["agent/health/", "agent/host", "agent/metrics", "agent/monitor", "agent/reload"]),
-        ("this route; use /v1/catalog/node", ["catalog/node-services/"]),
+        (
+            "this route of the agent",
+            ["agent/health/", "agent/metrics", "agent/monitor", "agent/reload", "agent/version"]
+        ),
+        ("partitions and peering", ["partition", "peering", "exported-services"]),
     ]
 }
 
@@ -135,6 +149,11 @@ extension Route.Action {
 
     /// Whether the route takes `stale` and `consistent`.
     var takesConsistency: Bool { takesWait && self != .agent(.service) || self == .datacenters }
+
+    var isRegistration: Bool { [.registerService, .registerCheck, .registerInCatalog].contains(self) }
+
+    /// Whether the route is also served on the client port to callers that are not behind an agent.
+    var isAboutMachines: Bool { [.attachMachine, .readMachine, .reportOfMachine, .listMachines].contains(self) }
 
     var takesDatacenter: Bool {
         takesWait && self != .agent(.service) || [.transact, .createSession, .destroySession].contains(self)

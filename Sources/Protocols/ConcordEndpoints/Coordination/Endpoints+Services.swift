@@ -18,16 +18,19 @@ extension Endpoints {
             throw Problem(.invalidRequest, "an instance has a port from 1 to 65535 and a weight from 1 to 1000000")
         }
         let content = InstanceContent(document)
-        let registration = InstanceRegistration(
+        var registration = InstanceRegistration(
             lease: document.lease == RegistrationRequest.noLease ? nil : try LeaseID(document.lease),
             document: JSONDocument.encode(content), checks: try document.checkDefinitions(),
             removeAfterMilliseconds: try document.removeAfterMilliseconds())
+        registration.machine = try request.headers.first("concord-machine").map(MachineHeader.init(parsing:))?.claim
+        if registration.machine != nil { registration.checks = registration.checks.map(\.localized) }
+        let allowList = registration.machine == nil ? settings.probeAllowList : .ofAgents
         for check in registration.checks {
-            guard let probe = check.probe,
-                let refusal = settings.probeAllowList.refusal(ofHost: probe.host, port: probe.port)
-            else { continue }
+            guard let probe = check.probe, let refusal = allowList.refusal(ofHost: probe.host, port: probe.port) else {
+                continue
+            }
             let target = AuthorityText.text(address: probe.host, port: probe.port)
-            let cause = settings.probeAllowList.isEmpty ? "concordd was started without --probe-allow" : refusal
+            let cause = allowList.isEmpty ? "concordd was started without --probe-allow" : refusal
             throw Problem(.invalidRequest, "the check '\(check.name)' may not probe \(target): \(cause)")
         }
         var operation = ServiceOperation.registerWithHealth(instance, registration)

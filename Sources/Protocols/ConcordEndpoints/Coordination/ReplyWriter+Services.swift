@@ -97,11 +97,14 @@ struct InstanceList {
 extension InstanceHealth {
     /// Writes the members of an `InstanceDocument` that tell about checks, each with a leading comma.
     func write(into writer: inout ByteWriter) {
-        guard !checks.isEmpty else { return }
+        if source != nil, let machine = origin?.node {
+            writer.writeMember(",\"machine\":", String(decoding: machine, as: UTF8.self))
+        }
+        guard !checks.isEmpty || silentSince != nil else { return }
         writer.writeMember(",\"status\":", status.name)
         writer.writeRaw(",\"checks\":[")
-        for (position, check) in checks.enumerated() {
-            let document = CheckDocument(check)
+        let documents = checks.map(CheckDocument.init) + (silentSince == nil ? [] : [.silentMachine])
+        for (position, document) in documents.enumerated() {
             writer.writeMember(position == 0 ? "{\"name\":" : ",{\"name\":", document.name)
             writer.writeMember(",\"kind\":", document.kind)
             if let target = document.target { writer.writeMember(",\"target\":", target) }

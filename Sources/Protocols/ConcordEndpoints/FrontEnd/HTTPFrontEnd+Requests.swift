@@ -38,8 +38,8 @@ extension HTTPFrontEnd {
             let problem = Problem(.invalidRequest, "this port requires TLS: use https:// instead of http://")
             return fail(connection.request.call, problem, on: connection, isHead: request.method == .head)
         }
-        if let service { return pass(request, to: service, on: connection) }
-        if route == otherRoute, pass(request, on: connection) { return }
+        if let service { return pass(request, to: service, route: route, on: connection) }
+        if route == otherRoute, passForAgents(request, on: connection) || pass(request, on: connection) { return }
         connection.request.principal = principal(of: request, on: connection)
         decide(request, on: connection, isAfterBarrier: false)
     }
@@ -58,7 +58,10 @@ extension HTTPFrontEnd {
 
     private func principal(of request: HTTPRequest, on connection: HTTPConnection) -> Principal {
         if connection.channel.origin.isAdmin { return .local }
-        return connection.bearer.principal(of: request) ?? connection.channel.certificate
+        if let bearer = connection.bearer.principal(of: request) { return bearer }
+        // An agent lends its certificate to none of its callers.
+        let isPassedOn = !connection.channel.certificate.bytes.isEmpty && request.headers.count("concord-machine") > 0
+        return isPassedOn ? .anonymous : connection.channel.certificate
     }
 
     /// Applies the caller's rate limit and routes the request.

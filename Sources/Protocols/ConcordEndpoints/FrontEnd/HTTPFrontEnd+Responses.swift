@@ -161,7 +161,7 @@ extension HTTPFrontEnd {
         // Taking the status from "HTTP/1.1 200" covers every writer of responses.
         var status = 0
         for position in offset + 9..<offset + 12 { status = status * 10 + Int(channel.output[position] & 0x0F) }
-        if status == 401 { nameInvalidToken(on: connection, at: offset) }
+        if status >= 400 { noteError(status, of: call, on: connection, at: offset) }
         gateway.finish(call, result: status, in: metrics, on: channel) {
             SlowRequest(
                 method: "\(connection.request.method.name)",
@@ -170,8 +170,20 @@ extension HTTPFrontEnd {
         connection.request.path = nil
     }
 
+    @inline(never) private func noteError(_ status: Int, of call: Call, on connection: HTTPConnection, at offset: Int) {
+        if status == 401 { nameInvalidToken(on: connection, at: offset) }
+        guard service == nil, call.route < otherRoute, Endpoint.all[call.route].action == .register else { return }
+        let output = connection.channel.output
+        let body = output.storage[(output.head + offset)...].drop { $0 != UInt8(ascii: "{") }
+        let path = String(decoding: connection.request.path?.bytes ?? [], as: UTF8.self)
+        let detail = JSONDocument.decodeReply(Problem.self, from: Array(body))?.detail ?? "status \(status)"
+        gateway.notices.append(
+            .registrationRefused(
+                address: connection.channel.origin.address ?? "", reason: TokenText.redacted("\(path): \(detail)")))
+    }
+
     /// A challenge names an error only if the request had a token (RFC 6750 §3.1), which the writers do not know.
-    @inline(never) private func nameInvalidToken(on connection: HTTPConnection, at offset: Int) {
+    private func nameInvalidToken(on connection: HTTPConnection, at offset: Int) {
         guard [.token, .invalid].contains(connection.request.principal.kind) else { return }
         let length = connection.channel.output.count - offset
         connection.channel.output.write { writer in

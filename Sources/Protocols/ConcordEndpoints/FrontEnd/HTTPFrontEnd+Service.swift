@@ -4,7 +4,20 @@ import ConcordGateway
 import ConcordHTTP
 
 extension HTTPFrontEnd {
-    @inline(never) func pass(_ request: HTTPRequest, to service: any HTTPService, on connection: HTTPConnection) {
+    /// - Returns: whether the request is one of those that agents send beside Concord's own API.
+    @inline(never) func passForAgents(_ request: HTTPRequest, on connection: HTTPConnection) -> Bool {
+        guard let service = serviceOfAgents else { return false }
+        let prefix = MachineHeader.consulPrefix.utf8
+        let isConsul = request.path.starts(with: prefix) && request.headers.count("concord-machine") > 0
+        guard isConsul || request.path.starts(with: "/v1/machines") else { return false }
+        let inner = request.droppingPathPrefix(isConsul ? prefix.count : 0)
+        pass(inner, to: service, route: service.route(of: inner), on: connection)
+        return true
+    }
+
+    @inline(never) func pass(
+        _ request: HTTPRequest, to service: any HTTPService, route: Int, on connection: HTTPConnection
+    ) {
         let (isHead, wantsMore) = (request.method == .head, request.keepAlive)
         let exchange = HTTPExchange(connection.channel) { [self] response, exchange in
             let (keepAlive, offset) = (wantsMore && staysOpen(connection), connection.channel.output.count)
@@ -19,6 +32,6 @@ extension HTTPFrontEnd {
         } catch {
             return exchange.respond(service.response(to: error))
         }
-        service.serve(request, route: connection.request.call.route, exchange)
+        service.serve(request, route: route, exchange)
     }
 }

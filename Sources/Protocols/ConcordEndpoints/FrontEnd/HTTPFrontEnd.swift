@@ -23,6 +23,8 @@ package final class HTTPFrontEnd: FrontEnd {
     package var guest: HTTPGuest? {
         didSet { largeBody = EndpointLimits.largeBody.adding(guest?.largeBodyPaths ?? []) }
     }
+    /// Consul's API and the routes of machines, which agents use on this port.
+    package var serviceOfAgents: (any HTTPService)?
     package let watches: WatchHub<WatchedSubject>
     let gateway: Gateway
     let metrics: RequestMetrics

@@ -37,6 +37,19 @@ extension LogDump {
         case .deregister(let node, .check(let name)?):
             begin("deregister", node: node)
             writeText("check", name, into: &writer)
+        case .attach(let machine):
+            begin("attach", node: machine.name)
+            writeText("address", machine.address, into: &writer)
+            writeNumber("ttl_ms", machine.ttlMilliseconds, into: &writer)
+        case .report(let machine, let reports):
+            begin("report", node: machine)
+            writeList("reports", reports, into: &writer) { entry, writer in
+                writer.bytes += "{\"status\":\"\(entry.report.status.name)\"".utf8
+                writeText("service", entry.instance.service, into: &writer)
+                writeText("instance", entry.instance.id, into: &writer)
+                writeText("check", Array(entry.report.check.utf8), into: &writer)
+                writer.write(UInt8(ascii: "}"))
+            }
         case .maintain(let node, let id, let reason):
             begin(reason == nil ? "end_maintenance" : "begin_maintenance", node: node, service: id)
         }

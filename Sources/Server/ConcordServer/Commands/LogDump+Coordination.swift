@@ -128,6 +128,7 @@ extension LogDump {
             write(status, ofCheck: check, reason: reason, into: &writer)
             writeNumber("defined_at", definedAt.rawValue, into: &writer)
         case .endGrace: writer.writeRaw("{\"change\":\"end_grace\"")
+        case .confirm: writer.writeRaw("{\"change\":\"confirm\"")
         case .remove: writer.writeRaw("{\"change\":\"remove\"")
         }
         write(change.instance, into: &writer)

@@ -13,6 +13,9 @@ extension ServerFlags {
     static let dnsDomain = Flag(
         "dns-domain", environment: "CONCORD_DNS_DOMAIN", zone, default: "concord",
         help: "the DNS domain that contains the services")
+    static let dnsStale = Flag(
+        "dns-stale", environment: "CONCORD_DNS_STALE", .duration(in: .zero...(.seconds(86_400))), default: "1h",
+        help: "for how long DNS answers with the last known lists while there is no leader; 0s for never")
     static let slowRequest = Flag(
         "slow-request", environment: "CONCORD_SLOW_REQUEST", .duration(in: .milliseconds(1)...(.seconds(3600))),
         default: "1s", help: "log requests that take at least this long")
@@ -25,7 +28,7 @@ extension ServerFlags {
         "io-threads", environment: "CONCORD_IO_THREADS", .integer(in: 0...ServerLimits.ioThreadsMax), default: "0",
         help: "threads that read, write and encrypt for clients beside the event loop; use them with spare cores")
 
-    private static let zone = ValueParser<DNSZone>(
+    static let zone = ValueParser<DNSZone>(
         placeholder: "DOMAIN",
         expectation: "a domain name of at most \(DNSLimits.domainBytesMax) characters, such as concord.internal"
     ) { DNSZone(domain: $0) }
@@ -35,6 +38,7 @@ extension ServerFlags {
     ) throws(UsageError) {
         configuration.slowRequestMilliseconds = UInt64(arguments[slowRequest].wholeMilliseconds)
         configuration.connectionsPerAddress = arguments[connectionsPerAddress]
+        configuration.dnsStaleMilliseconds = UInt64(arguments[dnsStale].wholeMilliseconds)
         configuration.ioThreads = arguments[ioThreads]
         readEtcd(from: arguments, into: &configuration)
         try readZooKeeper(from: arguments, into: &configuration)

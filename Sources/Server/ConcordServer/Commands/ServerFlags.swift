@@ -1,3 +1,4 @@
+internal import ConcordAgent
 package import ConcordCommandLine
 package import ConcordDrivers
 internal import ConcordEndpoints
@@ -96,7 +97,8 @@ package enum ServerFlags {
             configurationFile, checkOnly,
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
-            allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, slowRequest, connectionsPerAddress, ioThreads,
+            allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, dnsStale, slowRequest, connectionsPerAddress,
+            ioThreads,
             adminSocket,
             auditLog, joinTokenFile, probeAllow,
         ] + tlsFlags + zooKeeperFlags + etcdFlags + consulFlags,
@@ -141,7 +143,7 @@ package enum ServerFlags {
             .init("dev", "a cluster of three members on this machine"),
             .init("serve", "one member"),
         ],
-        subcommands: [serve, dev, restore, verify])
+        subcommands: [serve, agent, dev, restore, verify])
 
     /// `concordd` and `concordd --data X` mean `concordd serve …`.
     package static func addingDefaultCommand(_ arguments: [String]) -> [String] {
@@ -188,7 +190,7 @@ package enum ServerFlags {
 
     private static let urls = ValueParser<[EndpointURL]>.list(of: .url)
 
-    private static let joinURLs = ValueParser<[EndpointURL]>(
+    static let joinURLs = ValueParser<[EndpointURL]>(
         placeholder: urls.placeholder, expectation: "\(urls.expectation) (plain text, not UTF-16)", isRepeatable: true
     ) { text in
         listElements(text).flatMap { urls.parse($0.joined(separator: ",")) }
@@ -260,7 +262,7 @@ package enum ServerFlags {
         UsageError(command: "concordd serve", .rule(sentence))
     }
 
-    private static func level(_ word: String) -> LogLevel {
+    static func level(_ word: String) -> LogLevel {
         switch word {
         case "debug": .debug
         case "warning": .warning
@@ -312,6 +314,7 @@ extension ServerFlags {
         -> ServerExit
     {
         switch arguments.command.first {
+        case "agent": return Agent.run(try agentConfiguration(from: arguments))
         case "dev": return DevCluster.run(try devOptions(from: arguments))
         case "restore": return RestoreCommand.run(try restoreOptions(from: arguments))
         case "verify": return VerifyCommand.run(verifyOptions(from: arguments))

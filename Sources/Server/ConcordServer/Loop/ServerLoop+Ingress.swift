@@ -31,6 +31,11 @@ extension ServerLoop {
         case .clientDropped(let event, let address, let reason):
             guard let repeated = throttle.admit("\(event) \(reason)", now: now) else { return }
             log.info(event, [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
+        case .registrationRefused(let address, let reason):
+            guard let repeated = throttle.admit(reason, now: now) else { return }
+            log.warning(
+                "registration_refused",
+                [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
         case .backupEnded(let bytes, let milliseconds, let abortReason):
             let fields: [(StaticString, LogValue)] = [
                 ("bytes", .number(bytes)), ("milliseconds", .number(milliseconds)),

@@ -1,0 +1,19 @@
+/// The limits of the machines that agents stand for. See docs/decisions/0055.
+package enum MachineLimits {
+    package static let featureLevel: UInt16 = 5
+
+    /// The leader looks at all of them in one turn when it must judge a silent one.
+    package static let machinesMax: UInt64 = 10_000
+    /// That of a host's name.
+    package static let nameBytesMax = 253
+    /// With it, a dead machine is unlisted within 15 s, and three renewals may be lost.
+    package static let defaultTTLMilliseconds: UInt64 = 10_000
+    /// The lease of a longer one would write to the log whenever its deadline is near.
+    package static let ttlMilliseconds: ClosedRange<UInt64> = 1000...ModelLimits.shortLeaseMillisecondsMax
+    /// A machine that stays silent for three days is forgotten with its instances, as in Consul.
+    package static let forgottenMilliseconds: UInt64 = 259_200_000
+    /// They all end in the entry that ends their machine's lease.
+    package static let sessionsMax: UInt64 = 1000
+    /// The changes of status in one report of an agent.
+    package static let reportsMax = 100
+}

@@ -1,0 +1,116 @@
+import ConcordModel
+import ConcordState
+
+// Tells dead machines from a partition that has cut the members off. See docs/decisions/0056.
+
+/// The rule for probed hosts and for agents alike: one silent machine is dead, and most of them are a partition.
+private func suggestsPartition(silent: Int, heard: Int) -> Bool { silent >= 2 && silent > heard }
+
+/// When the leader last heard from each host that it probes.
+struct HostCensus: Sendable {
+    /// The start of each host's latest round with an answer, in ascending order; 0 for none.
+    private let heardAt: [UInt64]
+    let validUntil: UInt64
+
+    init(heardAt: [UInt64], validUntil: UInt64) {
+        self.heardAt = heardAt.sorted()
+        self.validUntil = validUntil
+    }
+
+    /// A host that has not been probed since counts as silent, so the first victim of a partition is not taken for dead.
+    func doubtsSilence(since start: UInt64) -> Bool {
+        let silent = heardAt.count(below: start)
+        return suggestsPartition(silent: silent, heard: heardAt.count - silent)
+    }
+}
+
+/// Which agents the leader hears from.
+struct AgentCensus: Sendable {
+    private var heardCount = 0
+    /// The machines whose leases have not ended yet, but which have missed renewals.
+    private var lateCount = 0
+    /// When the others' leases ended, on the cluster clock and in ascending order.
+    private var endedAt: [UInt64] = []
+    private var longestTTL: UInt64 = 0
+
+    /// - Parameter watchedMilliseconds: for how long this leader has listened. It gave each lease a full TTL then.
+    init(_ machines: [StoredMachine], watchedMilliseconds: UInt64, remaining: (LeaseID) -> UInt64?) {
+        for stored in machines {
+            let ttl = stored.machine.ttlMilliseconds
+            longestTTL = max(longestTTL, ttl)
+            guard let lease = stored.lease else {
+                endedAt.append(stored.changedAt)
+                continue
+            }
+            if min(watchedMilliseconds, remaining(lease) ?? 0) >= ttl / 2 { heardCount += 1 } else { lateCount += 1 }
+        }
+        endedAt.sort()
+    }
+
+    /// How long the agents may need to return after a partition.
+    var returnMilliseconds: UInt64 { longestTTL }
+
+    /// Machines that fell silent well before this one say nothing about it. After the grace, any agent is proof enough.
+    func doubtsSilence(since start: UInt64, clock: UInt64) -> Bool {
+        guard heardCount == 0 || clock < start + HealthLimits.panicGraceMilliseconds else { return false }
+        let ended = endedAt.count - endedAt.count(below: start - min(start, longestTTL))
+        return suggestsPartition(silent: lateCount + ended, heard: heardCount)
+    }
+}
+
+/// The instances of silent machines that the leader has yet to confirm as gone.
+struct SilentInstances: Sendable {
+    /// When each one's machine fell silent, on the cluster clock, and until when the leader waits for its return.
+    private var waiting: [ServiceInstanceKey: (since: UInt64, notBefore: UInt64)] = [:]
+    private var confirmed: Set<ServiceInstanceKey> = []
+    private var reviewedAt: UInt64 = 0
+    private var hasNews = false
+
+    /// Reviews are spaced, because each looks at all machines.
+    var nextReview: UInt64 {
+        guard !waiting.isEmpty else { return .max }
+        return reviewedAt + (hasNews ? ReplicaLimits.roundGridMilliseconds : ReplicaLimits.silenceReviewMilliseconds)
+    }
+
+    func isConfirmed(_ instance: ServiceInstanceKey) -> Bool { confirmed.contains(instance) }
+
+    mutating func update(_ instance: ServiceInstanceKey, _ health: InstanceHealth?) {
+        guard let since = health?.silentSince, health?.isGone == false else {
+            waiting[instance] = nil
+            confirmed.remove(instance)
+            return
+        }
+        guard !confirmed.contains(instance), waiting[instance]?.since != since else { return }
+        waiting[instance] = (since, 0)
+        hasNews = true
+    }
+
+    /// - Returns: the instances that are confirmed now.
+    mutating func review(_ census: AgentCensus, clock: UInt64, now: UInt64) -> [ServiceInstanceKey] {
+        reviewedAt = now
+        hasNews = false
+        var found: [ServiceInstanceKey] = []
+        for (instance, silence) in waiting {
+            if census.doubtsSilence(since: silence.since, clock: clock) {
+                waiting[instance]?.notBefore = now + census.returnMilliseconds
+            } else if now >= silence.notBefore {
+                waiting[instance] = nil
+                found.append(instance)
+            }
+        }
+        confirmed.formUnion(found)
+        return found.map { ($0.key, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
+    }
+}
+
+extension [UInt64] {
+    /// Counts the smaller elements of an ascending array.
+    fileprivate func count(below bound: UInt64) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle] < bound { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}

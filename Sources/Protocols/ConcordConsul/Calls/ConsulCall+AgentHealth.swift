@@ -1,0 +1,48 @@
+import ConcordBytes
+import ConcordGateway
+import ConcordHTTP
+import ConcordModel
+import ConcordState
+
+// /v1/agent/health and /v1/agent/host, which describe the caller's node.
+
+extension ConsulCall {
+    /// Answers with the worst status of the node's services of this id or name, also as the status code.
+    func readAgentHealth(byID: Bool) {
+        let (node, name, datacenter) = (Array(node.utf8), name, settings.datacenter)
+        let wantsText =
+            target["format"]?.text == "text" || request.headers.first("accept")?.starts(with: "text/plain") == true
+        afterBarrier { [self] state throws(Reply) in
+            let service = byID ? state.consulInstance(with: .service(id: name), on: node)?.service : name.escaping("/")
+            try require(service.map(Right.init(toRead:)), in: state)
+            try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) {
+                state in
+                var catalog = Catalog(state, datacenter: datacenter)
+                let services = catalog.services(state.consulInstances(on: node)).filter {
+                    (byID ? $0.id : $0.name) == name
+                }
+                guard let worst = services.map(\.status).max() else {
+                    let text = byID ? "ServiceId \(name.text) not found" : "ServiceName \(name.text) Not Found"
+                    return wantsText || byID ? Reply(404, text) : Reply(.array([]), status: 404)
+                }
+                let code = worst == .passing ? 200 : worst == .warning ? 429 : 503
+                let documents = services.map { service -> JSON in
+                    [
+                        "AggregatedStatus": JSON(service.status.consulName), "Service": service.agentJSON,
+                        "Checks": .array(service.checks.map(\.json)),
+                    ]
+                }
+                return wantsText
+                    ? Reply(code, worst.consulName) : Reply(byID ? documents[0] : .array(documents), status: code)
+            }
+        }
+    }
+
+    /// A member cannot see the caller's processors, memory or disks. Consul leaves out what it fails to collect, too.
+    var hostDocument: JSON {
+        [
+            "Memory": .null, "CPU": .null, "Host": ["hostname": JSON(node), "os": "linux"], "Disk": .null,
+            "CollectionTime": JSON(gateway.wallMilliseconds * 1_000_000), "Errors": .null,
+        ]
+    }
+}

@@ -1,0 +1,31 @@
+package import ConcordAPI
+import ConcordBytes
+import ConcordModel
+
+/// The instance or the check that a request to an agent registers.
+package struct RegistrationSubject: Equatable, Sendable {
+    /// `nil` if the request names only the id.
+    package private(set) var service: [UInt8]?
+    package private(set) var id: [UInt8]
+    package private(set) var check: String?
+
+    package init?(path: ArraySlice<UInt8>, body: [UInt8], isConsul: Bool, on machine: MachineHeader) {
+        guard isConsul else {
+            guard let names = try? NodePath(percentEncoded: path).bytes.split(separator: Key.separator),
+                names.count == 4
+            else { return nil }
+            service = Array(names[2])
+            id = Array(names[3])
+            return
+        }
+        let reader = RegistrationReader(machine)
+        let isCheck = path.equals("/v1/agent/check/register")
+        guard isCheck || path.equals("/v1/agent/service/register"), let fields = try? Fields(JSON(stored: body)),
+            let registration = try? isCheck ? reader.agentCheck(fields) : reader.agentService(fields),
+            let serviceID = registration.serviceID
+        else { return nil }
+        service = registration.instance?.name.service
+        id = serviceID.asInstanceID(on: registration.node)
+        check = isCheck ? registration.checks.first?.name : nil
+    }
+}

@@ -1,0 +1,109 @@
+package import ConcordConsul
+package import ConcordModel
+internal import ConcordReplica
+
+/// Decides when the checks of a machine run, and which changes of status its agent reports.
+///
+/// Invariant: a check has one run at a time, and the result of an earlier definition finds no check.
+package struct AgentChecks {
+    package enum Work: Equatable, Sendable {
+        case probe(Probe)
+        case command(ServiceFile.Command)
+    }
+
+    private struct Name: Hashable {
+        var instance: ServiceInstanceKey
+        var check: String
+    }
+
+    private struct Check {
+        let name: Name
+        let definition: CheckDefinition
+        let work: Work
+        let schedule: ProbeSchedule
+        /// What the cluster has; `nil` before the first result.
+        var status: CheckStatus?
+        var streak = CheckStreak()
+        var dueAt: UInt64
+        var isRunning = false
+    }
+
+    private var checks: [ProbeID: Check] = [:]
+    private var ids: [Name: ProbeID] = [:]
+    private var lastID: UInt64 = 0
+
+    package init() {}
+
+    package var nextDeadline: UInt64 { checks.values.filter { !$0.isRunning }.map(\.dueAt).min() ?? .max }
+
+    /// Follows the cluster's view. A program runs only if the agent's own files name it, whatever the cluster says.
+    package mutating func adopt(
+        _ instances: [MachineView.Instance], commands: [ServiceInstanceKey: [ServiceFile.Command]], now: UInt64
+    ) {
+        var kept: [ProbeID: Check] = [:]
+        for instance in instances {
+            for stated in instance.checks {
+                let definition = stated.definition
+                let command = commands[instance.key]?.first { $0.check == definition.name }
+                let (work, schedule): (Work, ProbeSchedule)
+                switch (definition.source, command) {
+                case (.local(let probe, let probed), _): (work, schedule) = (.probe(probe), probed)
+                case (.reported(nil), let command?): (work, schedule) = (.command(command), command.schedule)
+                default: continue
+                }
+                let name = Name(instance: instance.key, check: definition.name)
+                if let id = ids[name], var check = checks[id], check.work == work, check.schedule == schedule {
+                    // The cluster keeps no record of a first result that only confirms a good initial status.
+                    let isConfirmed = check.status == definition.initialStatus && definition.initialStatus.isGood
+                    if stated.status != nil || !isConfirmed { check.status = stated.status }
+                    kept[id] = check
+                    continue
+                }
+                lastID += 1
+                kept[ProbeID(lastID)] = Check(
+                    name: name, definition: definition, work: work, schedule: schedule, status: stated.status,
+                    dueAt: now)
+            }
+        }
+        checks = kept
+        ids = Dictionary(kept.map { ($1.name, $0) }) { first, _ in first }
+    }
+
+    package mutating func takeDue(now: UInt64) -> [(id: ProbeID, work: Work)] {
+        checks.filter { !$1.isRunning && $1.dueAt <= now }.map { id, check in
+            checks[id]?.isRunning = true
+            checks[id]?.dueAt = now + check.schedule.intervalMilliseconds
+            return (id, check.work)
+        }
+    }
+
+    /// No partition lies between an agent and its own machine, so a target that is out of reach is `failing`.
+    package mutating func record(_ result: ProbeResult, of id: ProbeID) {
+        checks[id]?.isRunning = false
+        guard var finding = Finding(result) else { return }
+        if finding.status == .unreachable { finding.status = .failing }
+        checks[id]?.streak.add(finding)
+    }
+
+    /// The changes that the cluster has yet to learn of.
+    package var reports: [MachineReport] {
+        checks.values.compactMap { check in
+            check.streak.change(from: check.status, check.schedule).map {
+                MachineReport(
+                    check.name.instance, CheckReport(check: check.name.check, status: $0.status, reason: $0.reason))
+            }
+        }
+    }
+
+    package mutating func reported(_ reports: [MachineReport], now: UInt64) {
+        for entry in reports {
+            guard let id = ids[Name(instance: entry.instance, check: entry.report.check)], var check = checks[id] else {
+                continue
+            }
+            let isGood = entry.report.status.isGood
+            if check.status?.isGood == !isGood { check.streak.turned(good: isGood, check.definition, now: now) }
+            check.status = entry.report.status
+            checks[id] = check
+        }
+    }
+}

@@ -1,0 +1,48 @@
+package import ConcordDNS
+package import ConcordDrivers
+package import ConcordLinux
+internal import ConcordModel
+
+/// The settings of `concordd agent`.
+package struct AgentConfiguration: Sendable {
+    package var name: String
+    /// `nil` for the address from which the members see the agent connect.
+    package var address: String?
+    /// The members to ask first. They name the others.
+    package var members: [MemberURL]
+    package var tls = TLSFiles()
+    package var tokenFile: String?
+    /// The token of DNS queries and of callers that send none.
+    package var anonymousTokenFile: String?
+    package var listen: HostAndPort?
+    package var consulListen: HostAndPort?
+    package var dnsListen: HostAndPort?
+    package var zone: DNSZone
+    package var servicesDirectory: String?
+    package var ttlMilliseconds = MachineLimits.defaultTTLMilliseconds
+    /// For how long the last answer to a lookup is repeated.
+    package var staleMilliseconds = DNSLimits.staleMilliseconds
+    package var minimumLogLevel = LogLevel.info
+
+    package init(name: String, members: [MemberURL], zone: DNSZone) {
+        self.name = name
+        self.members = members
+        self.zone = zone
+    }
+}
+
+/// A member's client port.
+package struct MemberURL: Hashable, Sendable, CustomStringConvertible {
+    package let address: HostAndPort
+    package let usesTLS: Bool
+
+    package init?(_ text: String) {
+        usesTLS = text.hasPrefix("https://")
+        guard usesTLS || text.hasPrefix("http://"),
+            let address = HostAndPort(String(text.dropFirst(usesTLS ? 8 : 7).prefix { $0 != "/" }))
+        else { return nil }
+        self.address = address
+    }
+
+    package var description: String { "\(usesTLS ? "https" : "http")://\(address)" }
+}

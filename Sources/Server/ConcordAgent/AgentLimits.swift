@@ -1,0 +1,34 @@
+enum AgentLimits {
+    /// Each connection has a thread and another descriptor. Further ones wait in the kernel's queue.
+    static let connectionsMax = 2048
+    /// The DNS queries over UDP that wait for a member. Further ones are answered from the cache, or fail.
+    static let datagramsMax = 128
+    static let idleConnectionMilliseconds: UInt64 = 120_000
+    /// A caller gets this long to send a request, and to take each part of a response.
+    static let transferMilliseconds: UInt64 = 30_000
+    /// A request that waits looks this often whether its caller, its member and the machine's lease are still there.
+    static let pollMilliseconds: UInt64 = 250
+    /// That of an import, the largest request of a member.
+    static let bodyBytesMax = 16 << 20
+
+    /// Covers the TLS handshake on a link with a round trip of 300 ms.
+    static let connectMilliseconds: UInt64 = 2000
+    /// The connections to a member that are kept for later requests. A member closes them after a minute or more.
+    static let spareConnectionsMax = 4
+    static let spareMilliseconds: UInt64 = 30_000
+    /// The agent's own requests, except for renewals.
+    static let callMilliseconds: UInt64 = 10_000
+    static let retryMilliseconds: UInt64 = 1000
+    /// How often the agent reads its machine's checks and the list of members.
+    static let refreshMilliseconds: UInt64 = 10_000
+    /// How often it offers a service file again that was refused, and repeats a warning.
+    static let complaintMilliseconds: UInt64 = 60_000
+
+    /// A lookup gets its last answer if no member has answered in this time, which resolvers wait for.
+    static let lookupMilliseconds: UInt64 = 1000
+    /// While the cluster is away, a lookup that waits for a change is held this long, so that its caller does not spin.
+    static let heldLookupMilliseconds: UInt64 = 5000
+    /// The answers that are kept, and the registrations that are remembered.
+    static let cachedBytesMax = 16 << 20
+    static let rememberedBytesMax = 8 << 20
+}

@@ -1,0 +1,180 @@
+internal import ConcordBytes
+internal import ConcordGateway
+internal import ConcordHTTP
+internal import ConcordLinux
+internal import Synchronization
+
+/// The agent's way to the members. All threads share one member until that fails, and then move on to the next.
+final class ClusterLink: Sendable {
+    private struct State {
+        /// The configured members, followed by those that the cluster has named.
+        var members: [MemberURL]
+        var current: MemberURL
+        var spares: [MemberConnection] = []
+        /// A name is looked up again only after its addresses have failed, so a dead name server delays nothing.
+        var addresses: [MemberURL: [SocketAddress]] = [:]
+        var failedAt: [MemberURL: UInt64] = [:]
+        var isAway = false
+    }
+
+    private let configured: [MemberURL]
+    private let tls: TLSContextSource?
+    private let state: Mutex<State>
+
+    init(_ members: [MemberURL], tls files: TLSFiles) throws(SystemError) {
+        precondition(!members.isEmpty, "an agent needs a member")
+        configured = members
+        tls = members.contains(where: \.usesTLS) ? try TLSContextSource(.client, files: files) : nil
+        state = Mutex(State(members: members, current: members[Int(SystemRandom.uint64() % UInt64(members.count))]))
+    }
+
+    /// Whether no member could serve the last request that was offered to all of them.
+    var isAway: Bool { state.withLock { $0.isAway } }
+
+    /// Tokens never leave TLS, so an agent that was given only https URLs takes no others.
+    func follow(_ named: [MemberURL]) {
+        let usable = named.filter { url in
+            !configured.contains(url) && configured.contains { $0.usesTLS == url.usesTLS }
+        }
+        state.withLock { state in
+            state.members = configured + usable
+            state.addresses = state.addresses.filter { [members = state.members] in members.contains($0.key) }
+            state.failedAt = state.failedAt.filter { [members = state.members] in members.contains($0.key) }
+        }
+    }
+
+    /// Sends a request and reads its whole response.
+    func call(
+        _ request: MemberRequest, isRepeatable: Bool, patience: UInt64?, deadline: UInt64 = .max,
+        while isWanted: @escaping () -> Bool = { true }
+    )
+        throws(LinkFailure) -> ServiceResponse
+    {
+        try exchange(request, isRepeatable: isRepeatable, patience: patience, deadline: deadline, while: isWanted) {
+            connection, head, isWanted throws(LinkFailure) in
+            try connection.whole(head, while: isWanted)
+        } orRefusal: {
+            $0
+        }
+    }
+
+    /// Offers a request to one member after the other, until one serves it.
+    /// - Parameter isRepeatable: whether it may go to another member after one has received it.
+    /// - Parameter patience: how long each member gets; `nil` for as long as other requests find it well.
+    /// - Parameter deadline: when to give up without blaming the member, on the boot-time clock.
+    /// - Parameter finish: reads the body.
+    /// - Parameter refusal: takes an error of a member that is not for want of a leader, or the last one that is.
+    func exchange<Result>(
+        _ request: MemberRequest, isRepeatable: Bool, patience: UInt64?, deadline: UInt64 = .max,
+        while isAwaited: @escaping () -> Bool,
+        _ finish: (MemberConnection, HTTPResponse, _ isWanted: @escaping () -> Bool) throws(LinkFailure) -> Result,
+        orRefusal refusal: (ServiceResponse) -> Result
+    ) throws(LinkFailure) -> Result {
+        var (failure, refused) = (LinkFailure.abandoned, ServiceResponse?.none)
+        var left: UInt64 { deadline - min(deadline, SystemClock.boottimeMilliseconds()) }
+        func isWanted() -> Bool { left > 0 && isAwaited() }
+        for member in membersInTurn {
+            guard isWanted() else { throw .abandoned }
+            let began = SystemClock.monotonicMilliseconds()
+            func isWorthWaiting() -> Bool {
+                SystemClock.monotonicMilliseconds() - began < patience ?? .max
+                    && !(isRepeatable && hasFailed(member, since: began)) && isWanted()
+            }
+            let (connection, head): (MemberConnection, HTTPResponse)
+            do throws(LinkFailure) {
+                connection = try connect(
+                    to: member, within: min(patience ?? .max, left, AgentLimits.connectMilliseconds))
+                head = try connection.send(request, while: isWorthWaiting)
+                if head.status >= 500 {
+                    let response = try connection.whole(head, while: isWorthWaiting)
+                    keep(connection)
+                    guard response.lacksLeader else { return refusal(response) }
+                    pass(over: member, isSilent: false)
+                    guard isRepeatable else { return refusal(response) }
+                    refused = response
+                    continue
+                }
+            } catch {
+                guard isWanted() else { throw .abandoned }
+                // A request that only follows another's finding must not renew it, or the reads would never settle.
+                if !hasFailed(member, since: began) { pass(over: member, isSilent: true) }
+                failure = if case .abandoned = error { .unanswered("\(member) did not answer in time") } else { error }
+                if case .unanswered = failure, !isRepeatable { throw failure }
+                continue
+            }
+            state.withLock { state in
+                state.isAway = false
+                if state.failedAt[state.current] ?? 0 >= began { state.current = member }
+            }
+            defer { keep(connection) }
+            return try finish(connection, head, isWorthWaiting)
+        }
+        state.withLock { $0.isAway = true }
+        guard let refused else { throw failure }
+        return refusal(refused)
+    }
+
+    // MARK: Members
+
+    private var membersInTurn: [MemberURL] {
+        state.withLock { state in
+            let first = state.members.firstIndex(of: state.current) ?? 0
+            return Array(state.members[first...] + state.members[..<first])
+        }
+    }
+
+    private func hasFailed(_ member: MemberURL, since time: UInt64) -> Bool {
+        state.withLock { $0.failedAt[member] ?? 0 > time }
+    }
+
+    /// - Parameter isSilent: whether the reads that wait for the member should go elsewhere too.
+    private func pass(over member: MemberURL, isSilent: Bool) {
+        state.withLock { state in
+            if isSilent {
+                state.failedAt[member] = SystemClock.monotonicMilliseconds()
+                state.spares.removeAll { $0.member == member }
+            }
+            guard state.current == member else { return }
+            state.current = state.members[((state.members.firstIndex(of: member) ?? -1) + 1) % state.members.count]
+        }
+    }
+
+    // MARK: Connections
+
+    private func connect(to member: MemberURL, within timeout: UInt64) throws(LinkFailure) -> MemberConnection {
+        while let spare = takeSpare(to: member) {
+            if spare.isReusable { return spare }
+        }
+        do throws(SystemError) {
+            let known = state.withLock { $0.addresses[member] }
+            let addresses = if let known { known } else { try SocketAddress.resolve(member.address) }
+            let connection = try MemberConnection(
+                to: member, at: addresses, tls: member.usesTLS ? tls?.refreshed() : nil, timeoutMilliseconds: timeout)
+            state.withLock { $0.addresses[member] = addresses }
+            return connection
+        } catch {
+            state.withLock { $0.addresses[member] = nil }
+            throw .unsent("\(error)")
+        }
+    }
+
+    private func takeSpare(to member: MemberURL) -> MemberConnection? {
+        state.withLock { state in state.spares.lastIndex { $0.member == member }.map { state.spares.remove(at: $0) } }
+    }
+
+    private func keep(_ connection: MemberConnection) {
+        guard connection.isReusable else { return }
+        state.withLock { $0.spares = $0.spares.suffix(AgentLimits.spareConnectionsMax - 1) + [connection] }
+    }
+}
+
+extension ServiceResponse {
+    /// Whether the member could not serve the request, although another one might.
+    var lacksLeader: Bool {
+        status == 503 && body.contains("\"retryable\":true".utf8)
+            || status == 500 && body[...].equals("No cluster leader")
+    }
+
+    /// The status and the text of an error, for the log.
+    var complaint: String { "\(status) \(String(decoding: body.prefix(512), as: UTF8.self))" }
+}

@@ -1,0 +1,43 @@
+package import ConcordGateway
+
+/// The last answers to lookups. When it is full, the oldest quarter goes.
+package struct LookupCache: Sendable {
+    private var entries: [[UInt8]: (response: ServiceResponse, answeredAt: UInt64)] = [:]
+    private var bytes = 0
+    private let bytesMax: Int
+    private let ageMax: UInt64
+
+    package init(bytesMax: Int, ageMaxMilliseconds: UInt64) {
+        self.bytesMax = bytesMax
+        ageMax = ageMaxMilliseconds
+    }
+
+    private static func size(_ key: [UInt8], _ response: ServiceResponse) -> Int {
+        key.count + response.headers.count + response.body.count + 256
+    }
+
+    /// Takes a member's latest word. A refusal ends the entry, so a revoked token does not keep its answers.
+    /// - Parameter key: stands for the lookup and for the token that has made it.
+    package mutating func record(_ response: ServiceResponse, for key: [UInt8], now: UInt64) {
+        guard response.status < 500, response.status != 408, response.status != 429 else { return }
+        if let old = entries.removeValue(forKey: key) { bytes -= LookupCache.size(key, old.response) }
+        let size = LookupCache.size(key, response)
+        guard response.status == 200, ageMax > 0, size <= bytesMax / 2 else { return }
+        if bytes + size > bytesMax {
+            for (key, entry) in entries.sorted(by: { $0.value.answeredAt < $1.value.answeredAt }) {
+                guard bytes + size > bytesMax / 4 * 3 else { break }
+                entries[key] = nil
+                bytes -= LookupCache.size(key, entry.response)
+            }
+        }
+        entries[key] = (response, now)
+        bytes += size
+    }
+
+    package func last(for key: [UInt8], now: UInt64) -> (response: ServiceResponse, ageMilliseconds: UInt64)? {
+        guard let entry = entries[key], case let age = now - min(now, entry.answeredAt), age < ageMax else {
+            return nil
+        }
+        return (entry.response, age)
+    }
+}

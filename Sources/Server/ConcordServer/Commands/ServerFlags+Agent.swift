@@ -1,0 +1,130 @@
+internal import ConcordAPI
+internal import ConcordAgent
+internal import ConcordCommandLine
+internal import ConcordDNS
+internal import ConcordLinux
+internal import ConcordModel
+
+// The command line of `concordd agent`.
+
+extension ServerFlags {
+    private static let machineNames = ValueParser<String>(
+        placeholder: "NAME", expectation: "a name of letters, digits, '-', '_' and '.'"
+    ) { Machine.isName($0.utf8) ? $0 : nil }
+    private static let hosts = ValueParser<String>(placeholder: "HOST", expectation: "an IP address or a host's name") {
+        AddressLiteral.isHost(ArraySlice($0.utf8)) ? $0 : nil
+    }
+    private static let optionalPort = ValueParser<HostAndPort?>(
+        placeholder: "HOST:PORT", expectation: "an IP address and a port, such as 127.0.0.1:8500, or off"
+    ) { text in
+        guard text.lowercased() != "off" else { return .some(nil) }
+        return HostAndPort(text).flatMap { SocketAddress.literal($0) == nil ? nil : .some($0) }
+    }
+
+    private static let agentMembers = OptionalFlag(
+        "members", environment: "CONCORD_AGENT_MEMBERS", joinURLs,
+        help: "client URLs of one or more members; the agent learns of the others")
+    private static let agentName = OptionalFlag(
+        "name", environment: "CONCORD_AGENT_NAME", machineNames,
+        help: "this machine's name, unique in the cluster; by default its host name")
+    private static let agentAddress = OptionalFlag(
+        "address", environment: "CONCORD_AGENT_ADDRESS", hosts,
+        help: "where others reach this machine's services; by default the address that the members see")
+    private static let agentToken = OptionalFlag(
+        "token-file", environment: "CONCORD_AGENT_TOKEN_FILE", .path(),
+        help: "a file with the agent's own token, which it lends to nobody")
+    private static let anonymousToken = OptionalFlag(
+        "anonymous-token-file", environment: "CONCORD_AGENT_ANONYMOUS_TOKEN_FILE", .path(),
+        help: "a file with the token for DNS queries and for callers that send none")
+    private static let agentAuthorities = OptionalFlag(
+        "tls-ca", environment: "CONCORD_AGENT_TLS_CA", .path(),
+        help: "the authorities that verify the members; by default those of the system")
+    private static let agentCertificate = OptionalFlag(
+        "tls-cert", environment: "CONCORD_AGENT_TLS_CERT", .path(),
+        help: "a certificate that stands in for --token-file")
+    private static let agentKey = OptionalFlag(
+        "tls-key", environment: "CONCORD_AGENT_TLS_KEY", .path(), help: "the private key of --tls-cert")
+    private static let agentServices = OptionalFlag(
+        "services", environment: "CONCORD_AGENT_SERVICES", .path("DIR"),
+        help: "a folder of JSON files with this machine's services, in Concord's form or in Consul's")
+    private static let agentListen = Flag(
+        "listen", environment: "CONCORD_AGENT_LISTEN", optionalPort, default: "127.0.0.1:7400",
+        help: "address for Concord's own API, or off")
+    private static let agentConsulListen = Flag(
+        "consul-listen", environment: "CONCORD_AGENT_CONSUL_LISTEN", optionalPort, default: "127.0.0.1:8500",
+        help: "address for Consul's API, or off")
+    private static let agentDNSListen = Flag(
+        "dns-listen", environment: "CONCORD_AGENT_DNS_LISTEN", optionalPort, default: "127.0.0.1:8600",
+        help: "address for DNS queries, over UDP and TCP, or off")
+    private static let agentDomain = Flag(
+        "dns-domain", environment: "CONCORD_AGENT_DNS_DOMAIN", zone, default: "concord",
+        help: "the DNS domain that contains the services, beside consul")
+    private static let allowRemote = Switch(
+        "allow-remote", environment: "CONCORD_AGENT_ALLOW_REMOTE",
+        help: "let the ports be reached from outside loopback, as by containers; they have no TLS")
+    private static let agentTTL = Flag(
+        "ttl", environment: "CONCORD_AGENT_TTL", .duration(in: .seconds(2)...(.seconds(300))), default: "10s",
+        help: "how long the agent may be silent until its services are unlisted and its sessions end")
+    private static let agentStale = Flag(
+        "stale", environment: "CONCORD_AGENT_STALE", .duration(in: .zero...(.seconds(86_400))), default: "1h",
+        help: "for how long the last answer to a lookup is repeated while the cluster is away; 0s for never")
+
+    static let agent = CommandDeclaration(
+        "agent", summary: "Stands for this machine: runs its checks, and serves its programs on loopback.",
+        discussion: """
+            The agent holds one lease for the machine. When that ends, the services that were registered through the \
+            agent are unlisted, and Consul's sessions on the machine end. It keeps no data, and a restart within --ttl \
+            changes nothing. SIGHUP reads the service files and the tokens again.
+            """,
+        flags: [
+            agentMembers, agentName, agentAddress, agentToken, anonymousToken, agentAuthorities, agentCertificate,
+            agentKey,
+            agentServices, agentListen, agentConsulListen, agentDNSListen, agentDomain, allowRemote, agentTTL,
+            agentStale,
+            logLevel,
+        ],
+        examples: [
+            .init("agent --members http://10.0.0.1:7400", "an agent of a cluster without TLS and tokens"),
+            .init(
+                "agent --members https://10.0.0.1:7400,https://10.0.0.2:7400 --tls-ca ca.crt --token-file agent.token "
+                    + "--services /etc/concord/services", "one of a secure cluster, with service files"),
+        ])
+
+    static func agentConfiguration(from arguments: ParsedArguments) throws(UsageError) -> AgentConfiguration {
+        func refusal(_ sentence: String) -> UsageError { UsageError(command: "concordd agent", .rule(sentence)) }
+        guard let members = arguments[agentMembers]?.compactMap({ MemberURL("\($0)") }), !members.isEmpty else {
+            throw refusal("--members is missing: give the client URL of a member, such as https://10.0.0.1:7400")
+        }
+        let hostName = (try? Descriptor.reading("/proc/sys/kernel/hostname").read(count: 256))?.filter { $0 > 0x20 }
+        guard let name = arguments[agentName] ?? machineNames.parse(String(decoding: hostName ?? [], as: UTF8.self)),
+            name != "localhost"
+        else { throw refusal("--name is missing: the host's name cannot tell this machine from others") }
+        var configuration = AgentConfiguration(name: name, members: members, zone: arguments[agentDomain])
+        configuration.address = arguments[agentAddress]
+        configuration.tls.authorities = arguments[agentAuthorities]
+        switch (arguments[agentCertificate], arguments[agentKey]) {
+        case (let certificate?, let key?): configuration.tls.identity = (certificate, key)
+        case (nil, nil): break
+        default: throw refusal("--tls-cert and --tls-key go together")
+        }
+        configuration.tokenFile = arguments[agentToken]
+        configuration.anonymousTokenFile = arguments[anonymousToken]
+        configuration.servicesDirectory = arguments[agentServices]
+        configuration.listen = arguments[agentListen]
+        configuration.consulListen = arguments[agentConsulListen]
+        configuration.dnsListen = arguments[agentDNSListen]
+        configuration.zone.setServerAddress(among: [configuration.dnsListen?.host].compactMap { $0 })
+        configuration.ttlMilliseconds = UInt64(arguments[agentTTL].wholeMilliseconds)
+        configuration.staleMilliseconds = UInt64(arguments[agentStale].wholeMilliseconds)
+        configuration.minimumLogLevel = level(arguments[logLevel])
+        for case let port? in [configuration.listen, configuration.consulListen, configuration.dnsListen] {
+            guard SocketAddress.literal(port)?.isLoopback != true, !arguments[allowRemote] else { continue }
+            throw refusal("whoever reaches \(port) could act as this machine: add --allow-remote if that is intended")
+        }
+        if let own = configuration.listen, members.contains(where: { $0.address == own }) {
+            throw refusal(
+                "\(own) is both a member and --listen: on a member's machine, give --listen another port, or off")
+        }
+        return configuration
+    }
+}

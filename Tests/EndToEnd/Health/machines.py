@@ -1,0 +1,147 @@
+"""Members and agents in network namespaces of their own, with TLS and tokens. The part's namespace routes between them."""
+import contextlib
+import json
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple, Self
+
+from launcher import PROGRAMS, Member, Process, check, run, until, urls
+from parts import start
+from support import CALM
+
+AGENT_LEVEL = 5
+CONSUL, NATIVE = "http://127.0.0.1:8500", "http://127.0.0.1:7400"
+RIGHTS = {
+    "agent": "services:write:/,leases:write",
+    "app": "services:write:/,leases:write,consul:write:,kv:write:/",
+    "reader": "services:read:/",
+}
+
+
+def namespace(name: str, number: int) -> str:
+    """Creates a namespace behind the router, and returns its address."""
+    host, router = f"10.1.{number}.2", f"10.1.{number}.1"
+    Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+    for command in [f"netns add {name}", f"link add to-{name} type veth peer name eth0 netns {name}",
+                    f"address add {router}/24 dev to-{name}", f"link set to-{name} up",
+                    f"-n {name} address add {host}/24 dev eth0", f"-n {name} link set eth0 up",
+                    f"-n {name} link set lo up", f"-n {name} route add default via {router}"]:
+        run("ip", *command.split())
+    return host
+
+
+def secure_member(name: str, number: int) -> Member:
+    Path("secret").write_text("the secret of a cluster in namespaces")
+    Path("secret").chmod(0o600)
+    member = Member(name, namespace(name, number), 7400, [*CALM, "--cluster-secret-file", "secret"]).with_certificate()
+    member.wrapper = ["ip", "netns", "exec", name]
+    return member
+
+
+def secure_cluster(names: str = "abc") -> list[Member]:
+    """Starts members that know nothing of agents, Consul, DNS or probes, and writes a token for each of RIGHTS."""
+    members = start([secure_member(name, number) for number, name in enumerate(names)])
+    first = members[0].require_tokens()
+    for member in members:
+        member.token = first.token
+        member.ready(AGENT_LEVEL)
+    for name, rights in RIGHTS.items():
+        first.concord("role", "set", name, "--allow", rights)
+        first.concord("token", "create", name, "--role", name, "--out", f"{name}.token")
+    return members
+
+
+def token(name: str) -> str:
+    return Path(f"{name}.token").read_text().strip()
+
+
+class Answer(NamedTuple):
+    status: int
+    headers: dict[str, str]
+    text: str
+
+    @property
+    def json(self) -> Any:
+        check(self.status < 300, f"{self.status} {self.text}")
+        return json.loads(self.text or "null")
+
+    @classmethod
+    def parse(cls, output: str) -> Self:
+        head, _, text = output.replace("\r", "").partition("\n\n")
+        lines = head.splitlines() or ["none 0"]
+        fields = (line.split(": ", 1) for line in lines[1:])
+        return cls(int(lines[0].split()[1]), {name.lower(): value for name, value in fields}, text)
+
+
+class Machine:
+    """A machine with an agent, which has its defaults unless flags are given."""
+
+    process: Process
+
+    def __init__(self, name: str, number: int, members: Sequence[Member], *flags: str) -> None:
+        self.name, self.host = name, namespace(name, number)
+        self.wrapper = ["ip", "netns", "exec", name, "unshare", "--uts", "sh", "-c", f'hostname {name}; exec "$@"', "-"]
+        self.folder = Path(f"{name}.d")
+        self.folder.mkdir()
+        self.flags = ["--members", urls(members), "--tls-ca", "pki/ca.crt", "--token-file", "agent.token",
+                      "--services", str(self.folder), *flags]
+
+    def launch(self, *flags: str) -> Self:
+        self.process = Process(f"agent-{self.name}", [*self.wrapper, PROGRAMS / "concordd", "agent", *self.flags, *flags])
+        return self
+
+    def start(self, *flags: str) -> Self:
+        self.launch(*flags)
+        until(lambda: self.ask("GET", f"{NATIVE}/readyz").status == 200, f"the agent of {self.name} is ready")
+        return self
+
+    def stop(self) -> None:
+        self.process.signal(signal.SIGTERM)
+        check(self.process.wait() == 0, f"the agent of {self.name} did not stop cleanly")
+
+    def serve(self, port: int, address: str = "127.0.0.1") -> Process:
+        """Starts a web server, by default one that only the machine itself reaches."""
+        server = Process("web", [*self.wrapper, sys.executable, "-m", "http.server", "-b", address, port])
+        until(lambda: self.ask("GET", f"http://{address}:{port}/", caller=None).status == 200, "the web server listens")
+        return server
+
+    def curl(self, method: str, url: str, body: object = None, caller: str | None = "app", *flags: str) -> list[str]:
+        words = [*self.wrapper, "curl", "-si", "-X", method, url, *flags]
+        words += ["-H", f"Authorization: Bearer {token(caller)}"] if caller else []
+        return words + ([] if body is None else ["-H", "Content-Type: application/json", "-d", json.dumps(body)])
+
+    def ask(self, method: str, url: str, body: object = None, caller: str | None = "app", *flags: str) -> Answer:
+        words = self.curl(method, url, body, caller, "-m", "20", *flags)
+        return Answer.parse(subprocess.run(words, capture_output=True, text=True, check=False).stdout)
+
+    def register(self, service: dict[str, object]) -> None:
+        answer = self.ask("PUT", f"{CONSUL}/v1/agent/service/register", service)
+        check(answer.status == 200, f"{service}: {answer}")
+
+    def passing(self, service: str) -> list[str]:
+        return [one["Node"]["Node"] for one in self.ask("GET", f"{CONSUL}/v1/health/service/{service}?passing").json]
+
+    def dig(self, *query: str) -> str:
+        return run(*self.wrapper, "dig", "-p", 8600, "@127.0.0.1", "+tries=1", "+time=3", *query)
+
+    def addresses(self, name: str) -> list[str]:
+        return sorted(self.dig("+short", name).split())
+
+    def events(self, name: str) -> list[dict[str, Any]]:
+        return [json.loads(line) for line in self.process.err.split("\n")[:-1] if f'"event":"{name}"' in line]
+
+
+@contextlib.contextmanager
+def cut_off(machines: Sequence[Machine]) -> Iterator[None]:
+    """The machines' packets vanish, in both directions."""
+    def change(verb: str) -> None:
+        for machine in machines:
+            for direction in ("from", "to"):
+                run("ip", "rule", verb, direction, machine.host, "blackhole")
+
+    change("add")
+    yield
+    change("del")

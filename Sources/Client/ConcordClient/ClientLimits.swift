@@ -26,6 +26,16 @@ enum ClientLimits {
     /// The largest file of authorities for `URLSession`. A bundle of all public authorities has about 200 KiB.
     static let authoritiesBytesMax = 4 << 20
 
+    /// The events that may wait for their handler. Further ones are only counted.
+    static let waitingEventsMax = 1000
+
+    // MARK: Host names
+
+    /// How long a connection waits for a lookup if the name has known addresses. A healthy name server is faster.
+    static let lookupPatienceMilliseconds = 100
+    /// Clients name a few hosts. The known addresses are forgotten if a program keeps naming new ones.
+    static let hostNamesMax = 1024
+
     // MARK: Leases
 
     /// A scope is cancelled when only this fraction of its lease's TTL remains.
@@ -73,6 +83,8 @@ enum ClientLimits {
     static let listeningPollMilliseconds: Int64 = 100
     /// Most servers listen within this time, so a longer wait suggests a wrong port.
     static let listeningReminderMilliseconds: Int64 = 30_000
+    /// The changes of a registration's status that are kept for a slow reader.
+    static let unreadStatusesMax = 16
     /// How much longer than its timeout a check may take that enforces that timeout itself.
     static let checkSlackMilliseconds: Int64 = 1000
     /// Keeps sums and products of weights from overflowing.

@@ -17,6 +17,11 @@ extension ConcordClient {
         public var tokenFile: String?
         /// Whether leases name this process's host, id, user and program, so that operators see who holds a lock.
         public var describesProcess = true
+        /// Is told of retries, changes of member, lost leases and the fate of registrations.
+        ///
+        /// Events arrive one at a time on a thread of their own, so a slow handler costs no lease. Without a handler,
+        /// only a failing registration is reported, on standard error.
+        public var onEvent: (@Sendable (ConcordEvent) -> Void)?
         /// The program that leases name, if not this one.
         package var program: String?
 

@@ -77,6 +77,9 @@ extension RequestExecutor {
                 return facts
             case .retry(let error, let after): (lastError, backoff) = (error, after)
             }
+            if attempt < ClientLimits.downloadRoundsMax * ring.count {
+                events.retrying("the download of a snapshot", at: ring[member], after: lastError.description)
+            }
             member = ring.next(after: member)
             guard attempt % ring.count == 0, attempt < ClientLimits.downloadRoundsMax * ring.count
             else { continue }

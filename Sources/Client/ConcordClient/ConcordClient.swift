@@ -60,7 +60,8 @@ public final class ConcordClient: Sendable {
         self.tokens = try TokenTransport(transport, token: options.token, file: options.tokenFile)
         self.executor = RequestExecutor(
             ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),
-            options: try options.checked(), environment: environment, known: KnownCluster())
+            options: try options.checked(), environment: environment, known: KnownCluster(),
+            events: EventReporter(options.onEvent, environment))
         self.leases = LeasePool(executor: executor, tokens: tokens)
     }
 
@@ -97,9 +98,22 @@ public final class ConcordClient: Sendable {
             }
         #endif
         #if SocketTransport && os(Linux)
+            // With a slow name server, looking the names up one after the other would use up the first call's time.
+            if endpoints.count > 1 { endpoints.forEach(SocketRoute.prepare) }
             return try SocketTransport(connectionsPerEndpoint: options.connectionsPerEndpoint, tls: options.tls)
         #else
             return try URLSessionTransport(connectionsPerEndpoint: options.connectionsPerEndpoint, tls: options.tls)
         #endif
+    }
+}
+
+extension ConcordClient {
+    /// The id of the cluster that answered last.
+    package var clusterID: String? { executor.known.id }
+
+    /// The members that calls fail over to after `endpoints`.
+    package var otherMembers: [ConcordEndpoint] {
+        get { executor.ring.others }
+        set { executor.ring.others = newValue }
     }
 }

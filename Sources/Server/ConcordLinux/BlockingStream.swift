@@ -8,14 +8,14 @@ package struct BlockingStream: ~Copyable, Sendable {
         self.socket = socket
     }
 
-    /// Tries the addresses of `target` in order until one connects or the timeout expires.
+    /// Tries the addresses of `target` in order until one connects or the timeout expires. The lookup does not count.
     /// - Parameter addresses: the addresses, if the caller has resolved them.
     package static func connect(
         to target: HostAndPort, at addresses: [SocketAddress]? = nil, timeoutMilliseconds: UInt64
     ) throws(SystemError) -> BlockingStream {
-        let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
         var failure = SystemError(operation: "connect to \(target)", text: "no address is known for this host name")
         let addresses = if let addresses { addresses } else { try SocketAddress.resolve(target) }
+        let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
         for address in addresses {
             do throws(SystemError) {
                 let socket = try StreamSocket.connect(to: address)
@@ -36,6 +36,7 @@ package struct BlockingStream: ~Copyable, Sendable {
         to target: HostAndPort, at addresses: [SocketAddress]? = nil, tls context: TLSContext?,
         timeoutMilliseconds: UInt64
     ) throws(SystemError) -> BlockingStream {
+        let addresses = if let addresses { addresses } else { try SocketAddress.resolve(target) }
         let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
         var socket = try connect(to: target, at: addresses, timeoutMilliseconds: timeoutMilliseconds).takeSocket()
         guard let context else { return BlockingStream(socket) }

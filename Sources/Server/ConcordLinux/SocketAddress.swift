@@ -104,6 +104,7 @@ package struct SocketAddress: Hashable, Sendable {
         let count = unsafe buffer.withUnsafeMutableBufferPointer {
             unsafe concord_resolve(host, port, numericOnly ? 1 : 0, $0.baseAddress, Int32(capacity))
         }
+        if count == tryAgain { throw SystemError(operation: "resolve \(host)", text: SystemError.nameServerFailure) }
         if count <= 0 {
             throw SystemError(operation: "resolve \(host)", text: "no address is known for this host name")
         }
@@ -114,6 +115,9 @@ package struct SocketAddress: Hashable, Sendable {
             return SocketAddress(bytes: [UInt8](buffer[start..<start + length]))
         }
     }
+
+    /// `EAI_AGAIN`, as the shim returns it.
+    private static let tryAgain: Int32 = -10_003
 
     // The families and the sizes of `sockaddr_in` and `sockaddr_in6` are fixed by the Linux ABI.
     private static let ipv4Family: UInt16 = 2

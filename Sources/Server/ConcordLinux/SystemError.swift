@@ -42,6 +42,11 @@ package struct SystemError: Error, Hashable, Sendable, CustomStringConvertible {
         isDescriptorShortage || isAddressUnavailable || isAddressInUse || code == EAGAIN
     }
 
+    /// Whether a lookup has failed without showing that the name does not exist.
+    package var isNameServerFailure: Bool { text == SystemError.nameServerFailure }
+
+    static let nameServerFailure = "no address is known for this host name, because no name server has answered"
+
     package static func timeout(_ operation: String) -> SystemError {
         SystemError(code: ETIMEDOUT, operation: operation)
     }

@@ -1,3 +1,4 @@
+import ConcordAPI
 import Synchronization
 
 /// A lease that the library keeps alive for the duration of its scope.
@@ -27,15 +28,32 @@ public final class ConcordLease: Sendable {
     package var lossCause: String? { kept.lossCause }
 
     /// Keeps the lease and its lock for `duration` from now, even if the scope ends earlier; `nil` undoes that.
-    /// - Parameter duration: at most the TTL, so that not even a crash ends the lease earlier.
-    package func keep(for duration: Duration?) async throws(ConcordError) {
-        let end = duration.map { client.executor.environment.now() + $0 }
-        if end != nil {
-            // The lease has aged while it waited in the queue.
-            let request = TransportRequest(method: "POST", target: "/v1/leases/\(id)/keepalive")
-            _ = try await client.executor.run(RequestExecutor.Call(request: request, isWrite: false, lease: kept))
+    ///
+    /// The lease is renewed only if it has to be. One that never was ends on time, however often the leader changes.
+    /// - Parameters:
+    ///   - duration: at most the TTL, so that not even a crash ends the lease earlier.
+    ///   - pace: the scope ends after an eviction or in an outage as if this were the TTL.
+    package func keep(for duration: Duration?, pace: Duration? = nil) async throws(ConcordError) {
+        let now = client.executor.environment.now()
+        if let duration, await !lasts(for: duration) {
+            let reply = try await send("POST", "/v1/leases/\(id)/keepalive")
+            kept.renew(sent: now, revision: 0, cluster: reply.cluster, confirmed: nil)
         }
-        kept.keptUntil = end
+        kept.keptUntil = duration.map { now + $0 }
+        if let pace { client.leases.keeper.setPace(of: kept, to: pace) }
+    }
+
+    /// Asks the leader, because the lease has aged while it waited for its lock.
+    private func lasts(for duration: Duration) async -> Bool {
+        guard let status = try? await send("GET", "/v1/leases/\(id)").decode(LeaseStatusDocument.self) else {
+            return false
+        }
+        return status.ending != true && .milliseconds(status.remainingMilliseconds) >= duration
+    }
+
+    private func send(_ method: String, _ target: String) async throws(ConcordError) -> TransportReply {
+        let request = TransportRequest(method: method, target: target)
+        return try await client.executor.run(RequestExecutor.Call(request: request, isWrite: false, lease: kept))
     }
 
     /// Checks that the lease will last at least `work` longer. Uses only the local clock.
@@ -114,6 +132,22 @@ public struct FencingToken: RawRepresentable, Hashable, Comparable, Sendable, Co
     public static func < (first: Self, second: Self) -> Bool {
         first.rawValue < second.rawValue
     }
+}
+
+extension FencingToken: LosslessStringConvertible {
+    /// Parses the decimal digits of a token, such as those in a header.
+    public init?(_ description: String) {
+        guard let number = Int64(description), number >= 0 else { return nil }
+        self.init(rawValue: number)
+    }
+
+    /// The decimal digits.
+    public var description: String { String(rawValue) }
+}
+
+extension ConcordLease: CustomStringConvertible {
+    /// The id.
+    public var description: String { id }
 }
 
 /// A lock held by the current scope.

@@ -36,6 +36,19 @@ struct Holding: Equatable, Sendable {
         let holder = try reply.decode(LockDocument.self).holder
         return holder?.lease == lease.id && holder?.token == revision
     }
+
+    /// Whether the reply to `request` shows that the lease has its lock and is not evicted. Otherwise, only a keep-alive
+    /// tells what has happened.
+    /// - Throws: the reply's error, if another attempt may tell more.
+    func isUndisturbed(under lease: KeptLease, _ reply: TransportReply) throws(ConcordError) -> Bool {
+        guard reply.status == 200 else {
+            let problem = ReplyProblem(reply, isRead: true)
+            if problem.mayBeRetried { throw problem.error }
+            return false
+        }
+        guard kind == .lock, try isHeld(by: lease, reply) else { return false }
+        return try reply.decode(LockDocument.self).holder?.ending != true
+    }
 }
 
 extension ConcordError {

@@ -6,6 +6,9 @@ import Synchronization
 /// Only an acknowledged keep-alive extends the lease. The TTL is counted from when the request was sent, so the lease
 /// never expires earlier on the server. Once only a fifth of the TTL remains, the lease is permanently treated as lost.
 /// That margin gives its scope time to exit before another client can acquire its locks.
+///
+/// A lease can be given a *pace* below its TTL. It then needs a sign of life from the cluster as often as a lease with
+/// that TTL would, and has the same margin.
 final class KeptLease: Sendable {
     /// 16 hex digits.
     let id: String
@@ -14,10 +17,15 @@ final class KeptLease: Sendable {
     let owner: String?
     private let now: @Sendable () -> Duration
     private let usesThreads: Bool
+    private let events: EventReporter
     private let state: Mutex<State>
 
     private struct State {
+        /// The cluster keeps the lease at least until then.
+        var expiry: Duration
+        /// Until then the scope may rely on the lease; at most `expiry`.
         var end: Duration
+        var pace: Duration
         /// Why the lease is lost; `nil` until then.
         var lossCause: String?
         var isLost: Bool { lossCause != nil }
@@ -41,20 +49,21 @@ final class KeptLease: Sendable {
         var changeKnown: UInt64 = 0
 
         /// Returns the time at which the lease is treated as lost.
-        func cutoff(_ ttl: Duration) -> Duration { end - ttl / ClientLimits.leaseMarginDivisor }
+        var cutoff: Duration { end - pace / ClientLimits.leaseMarginDivisor }
     }
 
     /// - Parameter sent: the time at which the grant request was first sent.
     init(
         id: String, ttl: Duration, owner: String?, cluster: String?, sent: Duration, revision: UInt64,
-        environment: ClientEnvironment
+        environment: ClientEnvironment, events: EventReporter
     ) {
         self.id = id
         self.ttl = ttl
         self.owner = owner
         self.now = environment.now
         self.usesThreads = environment.usesThreads
-        self.state = Mutex(State(end: sent + ttl, cluster: cluster, revision: revision))
+        self.events = events
+        self.state = Mutex(State(expiry: sent + ttl, end: sent + ttl, pace: ttl, cluster: cluster, revision: revision))
     }
 
     /// The guaranteed remaining lifetime; zero once the lease is lost.
@@ -78,12 +87,18 @@ final class KeptLease: Sendable {
     var lossCause: String? { state.withLock { $0.lossCause } }
 
     /// The time at which the lease is treated as lost unless it is renewed.
-    var cutoff: Duration { state.withLock { $0.cutoff(ttl) } }
+    var cutoff: Duration { state.withLock { $0.cutoff } }
+
+    /// Whether the cluster will soon end the lease by itself, unless it is renewed.
+    var isAboutToExpire: Bool {
+        let now = now()
+        return state.withLock { now >= $0.expiry - $0.pace / ClientLimits.leaseMarginDivisor }
+    }
 
     /// Marks the lease as lost and calls its handlers if the cutoff has passed.
     func loseIfDue() {
         let now = now()
-        guard state.withLock({ !$0.isLost && now >= $0.cutoff(ttl) }) else { return }
+        guard state.withLock({ !$0.isLost && now >= $0.cutoff }) else { return }
         lose(
             because: "the lease could not be renewed in time" + (state.withLock { $0.failure }.map { ": \($0)" } ?? ""))
     }
@@ -91,13 +106,25 @@ final class KeptLease: Sendable {
     /// Marks the lease as lost and calls its handlers.
     /// - Parameter holding: if given, nothing happens unless the scope still depends on it.
     func lose(because cause: String, of holding: Holding? = nil) {
+        var isNews = false
+        var path: String?
         let handlers = state.withLock { state -> [(@Sendable () -> Void)?] in
             guard holding == nil || holding == state.holding?.what else { return [] }
+            // No scope depends on a lease that is idle or has been given up.
+            isNews = !state.isLost && !state.isRetired && state.idleEnd == nil
+            path = state.holding?.what.path
             state.lossCause = state.lossCause ?? cause
             defer { (state.onLoss, state.onChange) = (nil, nil) }
             return [state.onLoss, state.onChange]
         }
         for handler in handlers { call(handler) }
+        if isNews { reportLoss(of: path, because: cause) }
+    }
+
+    func reportLoss(of path: String?, because cause: String) {
+        var details = ["lease": id, "reason": cause]
+        details["path"] = path
+        events.report(ConcordEvent(.leaseLost, .error, "lost \(path ?? "the lease \(id)"): \(cause)", details))
     }
 
     /// Calls a handler on a separate thread. Handlers cancel tasks, which runs application code that may block. That
@@ -117,7 +144,8 @@ final class KeptLease: Sendable {
     func renew(sent: Duration, revision: UInt64, cluster: String?, confirmed: Holding?) {
         let onChange = state.withLock { state -> (@Sendable () -> Void)? in
             guard !state.isLost else { return nil }
-            state.end = max(state.end, sent + ttl)
+            state.expiry = max(state.expiry, sent + ttl)
+            state.end = max(state.end, sent + state.pace)
             state.failure = nil
             // The cluster may have been upgraded since the grant.
             state.cluster = state.cluster ?? cluster
@@ -195,6 +223,36 @@ final class KeptLease: Sendable {
         set { state.withLock { $0.keptUntil = newValue } }
     }
 
+    // MARK: Pace
+
+    /// The TTL, unless it has been shortened.
+    var pace: Duration { state.withLock { $0.pace } }
+
+    /// From now on, the lease counts as lost if the cluster has not confirmed it within `pace`.
+    func setPace(_ pace: Duration) {
+        guard pace < ttl else { return }
+        let now = now()
+        state.withLock { state in
+            state.pace = pace
+            state.end = min(state.end, now + pace)
+            state.isReusable = false
+        }
+    }
+
+    /// Whether the lease lasts for another period after `sent` without being renewed, and what the scope holds.
+    func prospect(at sent: Duration) -> (lasts: Bool, holding: Holding?) {
+        state.withLock { ($0.pace < ttl && sent + $0.pace <= $0.expiry, $0.holding?.what) }
+    }
+
+    /// Notes that a read, which was sent at that time, has found the lease alive.
+    func confirm(sent: Duration) {
+        state.withLock { state in
+            guard !state.isLost else { return }
+            state.end = max(state.end, min(state.expiry, sent + state.pace))
+            state.failure = nil
+        }
+    }
+
     // MARK: Reuse
 
     /// Prevents reuse of a lease that may own a node or have a request in flight. Such a lease must be revoked.
@@ -226,6 +284,10 @@ final class KeptLease: Sendable {
             state.idleEnd = nil
             return true
         }
+    }
+
+    func retire() {
+        state.withLock { $0.isRetired = true }
     }
 
     /// Retires the lease if it is lost or has been idle too long. A concurrent `wake` then fails even if it read the

@@ -28,6 +28,7 @@ final class LeaseKeeper: Sendable {
         /// The send time of the latest acknowledged keep-alive.
         var answeredSent = Duration.zero
         var failures = 0
+        var answeredBy: ConcordEndpoint?
     }
 
     init(executor: RequestExecutor) {
@@ -38,8 +39,9 @@ final class LeaseKeeper: Sendable {
     /// - Parameter sent: the time from which its TTL counts.
     func keep(_ lease: KeptLease, sent: Duration) {
         let next = sent + pause(lease.ttl)
+        let first = executor.ring.first
         let needsThread = state.withLock { state in
-            state.renewals.append(Renewal(lease: lease, next: next, member: executor.ring.first))
+            state.renewals.append(Renewal(lease: lease, next: next, member: first, answeredBy: executor.ring[first]))
             defer { state.hasThread = true }
             return !state.hasThread
         }
@@ -49,8 +51,17 @@ final class LeaseKeeper: Sendable {
     /// The leases that are being renewed.
     var leases: [KeptLease] { state.withLock { $0.renewals.map(\.lease) } }
 
+    /// Makes the lease's scope notice a loss as soon as it would with a TTL of `pace`.
+    func setPace(of lease: KeptLease, to pace: Duration) {
+        lease.setPace(pace)
+        let next = executor.environment.now() + pause(lease.pace)
+        update(lease) { $0.next = min($0.next, next) }
+        wake()
+    }
+
     /// Stops renewing the lease.
     func drop(_ lease: KeptLease) {
+        lease.retire()
         state.withLock { $0.renewals.removeAll { $0.lease === lease } }
     }
 
@@ -117,7 +128,7 @@ final class LeaseKeeper: Sendable {
         for index in state.renewals.indices where state.renewals[index].next <= now {
             let renewal = state.renewals[index]
             due.append((renewal.lease, renewal.member))
-            state.renewals[index].next = now + renewal.lease.ttl / ClientLimits.keepAlivePatienceDivisor
+            state.renewals[index].next = now + renewal.lease.pace / ClientLimits.keepAlivePatienceDivisor
             state.renewals[index].member = (renewal.member + 1) % executor.ring.count
         }
         state.inFlight += due.count
@@ -131,25 +142,38 @@ final class LeaseKeeper: Sendable {
             let endpoint = executor.ring[member]
             do {
                 try await renew(lease, at: endpoint, sent: now)
+                var previous: ConcordEndpoint?
                 update(lease) { renewal in
                     guard now >= renewal.answeredSent else { return }
                     renewal.answeredSent = now
-                    renewal.next = now + pause(lease.ttl)
+                    renewal.next = now + pause(lease.pace)
                     renewal.member = member
                     renewal.failures = 0
+                    previous = exchange(&renewal.answeredBy, with: endpoint)
                 }
+                executor.events.moved("the renewals of the lease \(lease.id)", from: previous, to: endpoint)
             } catch let error as ConcordError {
                 if let cause = error.leaseLossCause { lease.lose(because: cause) }
                 lease.noteFailure("\(error.code.rawValue): \(error.detail)")
+                reportFailure(of: lease, at: endpoint, error.description)
                 retry(lease)
             } catch {
                 let failure = error as? TransportFailure ?? .closed
                 lease.noteFailure("\(endpoint): \(failure.reason)", isTimeout: failure == .timedOut)
+                if failure != .closed { reportFailure(of: lease, at: endpoint, failure.reason) }
                 if failure != .timedOut, failure != .closed { retry(lease) }
             }
             state.withLock { $0.inFlight -= 1 }
             wake()
         }
+    }
+
+    private func reportFailure(of lease: KeptLease, at endpoint: ConcordEndpoint, _ reason: String) {
+        guard lease.lossCause == nil, leases.contains(where: { $0 === lease }) else { return }
+        executor.events.report(
+            ConcordEvent(
+                .renewalFailed, .warning, "the lease \(lease.id) was not renewed at \(endpoint): \(reason)",
+                ["lease": lease.id, "endpoint": endpoint.description, "reason": reason]))
     }
 
     /// Sends a keep-alive. If something that the lease owns has changed, the renewal counts only once a read has shown
@@ -159,6 +183,13 @@ final class LeaseKeeper: Sendable {
             // A reply after the cutoff would be too late to save the lease.
             let timeout = max(.milliseconds(1), lease.cutoff - executor.environment.now())
             return try await executor.send(request.meant(for: lease.cluster), to: endpoint, timeout: timeout)
+        }
+        // A renewal would move the end of a lease that is longer than its pace, so a read serves while that is far.
+        if case (true, let holding) = lease.prospect(at: sent) {
+            guard let holding else { return lease.confirm(sent: sent) }
+            if try await holding.isUndisturbed(under: lease, ask(holding.request())) {
+                return lease.confirm(sent: sent)
+            }
         }
         let reply = try await ask(TransportRequest(method: "POST", target: "/v1/leases/\(lease.id)/keepalive"))
         guard reply.status == 200 else { throw ReplyProblem(reply, isRead: false).error }

@@ -73,8 +73,7 @@ extension LeasePool {
     /// Revokes the idle leases and those whose revocation is unfinished, because the process is about to exit.
     func endAll(within timeout: Duration) async {
         let limited = executor.limited(to: timeout)
-        // A lease past its cutoff could not be renewed, and is about to expire.
-        let leases = takeUnused().filter { executor.environment.now() < $0.cutoff }
+        let leases = takeUnused().filter { !$0.isAboutToExpire }
         let tasks = leases.map { lease in Task.detached { await LeasePool.failure(ending: lease, limited) } }
         for task in tasks { _ = await task.value }
     }

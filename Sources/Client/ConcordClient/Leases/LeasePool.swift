@@ -83,11 +83,11 @@ final class LeasePool: Sendable {
             let document = try reply.decode(LeaseDocument.self)
             let lease = KeptLease(
                 id: document.lease, ttl: ttl, owner: owner, cluster: reply.cluster, sent: sent,
-                revision: document.revision,
-                environment: executor.environment)
+                revision: document.revision, environment: executor.environment, events: executor.events)
             granted.store(true, ordering: .relaxed)
             // A grant that has waited out an outage may leave too little time for its first renewal.
-            guard lease.remaining > (attempt < ClientLimits.leaseRenewalsMax ? ttl / 2 : .zero) else {
+            let needed = attempt < ClientLimits.leaseRenewalsMax ? sent + ttl / 2 : lease.cutoff
+            guard executor.environment.now() < needed else {
                 end(lease)
                 continue
             }

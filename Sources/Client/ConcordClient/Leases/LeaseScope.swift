@@ -54,7 +54,10 @@ extension LeaseScope {
             }
             let isLost = lease.close()
             let lateCause = await release()
-            if let lateCause { lease.kept.lose(because: lateCause) }
+            if let lateCause {
+                if lease.lossCause == nil { lease.kept.reportLoss(of: lock?.path, because: lateCause) }
+                lease.kept.lose(because: lateCause)
+            }
             guard isLost || lateCause != nil else { return try outcome.get() }
             let bodyOutcome: ConcordError.BodyOutcome =
                 switch outcome {

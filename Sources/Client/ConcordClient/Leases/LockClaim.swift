@@ -50,8 +50,12 @@ struct LockClaim: Sendable {
                 pace.turn(executor.ring)
             case .again(.some(let error)):
                 guard !triesOnce || now - firstAsked < executor.options.timeout, !isOver else { throw error }
+                executor.events.retrying(
+                    "the request for the lock \(path)", at: executor.ring[pace.member], after: error.description)
                 let pause = pace.pause(executor.ring, executor.environment)
                 if pause > .zero { await executor.environment.sleep(pause) }
+                // An outage must not look as if somebody else had held the lock.
+                if isOver { throw error }
             }
             if isOver { throw timedOut }
         }

@@ -12,6 +12,7 @@ final class EndpointRing: Sendable {
     private let preferred = Mutex(0)
     private let hasClosed = Atomic<Bool>(false)
     private let hasNames: Bool
+    private let learned = Mutex<[ConcordEndpoint]>([])
 
     init(_ endpoints: [ConcordEndpoint]) {
         precondition(!endpoints.isEmpty, "a client has no endpoint")
@@ -23,6 +24,15 @@ final class EndpointRing: Sendable {
     var isClosed: Bool { hasClosed.load(ordering: .acquiring) }
 
     func close() { hasClosed.store(true, ordering: .releasing) }
+
+    /// Members that were found later. They follow the configured ones, whose positions therefore stay.
+    var others: [ConcordEndpoint] {
+        get { learned.withLock { $0 } }
+        set {
+            let others = newValue.filter { !configured.contains($0) }.prefix(ClientLimits.endpointsMax)
+            learned.withLock { $0 = Array(others) }
+        }
+    }
 
     var count: Int { endpoints.count }
 
@@ -45,13 +55,14 @@ final class EndpointRing: Sendable {
     }
 
     private var endpoints: [ConcordEndpoint] {
+        let others = others
         #if SocketTransport && os(Linux)
-            guard hasNames else { return configured }
-            return configured.flatMap { endpoint in
+            guard hasNames || !others.isEmpty else { return configured }
+            return (configured + others).flatMap { endpoint in
                 (0..<SocketRoute.addresses.count(of: SocketRoute(endpoint).target)).map(endpoint.preferring)
             }
         #else
-            return configured
+            return configured + others
         #endif
     }
 }

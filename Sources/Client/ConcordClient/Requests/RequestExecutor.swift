@@ -22,6 +22,7 @@ struct RequestExecutor: Sendable {
     let options: ConcordClient.Options
     let environment: ClientEnvironment
     let known: KnownCluster
+    let events: EventReporter
 
     /// The state of a call between attempts.
     private struct Progress {
@@ -34,6 +35,8 @@ struct RequestExecutor: Sendable {
         var hasFinalReply = false
         var renewals = 0
         var lastError: ConcordError?
+        /// Why the latest attempt has failed. `lastError` keeps an earlier error if that says more.
+        var attemptFailure = ""
     }
 
     private enum Step {
@@ -76,8 +79,8 @@ struct RequestExecutor: Sendable {
         // One unresponsive member must not use up the whole timeout.
         options.attemptTimeout = min(options.attemptTimeout, max(.milliseconds(1), options.timeout / 3))
         return RequestExecutor(
-            ring: ring, transport: transport, session: session, options: options, environment: environment, known: known
-        )
+            ring: ring, transport: transport, session: session, options: options, environment: environment,
+            known: known, events: events)
     }
 
     /// Sends one attempt through the transport.
@@ -92,10 +95,9 @@ struct RequestExecutor: Sendable {
     /// Sends the request to one member, without retries.
     func runOnce(_ request: TransportRequest, at endpoint: ConcordEndpoint) async throws(ConcordError) -> TransportReply
     {
-        let transportTimeout = min(options.attemptTimeout, options.timeout)
         let reply: TransportReply
         do throws(TransportFailure) {
-            reply = try await send(request, to: endpoint, timeout: transportTimeout)
+            reply = try await sendAfterLookup(request, to: endpoint)
         } catch {
             switch error {
             case .notSent(let reason): throw ConcordError(.unreachable, detail: "\(endpoint): \(reason)")
@@ -110,18 +112,40 @@ struct RequestExecutor: Sendable {
         return reply
     }
 
+    /// Sends one attempt, whose time does not include a slow lookup of the member's name.
+    private func sendAfterLookup(
+        _ request: TransportRequest, to endpoint: ConcordEndpoint
+    ) async throws(TransportFailure) -> TransportReply {
+        let deadline = environment.now() + options.timeout
+        var left = options.timeout
+        while true {
+            do {
+                return try await send(request, to: endpoint, timeout: min(options.attemptTimeout, left))
+            } catch {
+                left = deadline - environment.now()
+                guard error == .stillResolving(endpoint), left > .zero else { throw error }
+            }
+        }
+    }
+
     private func retryUntilAnswered(
         _ call: Call, _ progress: inout Progress
     ) async -> Result<TransportReply, ConcordError> {
         while true {
             guard hasTimeForAttempt(call, progress) else { return .failure(finalError(progress)) }
+            let member = progress.pace.member
             switch await attempt(call, &progress) {
             case .answer(let reply):
+                events.answered(by: ring[member])
                 return .success(reply)
             case .fail(let error):
+                if error.position != nil { events.answered(by: ring[member]) }
                 return .failure(error)
             case .retry(let backoff):
                 guard environment.now() + backoff < progress.deadline else { return .failure(finalError(progress)) }
+                events.retrying(
+                    "\(call.request.method) \(call.request.target.prefix { $0 != "?" })", at: ring[member],
+                    after: progress.attemptFailure)
                 if backoff > .zero { await environment.sleep(backoff) }
                 // An unstructured task inherits the scope, but is not cancelled when its lease is lost.
                 do throws(ConcordError) {
@@ -154,7 +178,7 @@ struct RequestExecutor: Sendable {
         let replyGrace = replyGrace
         // Reserve time for the reply even on the last attempt, but give the member at least half of the time left.
         let memberTimeout = min(options.attemptTimeout, max(remaining - replyGrace, remaining / 2))
-        let transportTimeout = min(memberTimeout + replyGrace, remaining)
+        let transportTimeout = min((memberTimeout + replyGrace) * lookupAllowance(progress), remaining)
         let request = makeRequest(call, progress.writeID, memberTimeout)
         do throws(TransportFailure) {
             let reply = try await send(
@@ -163,6 +187,15 @@ struct RequestExecutor: Sendable {
         } catch {
             return handle(error, call, &progress)
         }
+    }
+
+    /// `URLSession` abandons a lookup with its request, so a slow name server would fail every attempt. Until a member
+    /// has answered for the first time, each round of attempts at a name therefore gets more time than the last.
+    private func lookupAllowance(_ progress: Progress) -> Int {
+        guard progress.pace.failures > 0, known.id == nil, progress.lastError?.code == .timeout,
+            progress.lastError?.status == nil, ring[progress.pace.member].isName
+        else { return 1 }
+        return 1 + progress.pace.failures / ring.count
     }
 
     /// Adds the `timeout` parameter and, for a write, the `Concord-Client` header.
@@ -192,6 +225,7 @@ struct RequestExecutor: Sendable {
             return .answer(reply)
         }
         let problem = ReplyProblem(reply, isRead: call.request.method == "GET")
+        progress.attemptFailure = problem.error.description
         if call.needsNewerBuild, problem.error.code == .notFound {
             progress.lastError = ConcordError(
                 .conflict, status: reply.status,
@@ -241,6 +275,7 @@ struct RequestExecutor: Sendable {
     private func handle(_ failure: TransportFailure, _ call: Call, _ progress: inout Progress) -> Step {
         let member = ring[progress.pace.member]
         let isWrite = call.isWrite || call.happensOnce
+        progress.attemptFailure = failure.reason
         switch failure {
         case .notSent(let reason):
             if progress.lastError == nil || progress.lastError?.code == .unreachable {

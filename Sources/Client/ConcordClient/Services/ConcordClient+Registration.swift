@@ -36,17 +36,54 @@ extension ConcordClient {
             body)
     }
 
+    /// Keeps the instance registered as the other methods do, and passes the registration to `body`. Use this if a
+    /// framework stops the server without cancelling the task: drain the registration first.
+    ///
+    /// ```swift
+    /// let me = ServiceInstance(address: "10.0.0.7", port: 80)
+    /// try await concord.withRegistration(of: me, as: "web") { registration in
+    ///     try await gracefulShutdown()
+    ///     await registration.drain()
+    /// }
+    /// ```
+    @discardableResult
+    public func withRegistration<Result>(
+        of instance: ServiceInstance, as service: String, checks: [ServiceCheck] = [], ttl: Duration = .seconds(15),
+        drain: Duration = .seconds(7), isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordRegistration) async throws -> sending Result
+    ) async throws -> sending Result {
+        let registrar = try registrar(of: instance, as: service, checks: checks, ttl: ttl, waitsForPort: true) { _ in }
+        let registration = ConcordRegistration(registrar: registrar, drainPeriod: drain)
+        return try await keep(registration, isolation: isolation) { try await body(registration) }
+    }
+
     /// - Parameter notify: is told why the instance cannot be kept registered, and when that has ended.
     package func withRegistration<Result>(
         of instance: ServiceInstance, as service: String, checks: [ServiceCheck], ttl: Duration, drain: Duration,
         waitsForPort: Bool, notify: @escaping @Sendable (String) -> Void = { _ in },
         isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> sending Result
     ) async throws -> sending Result {
+        let registrar = try registrar(
+            of: instance, as: service, checks: checks, ttl: ttl, waitsForPort: waitsForPort, notify: notify)
+        return try await keep(ConcordRegistration(registrar: registrar, drainPeriod: drain), isolation: isolation, body)
+    }
+
+    private func registrar(
+        of instance: ServiceInstance, as service: String, checks: [ServiceCheck], ttl: Duration, waitsForPort: Bool,
+        notify: @escaping @Sendable (String) -> Void
+    ) throws -> Registrar {
         try instance.check()
         try ServiceCheck.validate(checks)
-        let registrar = Registrar(
+        return Registrar(
             leases: leases, instance: instance, service: service, checks: checks, ttl: ttl, waitsForPort: waitsForPort,
             target: try RequestTarget(service: service, instance: instance.id).text, notify: notify)
+    }
+
+    private func keep<Result>(
+        _ handle: ConcordRegistration, isolation: isolated (any Actor)?, _ body: () async throws -> sending Result
+    ) async throws -> sending Result {
+        let registrar = handle.registrar
+        defer { registrar.progress.advance(to: .ended) }
         let handover = try await withoutActuallyEscaping(body) { body in
             let task = Task {
                 // The task inherits the actor's isolation only if it captures `isolation`.
@@ -62,7 +99,7 @@ extension ConcordClient {
                 await task.result
             } onCancel: {
                 Task.detached {
-                    await registrar.drain(for: drain)
+                    await handle.drain()
                     task.cancel()
                 }
             }

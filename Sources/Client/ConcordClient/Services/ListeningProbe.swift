@@ -30,7 +30,8 @@ package enum ListeningProbe {
 
         private static func connects(_ target: HostAndPort) -> Bool {
             do throws(SystemError) {
-                _ = try BlockingStream.connect(to: target, timeoutMilliseconds: timeoutMilliseconds)
+                _ = try BlockingStream.connect(
+                    to: target, at: SocketRoute.addresses.resolve(target), timeoutMilliseconds: timeoutMilliseconds)
                 return true
             } catch {
                 return false

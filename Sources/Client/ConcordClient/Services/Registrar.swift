@@ -14,15 +14,20 @@ final class Registrar: Sendable {
     private let target: String
     private let notify: @Sendable (String) -> Void
     private let state = Mutex(State())
+    let progress = RegistrationProgress()
 
     private struct State {
         /// The lease under which the instance is currently registered.
         var lease: KeptLease?
         /// A lease that was lost in an outage. The cluster may still list the instance under it.
         var lapsed: KeptLease?
-        var isDraining = false
+        /// Marks the instance as draining, and ends with the drain period.
+        var drain: Task<Void, Never>?
+        var isDraining: Bool { drain != nil }
         /// Whether `notify` has been told of an obstacle, and not yet of its end.
         var isObstructed = false
+        /// The status of each local check in its latest event.
+        var checkStatuses: [String: HealthStatus] = [:]
     }
 
     init(
@@ -110,19 +115,49 @@ final class Registrar: Sendable {
         var reminderAt: Duration? =
             executor.environment.now() + .milliseconds(ClientLimits.listeningReminderMilliseconds)
         while !Task.isCancelled, !isDraining, !(await isListening()) {
+            progress.advance(to: .waitingForPort)
             if let due = reminderAt, executor.environment.now() >= due {
                 reminderAt = nil
                 state.withLock { $0.isObstructed = true }
-                notify("not registered yet: waiting for \(instance.authority) to accept connections")
+                let cause = "waiting for \(instance.authority) to accept connections"
+                notify("not registered yet: \(cause)")
+                reportTrouble("is not registered yet", cause)
             }
             await executor.environment.sleep(pause)
         }
+        if progress.status == .waitingForPort { progress.advance(to: .registering) }
     }
 
     /// Only the first failure of an outage is told.
     private func noteFailure(_ cause: String) {
-        guard !Task.isCancelled, setObstructed(true) else { return }
+        guard !Task.isCancelled else { return }
+        progress.advance(to: .failing(cause))
+        guard setObstructed(true) else { return }
         notify("cannot keep \(instance.id) registered, and will keep trying: \(cause)")
+        reportTrouble("may not be registered", cause)
+    }
+
+    private func noteSuccess() {
+        let isNews = progress.advance(to: .registered)
+        if setObstructed(false) {
+            notify("\(instance.id) is registered")
+            executor.events.reportTrouble(event(.registered, .info, "is registered"))
+        } else if isNews {
+            executor.events.report(event(.registered, .info, "is registered"))
+        }
+    }
+
+    private func reportTrouble(_ trouble: String, _ cause: String) {
+        executor.events.reportTrouble(event(.registrationFailing, .warning, "\(trouble): \(cause)", ["reason": cause]))
+    }
+
+    /// - Parameter predicate: the message without its subject, which is the instance.
+    private func event(
+        _ kind: ConcordEvent.Kind, _ level: ConcordEvent.Level, _ predicate: String, _ details: [String: String] = [:]
+    ) -> ConcordEvent {
+        ConcordEvent(
+            kind, level, "\(instance.id) of \(service) \(predicate)",
+            details.merging(["service": service, "instance": instance.id]) { $1 })
     }
 
     /// Returns whether that is a change.
@@ -162,7 +197,7 @@ final class Registrar: Sendable {
                 if isTransient(failure) { noteFailure(failure.detail) }
                 await executor.environment.sleep(.milliseconds(ClientLimits.backoffMillisecondsMax))
             } else {
-                if failure == nil, setObstructed(false) { notify("\(instance.id) is registered") }
+                if failure == nil { noteSuccess() }
                 lease.onChange(since: known) { change.fire() }
                 await change.wait()
             }
@@ -197,6 +232,15 @@ final class Registrar: Sendable {
                 return error
             }
             reported[name] = result.status
+            guard state.withLock({ $0.checkStatuses.updateValue(result.status, forKey: name) }) != result.status else {
+                continue
+            }
+            let status = result.status.rawValue
+            executor.events.report(
+                event(
+                    .checkChanged, result.status == .passing ? .info : .warning,
+                    "is \(status) in its check \(name)" + (result.reason.isEmpty ? "" : ": \(result.reason)"),
+                    ["check": name, "status": status]))
         }
         return nil
     }
@@ -212,17 +256,27 @@ final class Registrar: Sendable {
     }
 
     /// Marks the instance as draining and waits `duration` for callers to notice. Returns immediately if the instance
-    /// is not registered.
+    /// is not registered. Later calls wait for the first.
     func drain(for duration: Duration) async {
-        let lease = state.withLock { state in
-            state.isDraining = true
-            return state.lease
+        let drain = state.withLock { state in
+            let drain = state.drain ?? Task.detached { [lease = state.lease] in await self.drain(lease, for: duration) }
+            state.drain = drain
+            return drain
         }
+        await drain.value
+    }
+
+    private func drain(_ lease: KeptLease?, for duration: Duration) async {
+        if progress.advance(to: .draining) { executor.events.report(event(.draining, .info, "is draining")) }
         guard let lease else { return }
         let request = TransportRequest.json(
             "PUT", "\(target)/drain?lease=\(lease.id)", JSONDocument.encode(DrainRequest(draining: true)))
         let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
-        _ = try? await limited.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
+        do {
+            _ = try await limited.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
+        } catch {
+            if progress.status != .ended { reportTrouble("could not be drained", error.description) }
+        }
         await executor.environment.sleep(duration)
     }
 }

@@ -117,6 +117,11 @@ extension ConcordTransport {
 }
 
 extension TransportFailure {
+    /// The request has timed out during the lookup of its host, which goes on.
+    static func stillResolving(_ endpoint: ConcordEndpoint) -> TransportFailure {
+        .notSent("timed out resolving \(endpoint)")
+    }
+
     package var reason: String {
         switch self {
         case .notSent(let reason), .interrupted(let reason): reason

@@ -67,7 +67,6 @@
                     mailbox.post(.close)
                 }
             }
-            state.withLock { $0.joinResolvers() }
         }
 
         private func serve(_ ready: [ReadyDescriptor], of loop: borrowing EventLoop) -> SocketTransportLoop.Turn {

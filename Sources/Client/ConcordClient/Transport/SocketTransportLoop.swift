@@ -31,8 +31,6 @@
         private var connections: [UInt64: SocketConnection] = [:]
         /// Exchanges waiting for name resolution, keyed by token.
         private var lookups: [UInt64: SocketExchange] = [:]
-        /// Resolver threads that have not reported their result yet.
-        private var resolvers: [UInt64: Thread] = [:]
         private var pools: [SocketRoute: Pool] = [:]
         private var nextToken: UInt64 = 0
         /// A lower bound on the deadlines of all exchanges.
@@ -99,10 +97,6 @@
             if !changed.isEmpty || !lookups.isEmpty { wakeup.signal() }
             defer { outcomes = [] }
             return outcomes
-        }
-
-        func joinResolvers() {
-            for resolver in resolvers.values { resolver.join() }
         }
 
         private func execute(_ command: SocketCommand) {
@@ -172,7 +166,7 @@
             }
             for (token, exchange) in lookups {
                 guard let failure = failureFor(exchange) else { continue }
-                let reason = TransportFailure.notSent("timed out resolving \(exchange.endpoint)")
+                let reason = TransportFailure.stillResolving(exchange.endpoint)
                 finish(exchange, .failure(failure == .timedOut ? reason : failure))
                 lookups[token] = nil
                 pools[exchange.route]?.openCount -= 1
@@ -209,7 +203,7 @@
         // MARK: Connections
 
         /// Resolves the exchange's host. An IP literal resolves immediately. A name is resolved on a separate thread,
-        /// because the system resolver can block for seconds.
+        /// because the system resolver can block for seconds. Closing the transport does not wait for that thread.
         private func resolveHost(of exchange: SocketExchange) {
             let token = nextToken
             nextToken += 1
@@ -221,20 +215,20 @@
             }
             let mailbox = self.mailbox
             do {
-                resolvers[token] = try Thread.start(name: "concord-resolve") {
+                let thread = try Thread.start(name: "concord-resolve") {
                     do throws(SystemError) {
                         mailbox.post(.resolved(connection: token, .success(try route.resolve())))
                     } catch {
                         mailbox.post(.resolved(connection: token, .failure(error)))
                     }
                 }
+                thread.detach()
             } catch {
                 resolved(token, .failure(error))
             }
         }
 
         private func resolved(_ token: UInt64, _ result: Result<[SocketAddress], SystemError>) {
-            resolvers.removeValue(forKey: token)?.join()
             guard let exchange = lookups.removeValue(forKey: token) else { return }
             switch result {
             case .success(let addresses):

@@ -63,7 +63,10 @@ extension ConcordError: CustomStringConvertible {
     }
 }
 
-extension ConcordError.Code {
+extension ConcordError.Code: CustomStringConvertible {
+    /// The raw value.
+    public var description: String { rawValue }
+
     /// The request is malformed (400).
     public static let invalidRequest = Self(rawValue: "invalid_request")
     /// The path is malformed (400).

@@ -82,7 +82,8 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             reply = try await executor.send(
                 request, to: executor.ring[pace.member], timeout: wait + grace)
         } catch {
-            try await executor.pause(after: error, &pace)
+            if error == .closed { throw ConcordError(.closed, detail: "the client was shut down") }
+            try await executor.pause(&pace, retrying: "a long poll", after: error.reason)
             return nil
         }
         if reply.status == 200 {
@@ -104,20 +105,18 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             return nil
         }
         guard problem.mayBeRetried else { throw problem.error }
-        try await executor.pause(&pace, atLeast: problem.retryAfter)
+        try await executor.pause(
+            &pace, retrying: "a long poll", after: problem.error.description, atLeast: problem.retryAfter)
         return nil
     }
 }
 
 extension RequestExecutor {
-    /// Moves on to the next member after a failure. Throws if the client was shut down or the task cancelled.
-    func pause(after failure: TransportFailure, _ pace: inout RetryPace) async throws(ConcordError) {
-        if failure == .closed { throw ConcordError(.closed, detail: "the client was shut down") }
-        try await pause(&pace)
-    }
-
     /// Moves on to the next member, backing off once all members have been tried.
-    func pause(_ pace: inout RetryPace, atLeast: Duration = .zero) async throws(ConcordError) {
+    func pause(
+        _ pace: inout RetryPace, retrying what: String, after reason: String, atLeast: Duration = .zero
+    ) async throws(ConcordError) {
+        if !Task.isCancelled { events.retrying(what, at: ring[pace.member], after: reason) }
         let pause = pace.pause(ring, environment)
         if pause > .zero { await environment.sleep(max(pause, atLeast)) }
         if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }

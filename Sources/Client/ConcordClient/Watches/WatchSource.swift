@@ -68,7 +68,7 @@ struct WatchSource: ElementSource {
         stream = nil
         let wereAllAsked = pace.failures + 1 >= executor.ring.count
         if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw error }
-        try await executor.pause(&pace)
+        try await executor.pause(&pace, retrying: "the watch of \(path)", after: error.description)
     }
 
     private mutating func openStream() throws(ConcordError) -> WatchStream {
@@ -123,7 +123,7 @@ struct WatchSource: ElementSource {
             // After `forbidden`, the next request either succeeds with a newer token or throws.
             if reason == "stopping" || reason == "forbidden" {
                 if let known { self.known = max(known, revision) }
-                try await executor.pause(&pace)
+                try await executor.pause(&pace, retrying: "the watch of \(path)", after: "the stream ended: \(reason)")
             } else {
                 try restartAfterGap(
                     ConcordError(.compacted, detail: "the watch of \(path) has a gap: \(reason)", path: path))

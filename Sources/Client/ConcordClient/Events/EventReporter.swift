@@ -1,0 +1,85 @@
+import Foundation
+import Synchronization
+
+/// Passes a client's events to its handler, in order. The handler has a queue of its own, because a logger that blocks
+/// must not delay the renewal of a lease.
+final class EventReporter: Sendable {
+    private struct State {
+        var waitingCount = 0
+        var droppedCount = 0
+        /// The member that answered the latest call.
+        var member: ConcordEndpoint?
+    }
+
+    private let handler: (@Sendable (ConcordEvent) -> Void)?
+    /// Whether the trouble of a registration goes to standard error, because no error or handler would show it.
+    private let printsRegistrations: Bool
+    /// `nil` in virtual time, where the handler is called directly.
+    private let queue: DispatchQueue?
+    private let state = Mutex(State())
+
+    init(_ handler: (@Sendable (ConcordEvent) -> Void)?, _ environment: ClientEnvironment) {
+        self.handler = handler
+        printsRegistrations = handler == nil && environment.hasProcess
+        queue = environment.usesThreads ? DispatchQueue(label: "concord-events") : nil
+    }
+
+    func report(_ event: @autoclosure () -> ConcordEvent) {
+        if let handler { deliver(event(), to: handler) }
+    }
+
+    /// Reports that a registration is in trouble, or that the trouble is over.
+    func reportTrouble(_ event: ConcordEvent) {
+        guard printsRegistrations else { return report(event) }
+        deliver(event) { try? FileHandle.standardError.write(contentsOf: Data("concord: \($0.message)\n".utf8)) }
+    }
+
+    func retrying(_ what: @autoclosure () -> String, at endpoint: ConcordEndpoint, after reason: String) {
+        report(
+            ConcordEvent(
+                .retry, .info, "\(what()) failed, and is tried again: \(reason)",
+                ["endpoint": endpoint.description, "reason": reason]))
+    }
+
+    /// Notes the member that has answered a call.
+    func answered(by member: @autoclosure () -> ConcordEndpoint) {
+        guard handler != nil else { return }
+        let member = member()
+        let previous = state.withLock { state in
+            defer { state.member = member }
+            return state.member
+        }
+        moved("calls", from: previous, to: member)
+    }
+
+    /// Does nothing if there was no member before, or the same one.
+    func moved(_ what: @autoclosure () -> String, from previous: ConcordEndpoint?, to member: ConcordEndpoint) {
+        guard let previous, previous != member || previous.preferredAddress != member.preferredAddress else { return }
+        report(
+            ConcordEvent(
+                .memberChanged, .info,
+                "\(what()) now go to \(previous == member ? "another address of " : "")\(member)",
+                ["endpoint": member.description, "previous": previous.description]))
+    }
+
+    private func deliver(_ event: ConcordEvent, to handler: @escaping @Sendable (ConcordEvent) -> Void) {
+        guard let queue else { return handler(event) }
+        let hasRoom = state.withLock { state in
+            // Half of the queue is kept for warnings and errors, which a burst of retries would otherwise displace.
+            let hasRoom = state.waitingCount < ClientLimits.waitingEventsMax / (event.level == .info ? 2 : 1)
+            if hasRoom { state.waitingCount += 1 } else { state.droppedCount += 1 }
+            return hasRoom
+        }
+        guard hasRoom else { return }
+        queue.async { [self] in
+            handler(event)
+            let dropped = state.withLock { state in
+                state.waitingCount -= 1
+                return state.waitingCount == 0 ? exchange(&state.droppedCount, with: 0) : 0
+            }
+            guard dropped > 0 else { return }
+            let message = "\(dropped) events were dropped, because their handler is too slow"
+            handler(ConcordEvent(.eventsDropped, .warning, message, ["count": "\(dropped)"]))
+        }
+    }
+}

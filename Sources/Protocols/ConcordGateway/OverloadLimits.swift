@@ -22,6 +22,8 @@ package struct OverloadLimits: Sendable {
     package static let itemBytes = 256
     /// The timeout of a shared read barrier, after which it must be requested again.
     static let barrierMilliseconds: UInt64 = 2000
+    /// The locks whose age one request for the metrics looks at. They take about 2 ms.
+    package static let locksPerScrape = 5000
     static let slowLineMilliseconds: UInt64 = 1000
 
     /// How long a `QueuedCall` waits for a barrier or a write. This is the default of both etcd and Consul.

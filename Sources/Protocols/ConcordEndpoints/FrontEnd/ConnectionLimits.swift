@@ -4,6 +4,9 @@ package enum ConnectionLimits {
     package static let connectionsMax = 10_000
     /// How many connections may wait for changes. The rest are reserved for other requests.
     static let waitingConnectionsMax = 8000
+    /// How long a wait keeps its place even if nobody needs it any more. A request that needs no change is answered in
+    /// that time, also to a client that has only stopped sending, and a lock request has been applied.
+    static let waitGraceMilliseconds: UInt64 = 1000
     /// The maximum number of locally answered requests per connection and turn.
     static let requestsPerTurn = 32
 

@@ -20,6 +20,8 @@ final class HTTPConnection {
     let channel: Channel
     var parser: HTTPRequestParser
     var activity = Activity.none
+    /// Set while the request in the replica may wait for a change.
+    var wait: HTTPWait?
     var bearer = BearerReader()
     /// The request in flight, or else the last one.
     var request = RequestRecord(route: 0)
@@ -79,7 +81,8 @@ final class HTTPConnection {
     /// The time at which the connection times out unless the client makes progress.
     var deadline: UInt64 {
         if case .backup(let transfer) = activity, !channel.output.isEmpty { return transfer.deadline(on: channel) }
-        if hasRequestInFlight || !channel.output.isEmpty { return .max }
+        if !channel.output.isEmpty { return .max }
+        if hasRequestInFlight { return departureTime }
         switch phase {
         case .idle: return phaseStart.time + ConnectionLimits.idleMilliseconds
         case .readingHead, .finished: return phaseStart.time + ConnectionLimits.headMilliseconds

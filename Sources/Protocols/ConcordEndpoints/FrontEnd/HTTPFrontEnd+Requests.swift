@@ -130,6 +130,7 @@ extension HTTPFrontEnd {
         if body.waitsForChange {
             guard !isAtWaitingLimit else { return refuseRequest(.waits, on: connection, keepAlive: pending.keepAlive) }
             connection.request.call.startNanoseconds = nil
+            beginWait(for: body, on: connection)
         }
         if case .backup = body { reserveBackup(on: connection) }
         let isCounted = !connection.channel.origin.isAdmin && gateway.needsAdmission(body)

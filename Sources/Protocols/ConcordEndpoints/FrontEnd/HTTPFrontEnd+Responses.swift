@@ -58,6 +58,7 @@ extension HTTPFrontEnd {
         guard var exchange = exchanges.remove(at: ticket.slot) else { return nil }
         exchange.connection.activity = .none
         exchange.connection.channel.isOccupied = false
+        if exchange.connection.wait != nil { endWait(on: exchange.connection) }
         if !staysOpen(exchange.connection) { exchange.pending.keepAlive = false }
         return exchange
     }

@@ -29,6 +29,7 @@ package final class HTTPFrontEnd: FrontEnd {
     /// The route of requests that match no entry of the table.
     let otherRoute: Int
     var exchanges = SlotTable<Exchange>()
+    var lockWaiters = LockWaiters()
     /// In the order of their barriers.
     var reads: [WaitingRead] = []
     /// When the oldest of them began, or earlier.
@@ -60,8 +61,12 @@ package final class HTTPFrontEnd: FrontEnd {
         watches.delegate = self
     }
 
-    package var nextDeadline: UInt64 { min(watches.isIdle ? .max : watches.nextDeadline, readsDeadline) }
-    package var isIdle: Bool { watches.isIdle && watches.count == 0 && reads.isEmpty }
+    package var nextDeadline: UInt64 {
+        min(watches.isIdle ? .max : watches.nextDeadline, readsDeadline, lockWaiters.nextDeadline)
+    }
+    package var isIdle: Bool {
+        watches.isIdle && watches.count == 0 && reads.isEmpty && lockWaiters.nextDeadline == .max
+    }
     package var isWatching: Bool { watches.count > 0 }
     /// Ended watches do not count, since clients can resume them elsewhere.
     package var isBusy: Bool { connections.elements.contains { !$0.isIdle && !$0.hasEndedWatches } }
@@ -87,7 +92,9 @@ package final class HTTPFrontEnd: FrontEnd {
         let isAwaited =
             connection.hasRequestInFlight && !connection.isWatching && !connection.isBlocked
             || connection.isBackpressured
-        if channel.hasInputEnded, channel.output.isEmpty, !isAwaited, !channel.isRunnable {
+        if channel.hasInputEnded, channel.output.isEmpty, !channel.isRunnable,
+            !isAwaited || connection.departureTime <= gateway.now
+        {
             return gateway.close(channel)
         }
         switch connection.activity {
@@ -109,6 +116,7 @@ package final class HTTPFrontEnd: FrontEnd {
 
     package func timeOut(_ channel: Channel) {
         guard let connection = connections[channel.slot], channel.stage == .open, channel.output.isEmpty else { return }
+        if connection.departureTime <= gateway.now { return }
         let isHead = connection.parser.isReadingHeadRequest(channel.input)
         if let reason = channel.origin.excess {
             refuse(Call(route: otherRoute), reason, on: connection, isHead: isHead, keepAlive: false)
@@ -128,6 +136,7 @@ package final class HTTPFrontEnd: FrontEnd {
         switch connection.activity {
         case .replica(let ticket):
             exchanges.remove(at: ticket.slot)
+            endWait(on: connection)
             audit(AuditResult(), on: connection)
             gateway.abandon(ticket)
         case .watches: watches.remove(connection.channel)
@@ -178,6 +187,7 @@ package final class HTTPFrontEnd: FrontEnd {
     package func advance(_ state: StateMachine) {
         if !reads.isEmpty { answerReads(state) }
         if !watches.isIdle { watches.serve(state) }
+        if lockWaiters.nextDeadline <= gateway.now { answerSupersededWaits() }
     }
 
     package func writeMetrics(to page: inout MetricsText) {

@@ -14,6 +14,7 @@ final class Metrics {
     /// The CPU time of turns, which unlike their duration does not depend on the machine's other work.
     var turnWork = DurationHistogram()
     var longestTurnWorkNanoseconds: UInt64 = 0
+    var oldestLocks = OldestLocks()
     var logSyncs = DurationHistogram()
     private(set) var commits = DurationHistogram()
     private(set) var leaderChanges: UInt64 = 0

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static int arrivals[2] = {-1, -1};
@@ -58,6 +59,30 @@ static void raise_here(int number) {
     sigaddset(&one, number);
     pthread_sigmask(SIG_UNBLOCK, &one, NULL);
     raise(number);
+}
+
+static void leave(int number) { _exit(128 + number); }
+
+void concord_obey_signals_as_init(void) {
+    if (getpid() != 1) return;
+    int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+    for (size_t index = 0; index < sizeof numbers / sizeof *numbers; index += 1) {
+        if (signal(numbers[index], leave) == SIG_IGN) signal(numbers[index], SIG_IGN);
+    }
+}
+
+int concord_await_broken_output(int delay_ms) {
+    struct stat facts;
+    if (fstat(1, &facts) < 0 || !(S_ISFIFO(facts.st_mode) || S_ISSOCK(facts.st_mode))) return -1;
+    // Errors and hang-ups are reported although no event is asked for.
+    struct pollfd entry = {.fd = 1};
+    while (poll(&entry, 1, -1) < 0) {
+        if (errno != EINTR) return -1;
+    }
+    if (!(entry.revents & (POLLERR | POLLHUP))) return -1;
+    poll(NULL, 0, delay_ms);
+    raise_here(SIGPIPE);
+    return 0;
 }
 
 void concord_stop_like_terminal(void) {

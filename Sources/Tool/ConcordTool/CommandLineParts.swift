@@ -1,3 +1,4 @@
+import ConcordClient
 import ConcordCommandLine
 
 /// A command line, split into concord's own arguments and the child command after `--`, if any.
@@ -51,5 +52,20 @@ struct CommandLineParts {
         case .refused(let error): runners.contains { error.command == (["concord"] + $0).joined(separator: " ") }
         case .show: false
         }
+    }
+}
+
+extension ParsedArguments {
+    /// The value of `--endpoints`. `HOST:PORT` means `https` if there is an authority or a client certificate.
+    var endpoints: [ConcordEndpoint] {
+        self[ToolDeclaration.endpoints].compactMap { ConcordEndpoint(setting: $0, usesTLS: hasTLSFiles) }
+    }
+
+    var hasTLSFiles: Bool { self[ToolDeclaration.caFile] != nil || self[ToolDeclaration.certificateFile] != nil }
+
+    /// Whether the command prints until it is stopped.
+    var isStreaming: Bool {
+        [["watch"], ["top"], ["topic", "follow"], ["service", "watch"]].contains(command)
+            || command == ["elect"] && self[ToolDeclaration.followElection]
     }
 }

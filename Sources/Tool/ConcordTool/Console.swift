@@ -1,3 +1,4 @@
+import CConcordProcess
 package import ConcordCommandLine
 import Foundation
 
@@ -9,6 +10,8 @@ package struct Console: Sendable {
     package var readInput: @Sendable () throws -> [UInt8]
     /// Whether a write to standard output has failed, in which case a streaming command must stop.
     package var hasOutputFailed: @Sendable () -> Bool
+    /// Makes the process end once nobody reads standard output, even if it has nothing more to write.
+    package var endWithReader: @Sendable () -> Void = {}
     package var style: TerminalStyle
     package var errorStyle: TerminalStyle
     package var outputIsTerminal: Bool
@@ -32,7 +35,7 @@ package struct Console: Sendable {
 
     /// The streams of this process.
     package static func system(environment: [String: String]) -> Console {
-        Console(
+        var console = Console(
             write: { StandardStream.output.write($0) },
             writeError: { StandardStream.error.write($0) },
             readInput: { try FileHandle.standardInput.readChunk() },
@@ -41,6 +44,15 @@ package struct Console: Sendable {
             errorStyle: .of(.error, environment: environment),
             outputIsTerminal: StandardStream.output.isTerminal,
             errorIsTerminal: StandardStream.error.isTerminal)
+        console.endWithReader = { Foundation.Thread.detachNewThread(Console.awaitEndOfReader) }
+        return console
+    }
+
+    /// Ends the process as its next write would: by SIGPIPE or, if that is ignored, with a message.
+    @Sendable private static func awaitEndOfReader() {
+        guard concord_await_broken_output(ToolLimits.brokenOutputMilliseconds) == 0 else { return }
+        StandardStream.error.write("concord: standard output cannot be written: \(errorText(EPIPE))\n")
+        _exit(ExitCode.outputFailed.rawValue)
     }
 
     func print(_ text: String) {

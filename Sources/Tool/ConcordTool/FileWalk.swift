@@ -96,9 +96,14 @@ struct FileWalk {
     }
 
     private static func names(in directory: String) throws -> [String] {
-        try FileManager.default.contentsOfDirectory(atPath: directory).sorted {
-            $0.utf8.lexicographicallyPrecedes($1.utf8)
+        var names = try FileManager.default.contentsOfDirectory(atPath: directory)
+        // Kubernetes keeps the files of a ConfigMap or Secret in `..TIMESTAMP`, to which `..data` leads. Each key is a
+        // link into that, and no key may begin with two dots.
+        if (try? FileManager.default.destinationOfSymbolicLink(atPath: directory + "/..data"))?.hasPrefix("..") == true
+        {
+            names.removeAll { $0.hasPrefix("..") }
         }
+        return names.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
     }
 
     private static func real(_ path: String) -> String {

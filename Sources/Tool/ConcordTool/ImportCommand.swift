@@ -25,15 +25,31 @@ extension Tool {
         }
         let transfer = Transfer("imported", parsed, console)
         let items = Mutex(walk)
+        let compares = try await hasContents(root)
         await transfer.run(parsed[ToolDeclaration.inFlight]) {
             while !transfer.hasFailed, let item = items.withLock({ $0.next() }) {
-                await importItem(item, transfer)
+                await importItem(item, compares: compares, transfer)
             }
         }
         return try transfer.finish(self, revision: nil)
     }
 
-    private func importItem(_ item: FileWalk.Item, _ transfer: Transfer) async {
+    /// Whether there is anything to compare the files with, which saves a first import a read for each.
+    private func hasContents(_ root: String) async throws(ConcordError) -> Bool {
+        try await readIfAllowed(root).map { $0.childrenCount > 0 || $0.value != nil } ?? false
+    }
+
+    /// Returns `nil` if the node does not exist or the read is refused. The write then reports what is wrong.
+    private func readIfAllowed(_ path: String) async throws(ConcordError) -> ConcordNode? {
+        do {
+            return try await client.get(path).node
+        } catch {
+            if error.exitCode == .unavailable { throw error }
+            return nil
+        }
+    }
+
+    private func importItem(_ item: FileWalk.Item, compares: Bool, _ transfer: Transfer) async {
         switch item {
         case .skipped(let file, let reason):
             transfer.skip(file, reason)
@@ -56,6 +72,10 @@ extension Tool {
                 return
             }
             do throws(ConcordError) {
+                // A node with a TTL is written all the same, because that is what keeps it.
+                if compares, let old = try await readIfAllowed(node), old.value == value, old.ttl == nil {
+                    return transfer.addFile(bytes: value.bytes.count, isUnchanged: true)
+                }
                 try await retryIfClientExpired { () throws(ConcordError) in
                     try await client.put(node, value, createsParents: true)
                 }
@@ -111,16 +131,4 @@ extension Tool {
             throw FileReadError(message: "it cannot be read: \(reason(error))")
         }
     }
-}
-
-/// Limits of the `concord` tool.
-enum ToolLimits {
-    /// Well above the largest value size that a cluster can be configured to accept.
-    static let fileBytesMax = 16 << 20
-    /// The maximum file name length on Linux (`NAME_MAX`).
-    static let fileNameBytesMax = 255
-    /// The chunk size for reading input, which is the capacity of a pipe on Linux.
-    static let readBytes = 64 << 10
-    /// How much of a check command's output is searched for its first line. A reason is shorter still.
-    static let checkOutputBytes = 1024
 }

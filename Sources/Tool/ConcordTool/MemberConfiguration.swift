@@ -1,20 +1,20 @@
 import ConcordAPI
+package import ConcordClient
 import ConcordCommandLine
 import Foundation
 
 /// Reads the environment file of the systemd unit, so that `concord` needs no flags on a member's machine.
 package enum MemberConfiguration {
     private static let endpointsVariable = "CONCORD_ENDPOINTS"
+    package static let standardFile = "/etc/concord/concord.env"
 
     /// Adds the endpoints and the authority that `file` implies, unless `environment` has its own endpoints or the file
     /// cannot be read.
     package static func addingEndpoints(
-        to environment: [String: String], file: String = "/etc/concord/concord.env"
+        to environment: [String: String], file: String = standardFile
     ) -> [String: String] {
-        guard environment[endpointsVariable, default: ""].isEmpty,
-            let contents = FileManager.default.contents(atPath: file)
-        else { return environment }
-        let variables = variables(in: UTF8Text.decoding(file: [UInt8](contents)) ?? [UInt8](contents))
+        guard environment[endpointsVariable, default: ""].isEmpty else { return environment }
+        let variables = variables(inFile: file)
         guard let endpoints = endpoints(in: variables) else { return environment }
         var added = [endpointsVariable: endpoints]
         if environment["CONCORD_CA_FILE", default: ""].isEmpty {
@@ -23,6 +23,37 @@ package enum MemberConfiguration {
                 ?? variables["CONCORD_TLS_DIR"].map { "\($0)/ca.crt" }
         }
         return environment.merging(added) { $1 }
+    }
+
+    /// Returns the other members that `file` names, or `nil` if it or `environment` lists the endpoints to use.
+    ///
+    /// `CONCORD_CLUSTER` has only peer addresses. If all of them have the same port, the members are taken to share
+    /// their client port too.
+    package static func otherMembers(_ environment: [String: String], file: String = standardFile) -> [ConcordEndpoint]?
+    {
+        guard environment[endpointsVariable, default: ""].isEmpty else { return nil }
+        let variables = variables(inFile: file)
+        guard variables[endpointsVariable] == nil else { return nil }
+        guard let own = endpoints(in: variables).flatMap({ ConcordEndpoint($0) }) else { return [] }
+        func list(_ name: String) -> [Substring] {
+            variables[name, default: ""].split { $0 == "," || $0.isWhitespace }
+        }
+        let founders = list("CONCORD_CLUSTER").compactMap { entry -> (name: String, peer: HostPort)? in
+            let parts = entry.split(separator: "=")
+            return parts.count == 2 ? HostPort(String(parts[1])).map { (String(parts[0]), $0) } : nil
+        }
+        let siblings = founders.filter { $0.name != variables["CONCORD_NAME"] }.map {
+            EndpointURL(scheme: own.scheme, address: HostPort(host: $0.peer.host, port: own.port)).description
+        }
+        let isUniform = Set(founders.map(\.peer.port)).count == 1
+        return ((isUniform ? siblings : []) + list("CONCORD_JOIN").map(String.init))
+            .compactMap { ConcordEndpoint($0)?.secured(like: [own]) }
+    }
+
+    /// A file that cannot be read has no variables.
+    private static func variables(inFile file: String) -> [String: String] {
+        guard let contents = FileManager.default.contents(atPath: file) else { return [:] }
+        return variables(in: UTF8Text.decoding(file: [UInt8](contents)) ?? [UInt8](contents))
     }
 
     private static func endpoints(in variables: [String: String]) -> String? {

@@ -15,6 +15,10 @@ package struct Tool: Sendable {
     /// The locks inherited from enclosing `concord lock` commands.
     let locks: LockEnvironment
     let options: ConcordClient.Options
+    /// `nil` unless the command lasts, and the user has named no endpoints.
+    private(set) var otherMembers: OtherMembers?
+    /// The transport without the token.
+    private let network: any ConcordTransport
 
     /// Runs one command line.
     /// - Parameters:
@@ -29,9 +33,10 @@ package struct Tool: Sendable {
     }
 
     /// Like `run`, but returns a raw exit code, so that a child command's exit code can be passed through.
+    /// - Parameter otherMembers: see `MemberConfiguration.otherMembers`.
     package static func exitCode(
         of arguments: [String], environment: [String: String], console: Console,
-        transport: (any ConcordTransport)? = nil
+        transport: (any ConcordTransport)? = nil, otherMembers: [ConcordEndpoint]? = nil
     ) async -> Int32 {
         if arguments.count == 2, arguments[0] == CompletionScript.request {
             await complete(arguments[1], environment, console, transport)
@@ -65,9 +70,12 @@ package struct Tool: Sendable {
             }
             var usedTransport: ToolTransport?
             do throws(ConcordError) {
-                let tool = try Tool(parsed, environment, console, transport, program: line.words.first)
+                var tool = try Tool(parsed, environment, console, transport, program: line.words.first)
                 usedTransport = tool.transport
                 defer { tool.client.shutdown() }
+                let follower = line.runsCommand || parsed.isStreaming ? tool.follow(otherMembers) : nil
+                defer { follower?.cancel() }
+                if parsed.isStreaming { console.endWithReader() }
                 guard line.runsCommand else { return try await tool.dispatch().rawValue }
                 return try await tool.run(line.words)
             } catch {
@@ -90,7 +98,7 @@ package struct Tool: Sendable {
             default: 10
             }
         options.timeout = parsed[ToolDeclaration.timeout] ?? .seconds(defaultSeconds)
-        let endpoints = parsed[ToolDeclaration.endpoints].map(\.description)
+        let endpoints = parsed.endpoints.map(\.description)
         // One frozen member must not use up a short timeout. A leader move that times out is not retried, so it keeps
         // the full time.
         let mayBeSeveral = endpoints.count > 1 || endpoints.contains { ConcordEndpoint($0)?.isName == true }
@@ -98,6 +106,8 @@ package struct Tool: Sendable {
             options.attemptTimeout = min(options.attemptTimeout, max(.milliseconds(1), options.timeout / 3))
         }
         options.tls = TLSOptions(parsed)
+        // `service register` words the trouble of its registration itself.
+        if parsed.command == ["service", "register"] { options.onEvent = { _ in } }
         self.options = options
         locks = try LockEnvironment(environment, for: parsed)
         let base: any ConcordTransport
@@ -107,6 +117,7 @@ package struct Tool: Sendable {
             base = try ConcordClient.defaultTransport(
                 for: endpoints.compactMap { ConcordEndpoint($0) }, options: options)
         }
+        network = base
         let authenticated = try Tool.authenticated(base, parsed, environment)
         hasCredentials = (authenticated as? TokenTransport)?.identity != nil || options.tls.certificateFile != nil
         fixedToken = (authenticated as? TokenTransport)?.fixedToken
@@ -117,6 +128,14 @@ package struct Tool: Sendable {
         self.parsed = parsed
         self.console = console
         self.environment = environment
+    }
+
+    /// Begins to look for the other members, unless the user has named the endpoints.
+    private mutating func follow(_ configured: [ConcordEndpoint]?) -> Task<Void, Never>? {
+        guard let configured, parsed.source(of: ToolDeclaration.endpoints) != .commandLine else { return nil }
+        let members = OtherMembers(of: client, configured: configured, network: network)
+        otherMembers = members
+        return Task { await members.follow() }
     }
 
     private static func writeError(about error: ConcordError, _ parsed: ParsedArguments, _ console: Console) {

@@ -10,10 +10,12 @@ package enum ToolDeclaration {
         .list(
             of: ValueParser(
                 placeholder: "URL",
-                expectation: "a URL such as http://127.0.0.1:7400, or https://example.com/concord for a proxy"
-            ) { ConcordEndpoint($0, isURL: true) }),
-        default: "http://127.0.0.1:7400,http://127.0.0.1:7410,http://127.0.0.1:7420",
-        help: "Member URLs, tried in order until one responds. On a member, /etc/concord/concord.env sets the default.")
+                expectation:
+                    "HOST:PORT, a URL such as http://127.0.0.1:7400, or https://example.com/concord for a proxy"
+            ) { ConcordEndpoint(setting: $0, usesTLS: false) == nil ? nil : $0 }),
+        default: ConcordEndpoint.localCluster,
+        help: "Members as URLs or HOST:PORT, tried in order until one responds. On a member, /etc/concord/concord.env "
+            + "sets the default.")
     static let timeout = OptionalFlag(
         "timeout", environment: "CONCORD_TIMEOUT", .duration(in: .milliseconds(1)...(.seconds(60))),
         help: "Time limit per request, with retries. Defaults to 10s; 30s for snapshot; 60s for import and export.")
@@ -194,7 +196,8 @@ package enum ToolDeclaration {
             links are followed unless they form a cycle. Files that have an invalid name, are too large or cannot be \
             read are reported and skipped, and the exit code is 3. If a member fails, the import continues on another \
             without writing a file twice. As in an export, a file NAME.value next to a directory NAME holds the \
-            value of NAME, and DIR/.value holds the value of PATH.
+            value of NAME, and DIR/.value holds the value of PATH. A node that already has its file's contents is not \
+            written again.
             """,
         arguments: [directory, path], flags: [inFlight, progress, progressEvery],
         examples: [

@@ -88,6 +88,8 @@ struct TransferOutput: Encodable {
     var revision: UInt64?
     var milliseconds: Int64
     var skipped: [Skipped]
+    /// The files whose nodes already had their contents; absent if there were none.
+    var unchanged: Int?
 }
 
 struct StatusOutput: Encodable {

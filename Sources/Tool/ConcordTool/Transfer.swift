@@ -6,6 +6,8 @@ import Synchronization
 final class Transfer: Sendable {
     private struct State {
         var files = 0
+        /// The files that did not have to be written.
+        var unchanged = 0
         var directories = 0
         var bytes = 0
         var skipped: [TransferOutput.Skipped] = []
@@ -34,9 +36,10 @@ final class Transfer: Sendable {
 
     var hasFailed: Bool { state.withLock { $0.failure != nil } }
 
-    func addFile(bytes: Int) {
+    func addFile(bytes: Int, isUnchanged: Bool = false) {
         state.withLock { state in
             state.files += 1
+            if isUnchanged { state.unchanged += 1 }
             state.bytes += bytes
             if printsLines, state.files % every == 0 { console.writeError("\(verb) \(state.files)\n") }
             state.line.show("\(verb) \(state.files) files")
@@ -67,7 +70,8 @@ final class Transfer: Sendable {
             let milliseconds = (ContinuousClock.now - start).wholeMilliseconds
             let output = TransferOutput(
                 files: state.files, directories: state.directories, bytes: state.bytes, revision: revision,
-                milliseconds: milliseconds, skipped: state.skipped)
+                milliseconds: milliseconds, skipped: state.skipped,
+                unchanged: state.unchanged > 0 ? state.unchanged : nil)
             return (output, state.failure)
         }
         if printsLines { console.writeError("\(verb) \(output.files)\n") }
@@ -75,10 +79,11 @@ final class Transfer: Sendable {
             console.print(ToolJSON.text(of: output))
         } else {
             let skipped = output.skipped.isEmpty ? "" : ", \(output.skipped.count) skipped"
+            let unchanged = output.unchanged.map { ", \($0) unchanged" } ?? ""
             let ended = failure == nil ? "" : " before it failed"
             console.print(
                 "\(verb) \(output.files) files in \(output.directories) directories, \(output.bytes) bytes, "
-                    + "\(output.milliseconds) ms\(skipped)\(ended)")
+                    + "\(output.milliseconds) ms\(unchanged)\(skipped)\(ended)")
         }
         if let failure { throw failure }
         return output.skipped.isEmpty ? .success : .partial

@@ -1,8 +1,27 @@
+import ConcordClient
 import ConcordTool
 import Foundation
 import Testing
 
 @Suite struct MemberConfigurationTests {
+    @Test func `the other members are taken from the configuration only if it leaves no doubt about them`() throws {
+        let own = "CONCORD_NAME=a\nCONCORD_LISTEN=0.0.0.0:1\n"
+        let cases: [(text: String, others: [String]?)] = [
+            (own + "CONCORD_CLUSTER=a=a:2,b=b:2,c=[::2]:2", ["http://b:1", "http://[::2]:1"]),
+            (own + "CONCORD_CLUSTER=a=a:2,b=a:4", []),
+            (own + "CONCORD_JOIN=http://b:3\nCONCORD_TLS_DIR=/d", ["https://b:3"]),
+            (own + "CONCORD_CLUSTER=a=a:2,b=b:2\nCONCORD_ENDPOINTS=http://proxy:1", nil),
+            ("", []),
+        ]
+        let directory = try TemporaryDirectory()
+        for (text, expected) in cases {
+            try directory.write("env", text)
+            let file = directory.path + "/env"
+            #expect(MemberConfiguration.otherMembers([:], file: file)?.map(\.description) == expected, "\(text)")
+            #expect(MemberConfiguration.otherMembers(["CONCORD_ENDPOINTS": "own"], file: file) == nil)
+        }
+    }
+
     @Test func `the unit's configuration supplies the endpoints unless the environment has its own`() throws {
         let cases: [(text: String, endpoints: String?)] = [
             ("CONCORD_LISTEN=a:1", "http://a:1"),

@@ -29,6 +29,34 @@ import Testing
         #expect(try other.contents(of: "new/dir") == directory.contents())
     }
 
+    @Test func `a mounted ConfigMap is imported once, and a second import writes only what has changed`() async throws {
+        let tree = MemberTransport()
+        let directory = try TemporaryDirectory()
+        for name in ["mode", "size", "sub/key"] { try directory.write("..2026_01_02_03_04_05.6/\(name)", "1") }
+        try directory.link("..data", to: "..2026_01_02_03_04_05.6")
+        for name in ["mode", "size", "sub"] { try directory.link(name, to: "..data/\(name)") }
+        let words = ["import", directory.path, "/c", "--json"]
+        func revision() async -> Int? { Int(await run(["put", "/mark", "x"], on: tree).output.filter(\.isNumber)) }
+        #expect(await run(words, on: tree).code == .success)
+        #expect(Set(tree.values.keys) == ["/", "/c", "/c/mode", "/c/size", "/c/sub", "/c/sub/key"])
+        let before = try #require(await revision())
+        #expect(await run(words, on: tree).json["unchanged"] as? Int == 3)
+        #expect(await revision() == before + 1)
+        try directory.write("..data/size", "2")
+        #expect(await run(words, on: tree).json["unchanged"] as? Int == 2)
+        #expect(await revision() == before + 3)
+        #expect(tree.values["/c/size"] == [UInt8]("2".utf8))
+    }
+
+    @Test func `import keeps other names that begin with dots, and writes without the right to read`() async throws {
+        let tree = MemberTransport()
+        let directory = try TemporaryDirectory()
+        try directory.write("..data/a", "1")
+        tree.setFault { $0.method == "GET" ? .answer(TransportReply(status: 403)) : nil }
+        #expect(await run(["import", directory.path, "/c"], on: tree).code == .success)
+        #expect(tree.values["/c/..data/a"] == [UInt8]("1".utf8))
+    }
+
     @Test func `import follows symlinks and skips cycles`() async throws {
         let tree = MemberTransport()
         let directory = try TemporaryDirectory()

@@ -36,6 +36,12 @@ void concord_command_reset(void);
 // Returns the exit code as a shell would, or -ETIMEDOUT. Any number of threads may call it at once.
 int concord_check_run(const char *command, int64_t timeout_ms, char *output, int capacity, int *count);
 
+// If this process is PID 1, on which signals have no default action, makes those that usually end a process end it.
+void concord_obey_signals_as_init(void);
+// Blocks until standard output has lost its reader and `delay_ms` have passed, and raises SIGPIPE. Returns 0 if the
+// process survives that, and -1 at once if the output is no pipe or socket.
+int concord_await_broken_output(int delay_ms);
+
 // Suspends this process, as Ctrl-Z does, until it receives SIGCONT.
 void concord_stop_like_terminal(void);
 // Terminates this process with `signal`. With `whole_job`, signals its entire process group, as a terminal would.

@@ -94,9 +94,18 @@ extension Tool {
         if let grant { eviction.headers.append((FencingTokenText.headerName, FencingTokenText.header([grant.token]))) }
         do throws(ConcordError) {
             let cluster = try await client.send(eviction, awaitsUpgrade: false).cluster
+            var noticeTime: ContinuousClock.Instant? = .now + .milliseconds(ToolLimits.evictionNoticeMilliseconds)
             while !Task.isCancelled {
                 do throws(ConcordError) {
-                    _ = try await client.send(TransportRequest(method: "GET", target: target).meant(for: cluster))
+                    let reply = try await client.send(
+                        TransportRequest(method: "GET", target: target).meant(for: cluster))
+                    if let time = noticeTime, .now >= time, !isJSON {
+                        noticeTime = nil
+                        let left = try Tool.decode(LeaseStatusDocument.self, reply).remainingMilliseconds
+                        note(
+                            "waiting up to \(Tool.duration((left / 1000 + 1) * 1000)) for the holder or its --hold to "
+                                + "end; 'concord lease end \(lease)' does not wait")
+                    }
                 } catch  where error.isTransient && error.code != .leaseExpired {
                     _ = fail("the lease is evicted, but may not have ended yet: \(error)")
                 }

@@ -6,8 +6,8 @@ extension ToolDeclaration {
     fileprivate static let etcdEndpoints = OptionalFlag(
         "from",
         .list(
-            of: ValueParser(placeholder: "URL", expectation: "a URL such as http://etcd1:2379") {
-                ConcordEndpoint($0, isURL: true)
+            of: ValueParser(placeholder: "URL", expectation: "HOST:PORT, or a URL such as http://etcd1:2379") {
+                ConcordEndpoint(setting: $0, usesTLS: false) == nil ? nil : $0
             }),
         help: "The client URLs of etcd's members, separated by commas.")
     fileprivate static let keepOpen = Switch(
@@ -38,9 +38,10 @@ extension Tool {
         guard let endpoints = parsed[ToolDeclaration.etcdEndpoints] else {
             return failUsage("'--from' must name etcd, as in: --from http://etcd1:2379")
         }
-        let source = try await etcdSource(at: endpoints)
+        let usesTLS = (parsed[ToolDeclaration.sourceCAFile] ?? parsed[ToolDeclaration.sourceCertificateFile]) != nil
+        let source = try await etcdSource(at: endpoints.compactMap { ConcordEndpoint(setting: $0, usesTLS: usesTLS) })
         defer { source.transport.close() }
-        let members = parsed[ToolDeclaration.endpoints]
+        let members = parsed.endpoints
         var copy = EtcdCopy(
             from: source,
             to: EtcdGateway(name: "Concord", endpoints: members, transport: transport, timeout: options.timeout))

@@ -52,6 +52,7 @@ final class CommandProcess: Sendable {
         var isLimited = false
         /// Whether SIGTERM has been sent to the child.
         var isTerminated = false
+        var isOverdue = false
         /// Whether a signal has asked this process to stop. SIGHUP to a running child usually means "reload" instead.
         var isStopRequested = false
         var onSignal: @Sendable (Int32) -> Bool = { _ in false }
@@ -89,6 +90,9 @@ final class CommandProcess: Sendable {
     /// Whether SIGTERM has been sent to the child, either forwarded or by `terminate`.
     var isTerminated: Bool { state.withLock { $0.isTerminated } }
 
+    /// Whether the child was still running at its time limit.
+    var isOverdue: Bool { state.withLock { $0.isOverdue } }
+
     var hasStarted: Bool { state.withLock { $0.isRunning || $0.ending != nil } }
 
     /// Starts the child, unless a termination signal has already arrived.
@@ -121,7 +125,7 @@ final class CommandProcess: Sendable {
     /// - Returns: false if a signal has asked this process to stop, or the child has exited of its own accord.
     func prepareRestart() -> Bool {
         state.withLock { state in
-            guard !state.isRunning, !state.isStopRequested else { return false }
+            guard !state.isRunning, !state.isStopRequested, !state.isOverdue else { return false }
             if case .exited = state.ending, !state.isTerminated { return false }
             state = State(onSignal: state.onSignal)
             concord_command_reset()
@@ -158,9 +162,11 @@ final class CommandProcess: Sendable {
 
     /// Sends SIGTERM to all descendants. With an allowance, SIGKILL follows after the grace period. Without one,
     /// SIGTERM is not repeated, because many programs abort a graceful shutdown on a second signal.
-    func terminate() {
+    /// - Parameter isOverdue: whether the reason is the time limit.
+    func terminate(isOverdue: Bool = false) {
         state.withLock { state in
             guard state.isRunning else { return }
+            if isOverdue { state.isOverdue = true }
             if let allowance = state.allowance {
                 state.isLimited = true
                 concord_command_limit(allowance.grace.milliseconds)
@@ -225,6 +231,9 @@ extension Duration {
 extension Tool {
     /// The exit code when concord itself fails, chosen not to collide with the child's usual exit codes.
     static let wrapperFailure: Int32 = 125
-    /// The exit code when the lock was not acquired in time.
-    static let lockTimeout: Int32 = 124
+    /// The exit code when the child was stopped because of `--max-time`.
+    static let overdue: Int32 = 123
+
+    /// Makes SIGTERM and its like end this process also if it is the first one of a container.
+    package static func obeySignalsAsInit() { concord_obey_signals_as_init() }
 }

@@ -22,8 +22,8 @@ extension ToolDeclaration {
 
             The command receives the election's path in CONCORD_LOCK and the term's fencing token in \
             CONCORD_FENCING_TOKEN. When it exits by itself, concord resigns and exits with the same code. Other exit \
-            codes: 124 not elected within --wait; 125 concord itself failed; 126 the command is not executable; \
-            127 the command was not found.
+            codes: 123 the command ran out of --max-time; 124 not elected within --wait; 125 concord itself failed; \
+            126 the command is not executable; 127 the command was not found.
             """,
         arguments: [
             Argument("PATH", .text.named("PATH"), help: "The election's path. No node has to exist there."),
@@ -39,7 +39,7 @@ extension ToolDeclaration {
                 "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
                 help: "How long a failover takes if the leader's machine crashes. It also limits how long the command "
                     + "keeps running during a cluster outage."),
-            showElection, followElection,
+            maxTime, skipCode, showElection, followElection,
         ],
         examples: [
             .init("elect /scheduler --as 10.0.0.7:80 -- ./scheduler", "Run one active scheduler, with standbys"),

@@ -34,6 +34,10 @@ extension Tool {
         await client.endUnusedLeases(within: .milliseconds(500))
         if let signal = process.interruption { concord_die_of(signal, 0) }
         switch outcome {
+        case .success where process.isOverdue:
+            let limit = DecimalText.text(parsed[ToolDeclaration.maxTime] ?? .zero)
+            _ = fail("the command was stopped, because it was still running after \(limit)")
+            return Tool.overdue
         case .success(let ending):
             if case .killed(let signal) = ending, [SIGINT, SIGQUIT].contains(signal),
                 concord_command_had_terminal() != 0
@@ -45,7 +49,7 @@ extension Tool {
             return ending.code
         case .failure(let error) where error.code == .lockTimeout:
             if parsed[ToolDeclaration.lockWait] != .zero { _ = fail(error.translated.description) }
-            return Tool.lockTimeout
+            return Int32(parsed[ToolDeclaration.skipCode])
         case .failure(let error): throw error
         }
     }
@@ -129,8 +133,13 @@ extension Tool {
         return ending
     }
 
-    /// With `--hold`, not even a crash of this machine may free the lock early.
-    private var leaseTTL: Duration { max(parsed[ToolDeclaration.ttl], parsed[ToolDeclaration.hold] ?? .zero) }
+    /// With `--hold`, not even a crash of this machine may free the lock early. The lease is a little longer,
+    /// so that it still covers the hold when a free lock is granted, and needs no renewal.
+    private var leaseTTL: Duration {
+        let ttl = parsed[ToolDeclaration.ttl]
+        guard let hold = parsed[ToolDeclaration.hold], hold > ttl else { return ttl }
+        return min(hold + .milliseconds(ToolLimits.holdSlackMilliseconds), ToolDeclaration.leaseTTLs.upperBound)
+    }
 
     private func lost(_ claim: CommandClaim, _ path: NodePath, _ cause: String) -> ConcordError {
         let subject =
@@ -147,16 +156,26 @@ extension Tool {
     private func supervise(
         _ words: [String], _ process: CommandProcess, _ lease: ConcordLease, _ locks: LockEnvironment
     ) async throws(ConcordError) -> CommandProcess.Ending {
-        if let hold = parsed[ToolDeclaration.hold] { try await lease.keep(for: hold) }
+        let ttl = parsed[ToolDeclaration.ttl]
+        if let hold = parsed[ToolDeclaration.hold] { try await lease.keep(for: hold, pace: ttl) }
+        // The child is told of the members that are known by now.
+        await otherMembers?.refreshBriefly()
         var locks = locks
         // The tokens of an enclosing command stay those of its own cluster.
         locks.cluster = locks.cluster ?? lease.cluster
-        let endpoints = client.endpoints.map(\.description).joined(separator: ",")
+        let endpoints = (client.endpoints + client.otherMembers).map(\.description).joined(separator: ",")
         // The scope is cancelled with a fifth of the TTL left. The child gets half of that to shut down.
-        let allowance = CommandProcess.Allowance(grace: leaseTTL / 10) { lease.remaining }
+        let allowance = CommandProcess.Allowance(grace: ttl / 10) { lease.remaining }
         process.start(
             words, variables: locks.variables + credentialVariables + [(name: "CONCORD_ENDPOINTS", value: endpoints)],
             allowance: allowance)
+        let timer = parsed[ToolDeclaration.maxTime].map { limit in
+            Task {
+                try await Task.sleep(for: limit)
+                process.terminate(isOverdue: true)
+            }
+        }
+        defer { timer?.cancel() }
         let ending = await withTaskCancellationHandler {
             await process.waitForEnd()
         } onCancel: {

@@ -9,20 +9,28 @@ extension ToolDeclaration {
         "wait", short: "w", .duration(),
         help: "How long to wait for the lock, and for a cluster that is down; 0s tries once. Waits indefinitely for "
             + "the lock by default.")
+    static let leaseTTLs = Duration.seconds(1)...(.seconds(86_400))
     static let ttl = Flag(
-        "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
+        "ttl", .duration(in: leaseTTLs), default: "10s",
         help: "The lease's time to live. It limits how long the command survives a cluster outage, and how long the "
             + "lock stays held if this machine crashes. Use minutes for long jobs.")
     static let hold = OptionalFlag(
-        "hold", .duration(in: .seconds(1)...(.seconds(86_400))),
+        "hold", .duration(in: leaseTTLs),
         help: "Keep the lock until this long after its grant, even if the command exits sooner.")
+    static let maxTime = OptionalFlag(
+        "max-time", .duration(in: .milliseconds(1)...(.seconds(365 * 86_400))),
+        help: "Stop the command after it has run for this long, and exit with 123. SIGKILL follows SIGTERM after a "
+            + "tenth of the TTL.")
+    static let skipCode = Flag(
+        "skip-code", .integer(in: 0...255, "CODE"), default: "124",
+        help: "The exit code if the command does not run because others were in the way for all of --wait.")
 
     static let lock = CommandDeclaration(
         "lock", summary: "Runs a command while holding a lock.",
         discussion: """
-            Exits with the command's exit code, or 128 + n if signal n killed it. Other exit codes: 124 timed out \
-            waiting for the lock; 125 the lock was lost or concord itself failed; 126 the command is not executable; \
-            127 the command was not found.
+            Exits with the command's exit code, or 128 + n if signal n killed it. Other exit codes: 123 the \
+            command ran out of --max-time; 124 timed out waiting for the lock; 125 the lock was lost or concord itself \
+            failed; 126 the command is not executable; 127 the command was not found.
 
             Signals sent to concord are forwarded once. SIGTERM, SIGINT and SIGQUIT reach all of the command's \
             descendants, and the lock is kept until they have ended. Under systemd, set KillMode=mixed to avoid \
@@ -36,10 +44,11 @@ extension ToolDeclaration {
 
             To reboot machines ten minutes apart: concord lock --hold 10m /reboots -- systemctl reboot
             """,
-        arguments: [lockPath, command], flags: [lockWait, ttl, hold],
+        arguments: [lockPath, command], flags: [lockWait, ttl, hold, maxTime, skipCode],
         examples: [
             .init("lock /deploy -- ./deploy.sh", "One deployment at a time"),
             .init("lock --wait 0s --hold 50s /report -- ./report.sh", "From cron on several hosts: one run a minute"),
+            .init("lock -w 0s --skip-code 0 --max-time 1h /sync -- ./sync.sh", "Skip quietly, and never hang"),
             .init("lock --ttl 5m /backup -- ./backup.sh", "A long job that survives minutes without the cluster"),
         ])
 }

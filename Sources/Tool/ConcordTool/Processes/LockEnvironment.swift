@@ -21,9 +21,9 @@ struct LockEnvironment {
                 detail: "\(LockEnvironment.lockName) and \(LockEnvironment.tokenName) are malformed or do not match")
         }
         let around = (environment["CONCORD_ENDPOINTS"] ?? "").split(separator: ",").compactMap {
-            ConcordEndpoint(String($0), isURL: true)
+            ConcordEndpoint(setting: String($0), usesTLS: parsed.hasTLSFiles)
         }
-        let isElsewhere = !around.isEmpty && !parsed[ToolDeclaration.endpoints].contains(where: around.contains)
+        let isElsewhere = !around.isEmpty && !parsed.endpoints.contains(where: around.contains)
         tokens = isElsewhere ? [] : locks.tokens
         cluster = tokens.isEmpty ? nil : environment[LockEnvironment.clusterName].flatMap { $0.isEmpty ? nil : $0 }
     }

@@ -12,9 +12,9 @@ extension ToolDeclaration {
             'concord lock'. To take a permit away, find its lease with 'concord lease list' and use \
             'concord lease evict'.
 
-            Exits with the command's exit code, or 128 + n if signal n killed it. Other exit codes: 124 timed out \
-            waiting for a permit; 125 the permit was lost or concord itself failed; 126 the command is not \
-            executable; 127 the command was not found.
+            Exits with the command's exit code, or 128 + n if signal n killed it. Other exit codes: 123 the \
+            command ran out of --max-time; 124 timed out waiting for a permit; 125 the permit was lost or concord \
+            itself failed; 126 the command is not executable; 127 the command was not found.
             """,
         arguments: [
             Argument(
@@ -31,6 +31,7 @@ extension ToolDeclaration {
                 "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
                 help: "How long the permit stays taken if this machine crashes. It also limits how long the command "
                     + "survives a cluster outage."),
+            maxTime, skipCode,
         ],
         examples: [
             .init("semaphore --limit 3 /exports -- ./export.sh", "At most three exports at once, across all hosts"),

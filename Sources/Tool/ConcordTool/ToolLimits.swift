@@ -1,0 +1,21 @@
+/// Limits of the `concord` tool.
+enum ToolLimits {
+    /// Well above the largest value size that a cluster can be configured to accept.
+    static let fileBytesMax = 16 << 20
+    /// The maximum file name length on Linux (`NAME_MAX`).
+    static let fileNameBytesMax = 255
+    /// The chunk size for reading input, which is the capacity of a pipe on Linux.
+    static let readBytes = 64 << 10
+    /// How much of a check command's output is searched for its first line. A reason is shorter still.
+    static let checkOutputBytes = 1024
+    /// By how much a lease exceeds `--hold`. It covers the time from the lease's grant to that of a free lock.
+    static let holdSlackMilliseconds = 1000
+    /// An eviction that takes longer than this says what it waits for. With the default TTL, a holder stops sooner.
+    static let evictionNoticeMilliseconds = 5000
+    /// How often a lasting command looks for the other members.
+    static let memberRefreshMilliseconds = 10_000
+    /// How long that may delay the start of a child command.
+    static let memberLookupMilliseconds = 500
+    /// A command that is about to finish gets this long to do so after the reader of its output has left.
+    static let brokenOutputMilliseconds: Int32 = 200
+}

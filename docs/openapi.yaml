@@ -1330,7 +1330,7 @@ paths:
         A lease has at most one claim per lock, as its holder or as a waiter. The request is therefore safe to repeat
         without `Idempotency-Key` or `Concord-Client`, and the response reflects the claim's current state. Repeating
         the request can extend a wait but never shortens it. Closing the connection neither releases the lock nor leaves
-        the queue.
+        the queue. A request that is repeated at the same member, to wait at least as long, is answered with 504.
       parameters:
         - $ref: "#/components/parameters/timeout"
       requestBody:

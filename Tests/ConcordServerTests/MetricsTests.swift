@@ -1,8 +1,32 @@
 import ConcordEndpoints
 import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
 import Testing
 
 @Suite struct MetricsTests {
+    @Test func `the oldest of more locks than one scrape looks at is found, and then kept`() throws {
+        let member = try WatchDriver()
+        try member.write(.lease(.grant(ttlMilliseconds: 60_000)))
+        let lease = LeaseID(member.replica.state.revision.rawValue)
+        for path in ["/e", "/d", "/c", "/b", "/a"] {
+            try member.write(.lock(.acquire(LockClaimRequest(lock: Key(text: path), lease: lease))))
+            try member.pass(1000)
+        }
+        var oldest = OldestLocks(locksPerScrape: 2)
+        func ages(_ count: Int) -> [Substring?] {
+            (0..<count).map { _ in
+                var page = MetricsText()
+                oldest.write(member.replica.state, wallMilliseconds: 10_000, to: &page)
+                return page.text.split(separator: "\n").first { $0.contains(#""lock""#) }?.split(separator: " ").last
+            }
+        }
+        #expect(ages(5) == ["2.0", "4.0", "5.0", "5.0", "5.0"])
+        try member.write(.lock(.release(Key(text: "/e"), lease, token: nil)))
+        #expect(ages(4).suffix(2) == ["4.0", "4.0"])
+    }
+
     @Test func `requests are counted by route and status, and streams have no latency`() throws {
         let member = try WatchDriver()
         try member.put("/a", "1")

@@ -18,6 +18,7 @@ struct Application: Sendable {
     let server: any Component
 
     func call(_ url: String) async throws -> String { url }
+    func gracefulShutdown() async throws {}
 }
 
 protocol Component: Sendable {

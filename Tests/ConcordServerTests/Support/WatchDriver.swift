@@ -75,5 +75,7 @@ final class WatchDriver {
         return text.split(separator: marker)[0]
     }
 
+    func pass(_ milliseconds: UInt64) throws { try cluster.pass(milliseconds) }
+
     func settle() throws { try cluster.settle() }
 }

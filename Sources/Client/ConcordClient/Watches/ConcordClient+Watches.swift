@@ -5,8 +5,8 @@ extension ConcordClient {
     ///
     /// Without `after`, the first element is the full state. The full state is sent again if the changes missed during
     /// an outage have been compacted, or if the cluster was rebuilt or restored.
-    /// - Parameter after: the last revision the caller has seen. If set, the full state is never sent, and the sequence
-    ///   throws `compacted` instead. The revision is taken to be of the cluster that answered this client last.
+    /// - Parameter revision: the last revision the caller has seen. If set, the full state is never sent, and the
+    ///   sequence throws `compacted` instead. It is taken to be a revision of the cluster that answered last.
     public func watch(
         _ path: String, _ scope: WatchScope = .node, after revision: UInt64? = nil
     ) -> ConcordSequence<WatchUpdate> {

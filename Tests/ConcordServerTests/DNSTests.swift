@@ -196,7 +196,7 @@ import Testing
         case .respond(let response): return response
         case .lookUp(let service):
             let hosts = service == Array("web".utf8) ? hosts : []
-            return zone.answer(query, from: DNSService(hosts.map { (ArraySlice($0.utf8), 80, 1) }))
+            return zone.answer(query, from: DNSService(hosts.map { (ArraySlice($0.utf8), 80, 1) }), seed: 1)
         }
     }
 

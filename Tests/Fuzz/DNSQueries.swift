@@ -17,7 +17,7 @@ func fuzz(_ input: [UInt8]) {
         let response =
             switch zone.decide(query) {
             case .respond(let response): response
-            case .lookUp: zone.answer(query, from: service)
+            case .lookUp: zone.answer(query, from: service, seed: 1)
             }
         precondition(response.bytes.starts(with: input.prefix(2)), "the response has another id")
         precondition(response.bytes.count <= query.responseBytesMax, "the response is too large")

@@ -122,7 +122,14 @@ import Testing
         #expect(harness.leader.lastIndex == before.next)
     }
 
-    @Test func `remove_after counts only the time that a check is failing`() {
+    @Test func `a check of Consul's API recovers by its own threshold, however often it has failed`() {
+        var harness = Harness(members: 1)
+        harness.register(fall: 1, label: Array("{}".utf8))
+        harness.pass(100)
+        #expect(harness.rounds(String(repeating: "fpp", count: 5)) == String(repeating: "ffp", count: 5))
+    }
+
+    @Test func `at feature level 4, remove_after counts only the time that a check is failing`() {
         var harness = Harness.passingCheck(members: 1, fall: 1, removeAfter: 1500)
         #expect(harness.rounds("uuuff") == "uuuff")
         harness.pass(440)

@@ -20,8 +20,8 @@ struct HealthHarness {
     var started: [(member: Int, probe: Probe, at: UInt64)] = []
     private var flights: [(member: Int, id: ProbeID, result: ProbeResult, dueAt: UInt64)] = []
 
-    init(members: Int = 3) {
-        cluster = LeaseHarness(members: members, level: 4)
+    init(members: Int = 3, level: UInt16 = 4) {
+        cluster = LeaseHarness(members: members, level: level)
     }
 
     var now: UInt64 { cluster.members.now }
@@ -36,13 +36,14 @@ struct HealthHarness {
     /// Sends a registration. The probes' port is one more than `number`.
     mutating func register(
         _ number: Int = 0, checks: Int = 1, host: String = "h", interval: UInt64 = 1000, timeout: UInt64 = 100,
-        fall: Int = 3, removeAfter: UInt64? = nil
+        fall: Int = 3, removeAfter: UInt64? = nil, label: [UInt8] = []
     ) {
         let probe = Probe(kind: .tcp, host: host, port: UInt16(number + 1), timeoutMilliseconds: timeout)
         let source = CheckDefinition.Source.probed(probe, ProbeSchedule(intervalMilliseconds: interval, fall: fall))
-        let registration = InstanceRegistration(
+        var registration = InstanceRegistration(
             lease: nil, document: [], checks: (0..<checks).map { CheckDefinition(name: "c\($0)", source: source) },
             removeAfterMilliseconds: removeAfter)
+        for position in registration.checks.indices { registration.checks[position].label = label }
         let operation = Operation.service(.registerWithHealth(HealthHarness.instance(number), registration))
         _ = cluster.request(.write(operation, .none), at: cluster.leader)
     }

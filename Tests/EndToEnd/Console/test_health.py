@@ -37,12 +37,21 @@ class HealthTests(BrowserTest):
         self.assertEqual([one['id'] for one in self.member.get('/v1/services/db?all')['instances']], ['db-1'])
 
     def test_a_service_in_panic_says_so(self) -> None:
-        # A listener whose queue is full neither accepts nor refuses further connections.
-        listener = self.enterContext(socket.create_server(('127.0.0.1', 0), backlog=0))
-        self.enterContext(socket.create_connection(listener.getsockname()))
-        target = f'127.0.0.1:{listener.getsockname()[1]}'
-        self.add('cache/cache-1',
-                 {'name': 'port', 'tcp': target, 'status': 'passing', 'interval': '1s', 'timeout': '200ms'})
+        # A listener whose queue is full neither accepts nor refuses further connections. Two silent hosts look like a
+        # partition.
+        for number in (1, 2):
+            listener = self.enterContext(socket.create_server((f'127.0.0.{number}', 0), backlog=0))
+            self.enterContext(socket.create_connection(listener.getsockname()))
+            target = f'127.0.0.{number}:{listener.getsockname()[1]}'
+            self.add(f'cache/cache-{number}',
+                     {'name': 'port', 'tcp': target, 'status': 'passing', 'interval': '1s', 'timeout': '1s'})
         self.open('services/cache', 'This service is in panic', 'unreachable port', target)
         self.check_layout('service-panic')
         self.open('services', 'Services', 'panic')
+
+    def test_a_machine_is_shown_alive_and_then_silent(self) -> None:
+        self.member.call('PUT', '/v1/machines/box-1?address=192.0.2.7&ttl_ms=60000')
+        self.member.call('PUT', '/v1/machines/box-2?address=192.0.2.8&ttl_ms=1000')
+        self.open('services', 'Machines', 'box-1', '192.0.2.7', 'alive')
+        self.see('silent')
+        self.check_layout('machines')

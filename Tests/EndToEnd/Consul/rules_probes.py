@@ -37,16 +37,21 @@ def check_other_registrations_get_no_implicit_check(members: Members) -> None:
           {f"reported@{FIRST}": ["report"], f"portless@{FIRST}": [], "others@far": []}, "the kinds of the checks")
 
 
-def check_an_unreachable_instance_passes_in_panic(members: Members) -> None:
+def check_an_unreachable_instance_is_critical(members: Members) -> None:
     caller, name = Caller(members[1]), f"lonely@{SECOND}"
     with socket.create_server((SECOND, 8001)):
         Caller(members[1], SECOND).register("lonely", Check={"TCP": f"{SECOND}:8001", "Interval": "1s"})
         becomes(lambda: caller.health("lonely"), {name: "passing"}, "the health")
         set_address("del", SECOND)
         becomes(lambda: instances(members[0], "lonely", "?all")[name]["status"], "unreachable", "the native status")
-    equal(caller.health("lonely?passing"), {name: "passing"}, "the health in panic")
-    caller.register("lonely")
-    equal(caller.health("lonely"), {name: "critical", f"lonely@{FIRST}": "passing"}, "the health after the panic")
+    equal(caller.health("lonely"), {name: "critical"}, "the health")
+    becomes(lambda: caller.health("lonely?passing"), {}, "the passing instances")
+
+
+def check_a_check_on_the_unspecified_address_means_the_caller(members: Members) -> None:
+    Caller(members[1], SECOND).register("wild", Check={"HTTP": "http://0.0.0.0:8001/", "Interval": "1s"})
+    found = instances(members[0], "wild", "?all")[f"wild@{SECOND}"]
+    equal(found["checks"][0]["target"], f"http://{SECOND}:8001/", "the target")
 
 
 def check_a_probe_outside_the_allow_list_is_refused(members: Members) -> None:

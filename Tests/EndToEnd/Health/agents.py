@@ -1,7 +1,6 @@
 """What an agent does for its machine: checks, service files, tokens, restarts and changes of members."""
 import json
 import signal
-import time
 from argparse import Namespace
 from collections.abc import Sequence
 from pathlib import Path
@@ -26,7 +25,7 @@ def main(_: Namespace) -> None:
     files(machine, members[0])
     restart(machine, members[0])
     streams(machine)
-    frozen_member(machine, members)
+    other_members(machine, members)
 
 
 def names(machine: Machine, members: Sequence[Member]) -> None:
@@ -129,15 +128,22 @@ def streams(machine: Machine) -> None:
     print("watches and the command line work through the agent")
 
 
-def frozen_member(machine: Machine, members: Sequence[Member]) -> None:
+def other_members(machine: Machine, members: Sequence[Member]) -> None:
     """The agent was given only the first member."""
     new = secure_member("d", 3)
     new.token = members[0].token
     new.start("--join", members[1].url, "--join-token-file", "admin.token")
     before = revision(new)
+
+    def stays_attached() -> None:
+        equal(machine.ask("GET", f"{NATIVE}/v1/status", caller="admin").status, 200, "a read")
+        stays(lambda: machine.ask("GET", f"{NATIVE}/readyz").status, 200, "the agent's readiness", 12)
+        equal(revision(new), before, "the revision")
+
     members[0].process.signal(signal.SIGSTOP)
-    began = time.monotonic()
-    equal(machine.ask("GET", f"{NATIVE}/v1/status").status, 200, "a read while the agent's member is frozen")
-    stays(lambda: machine.ask("GET", f"{NATIVE}/readyz").status, 200, "the agent's readiness", 12)
-    equal(revision(new), before, "the revision")
-    print(f"the agent passed over a frozen member, and kept its lease for {time.monotonic() - began:.0f} s")
+    stays_attached()
+    members[0].process.signal(signal.SIGCONT)
+    for member in members:
+        run("ip", "-n", machine.name, "route", "add", "unreachable", member.host)
+    stays_attached()
+    print("the agent passed over a frozen member, and then used one that had joined later")

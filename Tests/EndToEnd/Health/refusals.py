@@ -191,7 +191,7 @@ def redirect(service: Service) -> Backend:
     moved, destination = Backend(INSIDE, 8020, status=302), Backend(INSIDE, 8021)
     moved.headers["Location"] = destination.url
     service.register("one", moved.registration())
-    becomes(service.statuses, {"one": "passing"}, "the status of a redirect")
+    becomes(service.statuses, {"one": "warning"}, "the status of a redirect to another host")
     return destination
 
 

@@ -44,7 +44,8 @@ public struct ServiceCheck: Sendable {
         probed(name, interval) { $0.tcp = target }
     }
 
-    /// A check that passes if an `http` or `https` URL answers with 2xx or 3xx, and warns on 429.
+    /// A check that passes if an `http` or `https` URL answers with 2xx, also after redirects on the same host. It warns
+    /// on 429, and on a redirect to another host.
     /// - Parameters:
     ///   - method: `GET` or `HEAD`.
     ///   - headers: these are never shown to readers of the service.

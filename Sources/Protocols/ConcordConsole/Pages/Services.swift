@@ -1,4 +1,4 @@
-/// Services and their instances.
+/// Services, their instances, and the machines with agents.
 let servicesJS: StaticString = #"""
     import { segment, write } from './api.js';
     import { dialog } from './dialogs.js';
@@ -9,6 +9,7 @@ let servicesJS: StaticString = #"""
     import { Pager } from './view.js';
 
     const changesShown = 20;
+    const machinesShown = 100;
     const tones = { passing: 'good', warning: 'warn', unreachable: 'bad', failing: 'bad' };
     const timeFormat = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
     const time = (milliseconds) => (milliseconds ? timeFormat.format(milliseconds) : '–');
@@ -68,7 +69,8 @@ let servicesJS: StaticString = #"""
         const isPermanent = instance.lease === 'none';
         return [
           text(instance.id), state(instance), instance.checks?.map(checkLine) ?? '–',
-          h('code', `${host}:${instance.port}`), text(instance.zone ?? '–'), instance.weight,
+          [h('code', `${host}:${instance.port}`), instance.machine && h('div', h('small', text(instance.machine)))],
+          text(instance.zone ?? '–'), instance.weight,
           labels.map((label) => [badge(text(label)), ' ']), isPermanent ? 'permanent' : leaseLink(instance.lease),
           [
             action(instance.draining ? 'Resume' : 'Drain', right, () => toggleDraining(url, instance)), ' ',
@@ -87,7 +89,7 @@ let servicesJS: StaticString = #"""
         const columns = ['Instance', 'State', 'Checks', 'Address', 'Zone', 'Weight', 'Tags and metadata', 'Lease', ''];
         return [
           all.some(({ panic }) => panic) && notice('warn', 'This service is in panic',
-            'Too few instances are healthy, so those that the members cannot reach stay listed for up to an hour.'),
+            'Most machines have fallen silent at once, so their instances stay listed for up to an hour.'),
           card(null, table(columns, instances.map(row), 'This service has no instances.'), controls),
           changesCard(history),
         ];
@@ -103,6 +105,16 @@ let servicesJS: StaticString = #"""
       !instances && !unhealthy && badge('all draining', 'warn'),
     ].map((part) => part && [part, ' ']);
 
+    // Silent machines come first, because a fleet does not fit on the page.
+    function machinesCard(all) {
+      const shown = all.toSorted((a, b) => b.status.localeCompare(a.status)).slice(0, machinesShown);
+      const rows = shown.map(({ name, address: host, status, since_ms: since, instances }) => [
+        text(name), badge(status, status === 'alive' ? 'good' : 'bad'), time(since), h('code', host), count(instances),
+      ]);
+      const rest = all.length > shown.length && h('p', muted(`${count(all.length - shown.length)} more; search by name.`));
+      return card('Machines', table(['Machine', 'Agent', 'Since', 'Address', 'Instances'], rows, ''), rest);
+    }
+
     export function servicesPage(view) {
       if (view.subject !== '/') return servicePage(view, view.subject.slice(1));
       const term = view.parameters.get('search') ?? '';
@@ -112,7 +124,11 @@ let servicesJS: StaticString = #"""
         const [shown, controls] = pager.slice(services.filter(({ name }) => name.includes(term)));
         const rows = shown.map((service) => [link('services', service.name), summary(service)]);
         const ifEmpty = term ? 'Nothing matches.' : 'No service is registered.';
-        return card(null, table(['Service', 'Instances'], rows, ifEmpty), controls);
+        const machines = (await view.get('v1/machines')).machines.filter(({ name }) => name.includes(term));
+        return [
+          card(null, table(['Service', 'Instances'], rows, ifEmpty), controls),
+          machines.length > 0 && machinesCard(machines),
+        ];
       }
       const filter = (search) => location.assign(address('services', '', search && { search }));
       return [heading(['Services'], searchBox('Search services', term, filter)), view.live(load)];

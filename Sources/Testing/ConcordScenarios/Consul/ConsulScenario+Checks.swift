@@ -212,7 +212,7 @@ extension ConsulScenario {
         if name == "far" { try panic(service) }
     }
 
-    /// The only instance of a service becomes unreachable, and shows as passing until panic is turned off.
+    /// The only instance of a service becomes unreachable, and shows that although panic lists it.
     private func panic(_ service: Service) throws {
         var service = service
         caller = .admin
@@ -220,13 +220,11 @@ extension ConsulScenario {
             check: "up", definedAt: Revision(model.index - 1), .unreachable, reason: "lost")
         try cluster.administer(.service(.changeHealth([HealthChange(service.key, kind)])))
         service.checks[0].result = "lost"
+        service.checks[0].status = "critical"
         model.commit(store(service))
         try block(healthQuery(of: "far"))
         try read(healthQuery(of: "far"))
         try cluster.administer(.changeSettings([SettingValue(.servicePanicPercent, 0)]))
-        if let position = model.catalog.services.firstIndex(where: { $0.id == service.id }) {
-            model.catalog.services[position].checks[0].status = "critical"
-        }
         model.commit([service.subject])
         try read(healthQuery(of: "web"))
         try cluster.administer(.service(.deregister(service.key, nil)))

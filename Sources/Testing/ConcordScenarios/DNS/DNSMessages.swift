@@ -6,7 +6,7 @@ import ConcordSimulator
 // A resolver's side of DNS (RFC 1035), which shares no code with the product.
 extension DNSScenario {
     enum Kind: Int, CaseIterable {
-        case a = 1, ns = 2, soa = 6, text = 16, aaaa = 28, srv = 33, opt = 41, transfer = 252, any = 255
+        case a = 1, ns = 2, cname = 5, soa = 6, text = 16, aaaa = 28, srv = 33, opt = 41, transfer = 252, any = 255
     }
 
     enum Code: Int, CaseIterable {
@@ -87,7 +87,7 @@ extension DNSScenario {
             let end = offset + fields[4]
             switch kind {
             case .opt: record.numbers = [fields[2] >> 8]
-            case .ns: record.names = [try name()]
+            case .ns, .cname: record.names = [try name()]
             case .srv: (record.numbers, record.names) = try (numbers(3, of: 2), [name()])
             // Resolvers use only the last number, which is how long they cache a negative answer.
             case .soa: (record.names, record.numbers) = try ([name(), name()], numbers(5, of: 4).suffix(1))

@@ -102,6 +102,10 @@ struct ZoneModel {
     }
 
     private func addresses(_ hosts: [Host], _ name: String, _ kind: DNSScenario.Kind) -> Answer {
+        // All hosts with a name have the same one.
+        if hosts.allSatisfy(\.bytes.isEmpty), [.a, .aaaa, .cname].contains(kind) {
+            return Answer(records: [Record(owner: name, kind: .cname, names: [hosts[0].text.lowercased()])])
+        }
         let chosen = hosts.filter { !$0.bytes.isEmpty && (kind == $0.kind || kind == .any) }
         return Answer(records: Array(Set(chosen.map { Record(owner: name, kind: $0.kind, numbers: $0.bytes) })))
     }

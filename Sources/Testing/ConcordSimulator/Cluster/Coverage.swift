@@ -112,6 +112,7 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case failingInPanic = "a failing instance stayed unlisted during a panic"
     case checkExpired = "a reported check reached its TTL"
     case instanceRemoved = "an instance was removed after failing for remove_after"
+    case instanceGone = "the leader confirmed that an unreachable instance is gone"
     case transactionRolledBack = "a transaction was refused after its first step"
     case transactionReplayed = "a retried transaction was answered by a replay"
     case messageExpired = "a message reached its topic's maximum age"

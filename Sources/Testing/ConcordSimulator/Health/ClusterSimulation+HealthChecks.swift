@@ -24,6 +24,9 @@ extension ClusterSimulation {
             }
             problem("\(fault) (entry \(verdict.index.rawValue): \(verdict))")
         }
+        for confirmation in model.confirmations where lacksEvidence(confirmation) {
+            problem("the leader takes a partition for a dead machine: \(confirmation)")
+        }
         // These faults can change the leader or its right to propose up to the end.
         guard plan.classes.isDisjoint(with: [.membership, .badMemory]), let finale = health.finale,
             let leader = quorum.first(where: { members[$0].isLeader })
@@ -65,6 +68,21 @@ extension ClusterSimulation {
             }
         }
         return streak.count >= needed && streak.contains(status) ? nil : "\(needed) rounds are needed, not \(streak)"
+    }
+
+    /// Whether no target at all has answered the leader since the instance fell silent, although another one should have.
+    private func lacksEvidence(_ confirmation: HealthModel.Confirmation) -> Bool {
+        guard let proposedAt = health.proposedAt[confirmation.term]?[confirmation.index] else { return true }
+        let rounds = health.rounds.filter { $0.term == confirmation.term && $0.endedAt <= proposedAt && $0.status != nil }
+        let answered = rounds.filter { $0.status != .unreachable }
+        return confirmation.probes.allSatisfy { probe in
+            let heardAt = answered.last { $0.probe == probe && $0.mustCount }?.startedAt ?? 0
+            guard let silentSince = rounds.first(where: { $0.probe == probe && $0.startedAt > heardAt })?.startedAt else {
+                return true
+            }
+            // Rounds of one turn begin together on the leader's clock.
+            return confirmation.otherGoodSince ?? .max < silentSince && !answered.contains { $0.startedAt + 100_000 >= silentSince }
+        }
     }
 
     /// A TTL counts from the registration, and from the sending of each report, on a clock that may be 1 % slow.

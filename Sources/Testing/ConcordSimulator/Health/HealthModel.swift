@@ -26,12 +26,15 @@ struct HealthModel {
         var removeAfter: UInt64?
         /// Whether it was listed when it became `unreachable`. No run is long enough for the grace to end.
         var hasGrace = false
+        /// Whether the leader has confirmed that it is out of reach.
+        var isGone = false
 
+        var isOutOfReach: Bool { checks.contains { $0.status == .unreachable } }
         var status: CheckStatus { checks.map(\.status).max() ?? .passing }
 
         func isRemovable(clock: UInt64) -> Bool {
-            removeAfter.map { after in checks.contains { $0.status == .failing && $0.changedAt + after <= clock } }
-                ?? false
+            let counted = checks.filter { $0.status == .failing || isGone && $0.status == .unreachable }
+            return removeAfter.map { after in counted.contains { $0.changedAt + after <= clock } } ?? false
         }
     }
 
@@ -46,6 +49,16 @@ struct HealthModel {
         var time: UInt64
     }
 
+    /// The leader's word that an instance is gone.
+    struct Confirmation {
+        var probes: [Probe]
+        /// Since when another instance had had a good probed check, if any had.
+        var otherGoodSince: UInt64?
+        var term: Term
+        var index: LogIndex
+    }
+
+    private(set) var confirmations: [Confirmation] = []
     private(set) var instances: [ServiceInstanceKey: Instance] = [:]
     private(set) var verdicts: [Verdict] = []
     /// When a check last had each probe.
@@ -145,6 +158,7 @@ struct HealthModel {
                     changedAt: clock, turned: (time, nil)))
         }
         instance.hasGrace = old?.hasGrace == true && instance.status == .unreachable
+        instance.isGone = old?.isGone == true && instance.isOutOfReach
         instances[key] = instance
         return isNews
     }
@@ -167,6 +181,18 @@ struct HealthModel {
             reached.insert(.instanceRemoved)
             instances[key] = nil
         case .remove: break
+        case .confirm:
+            guard let instance = instances[key], instance.isOutOfReach, !instance.isGone else { return nil }
+            let others = instances.filter { $0.key != key && !$0.value.isGone }.values.flatMap(\.checks)
+            confirmations.append(
+                Confirmation(
+                    probes: instance.checks.filter { $0.status == .unreachable }.compactMap(\.definition.probe),
+                    otherGoodSince: others.filter { $0.definition.isProbed && $0.status.isGood }.map(\.turned.time).min(),
+                    term: agreed.term, index: agreed.index))
+            reached.insert(.instanceGone)
+            instances[key]?.hasGrace = false
+            instances[key]?.isGone = true
+            if key == HealthWorkload.instances[0] { wasSteadyListed = false }
         case .endGrace: return "a grace ends early"
         }
         return nil
@@ -197,6 +223,7 @@ struct HealthModel {
         check.hasResult = true
         instance.checks[position] = check
         instance.hasGrace = instance.status == .unreachable && (instance.hasGrace || wasListed)
+        instance.isGone = instance.isGone && instance.isOutOfReach
         instances[key] = instance
     }
 
@@ -224,6 +251,6 @@ struct HealthModel {
         guard let steady = own[HealthWorkload.instances[0]] else { return nil }
         wasSteadyListed = steady.status.isGood || wasSteadyListed && steady.status != .failing
         let isEmptied = wasSteadyListed && panicPercent > 0 && !views.contains(where: \.isListed)
-        return isEmptied ? "a partition has emptied a service" : nil
+        return isEmptied ? "a service is empty, although the leader has not confirmed that its instance is gone" : nil
     }
 }

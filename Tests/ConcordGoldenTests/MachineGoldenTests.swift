@@ -1,0 +1,47 @@
+import ConcordModel
+import ConcordState
+import Testing
+
+/// The operations and records of machines with agents.
+@Suite struct MachineGoldenTests {
+    private static let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
+    private static let check = CheckDefinition(
+        name: "c", source: .local(Probe(kind: .tcp, host: "h", port: 80, timeoutMilliseconds: 258), ProbeSchedule()))
+
+    private static func attach(_ name: UInt8) -> Operation {
+        .consul(.attach(Machine(name: [name], address: [0x68], secret: 258, ttlMilliseconds: 10_000)))
+    }
+
+    /// In an order in which all apply. The first machine's lease is 1.
+    static var operations: [(name: String, value: Operation)] {
+        var own = InstanceRegistration(lease: nil, document: [0x7B, 0x7D], checks: [check])
+        own.machine = MachineClaim(name: [0x4D], secret: 258, isFromFile: true)
+        var consul = ConsulRegistration(node: [0x4E])
+        consul.serviceID = [0x32]
+        consul.instance = .init(ServiceInstanceKey(service: [0x77], id: [0x32]), document: [0x7B, 0x7D])
+        consul.machine = MachineClaim(name: [0x4E], secret: 258)
+        var session = ConsulSession(
+            secret: 258, leaseMilliseconds: 20_000, lockDelayMilliseconds: 0, deletesKeys: false, document: [])
+        session.machine = [0x4E]
+        let report = MachineReport(instance, CheckReport(check: "c", status: .passing, reason: "r"))
+        return [
+            ("machine: attach", attach(0x4D)), ("machine: attach another", attach(0x4E)),
+            ("machine: register", .service(.registerWithHealth(instance, own))),
+            ("machine: register as Consul", .consul(.register(consul))),
+            ("machine: create a session", .consul(.createSession(session))),
+            ("machine: report", .consul(.report(machine: [0x4D], [report]))),
+            ("machine: expire", .lease(.expire([LeaseID(1)]))),
+            ("machine: confirm", .service(.changeHealth([HealthChange(instance, .confirm)]))),
+        ]
+    }
+
+    @Test func `an image with a live and a silent machine matches its golden bytes`() throws {
+        var state = StateMachine()
+        _ = state.apply(Command(operation: .raiseFeatureLevel(5)))
+        for (_, operation) in Self.operations {
+            _ = state.apply(Command(operation: operation, featureLevel: 5, wallMilliseconds: 1000))
+        }
+        #expect(state.revision == Revision(8) && state.machines.map { $0.lease != nil } == [false, true])
+        try GoldenFile("machine-image").verify(imageOf: state, named: "machines")
+    }
+}

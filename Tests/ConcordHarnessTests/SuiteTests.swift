@@ -24,7 +24,7 @@ import Testing
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
-        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 75)
+        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 78)
     }
 
     @Test func `the seed decides the forty different pairs`() {
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("118", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("124", []), ("upgrade", []),
         ("jobs-release", ["80"]),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {

@@ -64,9 +64,24 @@ extension TestedProperty {
                 .init("a resource refuses only jobs that were frozen or had lost their lock", coverage.refusedWrites),
             ]
         }
-        return rules.filter { $0.workload == name }.map { rule in
+        let counted = rules.filter { $0.workload == name }.map { rule in
             TestedProperty(rule.name, answers.count { rule.functions.contains($0.function) && rule.isTest($0) })
         }
+        return counted + (answers.contains { $0.function == "machine-contact" } ? ofAgents(in: history) : [])
+    }
+
+    private static func ofAgents(in history: History) -> [TestedProperty] {
+        let coverage = MachineChecker.check(history.operations).coverage
+        let unmarked = history.operations.count { $0.function == "agent-lookup" && $0.result["stale"] == .bool(false) }
+        return [
+            .init("a machine stays listed for a TTL after each renewal", coverage.live),
+            .init("a dead machine is not listed without panic", coverage.dead),
+            .init("a dead machine is unlisted while most agents are heard", coverage.lone),
+            .init("machines that fall silent together stay listed", coverage.doubted),
+            .init("the instances of an agent that returns are listed again", coverage.returns),
+            .init("an agent's answer is linearizable unless it is marked as stale", unmarked),
+            .init("a stale answer repeats an earlier one of that agent", coverage.stale),
+        ]
     }
 
     private static func ofLocks(_ answers: [RecordedOperation]) -> [TestedProperty] {

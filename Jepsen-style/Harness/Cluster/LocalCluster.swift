@@ -40,6 +40,8 @@ package final class LocalCluster: Sendable {
 
     package let addresses: [MemberAddress]
     package let proxy: LinkProxy
+    /// The ports at which agents listen, if the run has any.
+    let agentPorts: [UInt16]
     let target: any Target
     let disks: [MemberDisk]
     let syncDelay: SyncDelay?
@@ -67,13 +69,14 @@ package final class LocalCluster: Sendable {
         _ count: Int, target: any Target, directory: String, clock: MemberClock? = nil, hasFaultyDisks: Bool = false,
         hasSlowSyncs: Bool = false
     ) throws {
-        reservation = try LocalCluster.reservePorts(4 * count)
+        reservation = try LocalCluster.reservePorts(4 * count + AgentSite.count)
         let base = reservation.port
         addresses = (1...UInt16(count)).map { (number: UInt16) in
             let port = base + 4 * number
             return MemberAddress(
                 name: "m\(number)", clientPort: port - 3, peerPort: port - 2, zooKeeperPort: port - 1, consulPort: port)
         }
+        agentPorts = (1...AgentSite.count).map { base + UInt16(4 * count + $0) }
         self.target = target
         self.directory = directory
         self.clock = clock

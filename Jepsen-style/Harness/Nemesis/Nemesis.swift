@@ -50,17 +50,20 @@ final class FaultContext: Sendable {
     let options: RunOptions
     /// It is `nil` unless the workload is `jobs`.
     let jobs: JobSite?
+    /// It is `nil` unless the run has agents.
+    let agents: AgentSite?
     let judge: PromiseJudge
     let end = RunSignal()
     let start = ContinuousClock.now
     /// Held from the destruction of a member's data until its recovery, since only a minority may lose data.
     private let dataLoss = NSLock()
 
-    init(cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions, jobs: JobSite?) {
+    init(cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions, jobs: JobSite?, agents: AgentSite?) {
         self.cluster = cluster
         self.recorder = recorder
         self.options = options
         self.jobs = jobs
+        self.agents = agents
         judge = PromiseJudge(cluster: cluster)
     }
 
@@ -94,8 +97,9 @@ final class FaultContext: Sendable {
         var random = random
         if kind.destroysData { dataLoss.lock() }
         defer { if kind.destroysData { dataLoss.unlock() } }
-        recorder.noteStrike(hasEnded: false)
-        defer { recorder.noteStrike(hasEnded: true) }
+        // A fault of agents leaves the members calm, so their deadlines apply during it.
+        if !kind.isForAgents { recorder.noteStrike(hasEnded: false) }
+        defer { if !kind.isForAgents { recorder.noteStrike(hasEnded: true) } }
         var struck: [Int] = []
         judge.set(nil, for: kind.name)
         defer { judge.end(kind.name, on: struck) }

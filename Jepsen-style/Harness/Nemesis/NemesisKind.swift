@@ -8,6 +8,8 @@ struct NemesisKind: Sendable {
         case jobs
         /// The holders of that workload must reach the members through proxies.
         case holderProxy
+        /// The fault applies only to the agents of the workload `service`.
+        case agents
     }
 
     let name: String
@@ -78,6 +80,9 @@ struct NemesisKind: Sendable {
         .init(
             "rollback-new-leader", RollbackNemesis(movesLeader: true), "the same, while the leader changes", .concord,
             .spareMember),
+        .init("agent-kill", AgentNemesis(fault: .kill), "service: SIGKILL of one agent, or of most", .agents),
+        .init("agent-pause", AgentNemesis(fault: .pause), "service: SIGSTOP to one agent, or to most", .agents),
+        .init("agent-cut", AgentNemesis(fault: .cut), "service: one agent, or most, reach no member", .agents),
     ]
 
     static let names = all.map(\.name)
@@ -85,6 +90,8 @@ struct NemesisKind: Sendable {
     var destroysData: Bool { needs.contains(.spareMember) }
 
     var isForJobs: Bool { needs.contains(.jobs) }
+
+    var isForAgents: Bool { needs.contains(.agents) }
 
     /// Returns the reason why this fault must be skipped, if any.
     /// - Parameter adapter: `nil` for Concord.
@@ -100,7 +107,8 @@ struct NemesisKind: Sendable {
                 return "needs a C compiler (apt install gcc)"
             case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
             case .prlimit where Machine.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
-            case .concord where adapter != nil, .jobs where adapter != nil: return "works only with Concord"
+            case .concord where adapter != nil, .jobs where adapter != nil, .agents where adapter != nil:
+                return "works only with Concord"
             case .oldServer where !hasOldServer: return "needs --old-concordd"
             case .spareMember where membersCount < 3: return "needs three members"
             default: continue

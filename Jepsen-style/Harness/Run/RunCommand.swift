@@ -83,6 +83,12 @@ package struct RunCommand {
             }
             guard arguments[RunDeclaration.shapes] == nil else { throw RunError("--shapes needs the workload 'jobs'") }
         }
+        if let kind = NemesisKind.all.first(where: { $0.isForAgents && names.contains($0.name) }) {
+            guard workload == "service" else { throw RunError("the fault '\(kind.name)' needs the workload 'service'") }
+            guard !names.contains("upgrade") else {
+                throw RunError("'\(kind.name)' cannot be combined with 'upgrade', because old builds know no agents")
+            }
+        }
         guard !names.contains("upgrade") || !names.contains("rebuild") && !names.contains("restore") else {
             throw RunError("'upgrade' cannot be combined with a fault that replaces the cluster")
         }

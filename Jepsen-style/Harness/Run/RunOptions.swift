@@ -55,14 +55,19 @@ struct RunOptions: Sendable {
 
     var kinds: [NemesisKind] { NemesisKind.all.filter { nemeses.contains($0.name) } }
 
+    /// Whether the server lacks the agent. A server that cannot be found is reported elsewhere.
+    private var lacksAgent: Bool { (try? RunCommand.server(program)).map { !AgentSite.isOffered(by: $0) } ?? false }
+
+    /// During an upgrade, the members do not have the feature level that agents need.
+    var hasAgents: Bool { target == "concord" && workload == "service" && !nemeses.contains("upgrade") && !lacksAgent }
+
     /// Removes the faults that this machine or the target cannot do.
     /// - Returns: their names, each with the reason.
     mutating func skipImpossibleFaults(adapter: AdapterTarget?) -> [String] {
         var skipped: [String] = []
         for kind in kinds {
-            guard
-                let reason = kind.obstacle(
-                    adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
+            let obstacle = kind.obstacle(adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
+            guard let reason = obstacle ?? (kind.isForAgents && lacksAgent ? "needs a build that has the agent" : nil)
             else { continue }
             skipped.append("\(kind.name): \(reason)")
             nemeses.removeAll { $0 == kind.name }

@@ -14,6 +14,7 @@ struct TrialRun {
     private let recorder: HistoryRecorder
     private let workload: any Workload
     private let jobs: JobSite?
+    private let agents: AgentSite?
 
     init(_ options: RunOptions, target: any Target, workload: any Workload, directory: String) throws {
         self.options = options
@@ -27,13 +28,19 @@ struct TrialRun {
         jobs =
             workload is JobsWorkload
             ? try JobSite(options, cluster: cluster, recorder: recorder, directory: directory) : nil
-        self.workload = jobs.map(JobsWorkload.init) ?? workload
+        agents =
+            options.hasAgents
+            ? try AgentSite(
+                program: RunCommand.server(options.program), cluster: cluster, recorder: recorder, directory: directory)
+            : nil
+        self.workload = jobs.map(JobsWorkload.init) ?? agents.map { ServiceWorkload(agents: $0) } ?? workload
         guard needs.contains(.oldServer) else { return }
         for index in cluster.addresses.indices { cluster.configure(index) { $0.program = options.oldProgram } }
     }
 
     func run() -> RunReport {
-        Interruption.install { [cluster, recorder, directory, jobs] in
+        Interruption.install { [cluster, recorder, directory, jobs, agents] in
+            agents?.end()
             jobs?.end()
             cluster.end()
             cluster.removeFiles(includingData: true)
@@ -46,13 +53,15 @@ struct TrialRun {
         do {
             try start()
             exercise(&report)
+            agents?.end()
             cluster.end()
-            report.problems = cluster.unexpectedEnds + report.problems
+            report.problems = unexpectedEnds + report.problems
             report.check(recorder, with: workload)
         } catch {
+            agents?.end()
             jobs?.end()
             cluster.end()
-            report.failures += ["\(error)"] + cluster.unexpectedEnds
+            report.failures += ["\(error)"] + unexpectedEnds
         }
         if let adapterFailure {
             // A broken adapter makes a healthy cluster look unavailable.
@@ -65,11 +74,14 @@ struct TrialRun {
 
     private var adapterFailure: String? { (cluster.target as? AdapterTarget)?.failure }
 
-    private var isBroken: Bool { adapterFailure != nil || !cluster.unexpectedEnds.isEmpty }
+    private var unexpectedEnds: [String] { cluster.unexpectedEnds + (agents?.unexpectedEnds ?? []) }
+
+    private var isBroken: Bool { adapterFailure != nil || !unexpectedEnds.isEmpty }
 
     private func start() throws {
         let hasSmallBuffers = options.kinds.contains { $0.nemesis is PoorLinkNemesis }
         cluster.proxy.start(seed: options.seed, hasSmallBuffers: hasSmallBuffers)
+        agents?.startProxy()
         for index in cluster.addresses.indices { try cluster.start(index) }
         let absent = waitUntilServing()
         guard absent.isEmpty else {
@@ -95,7 +107,7 @@ struct TrialRun {
         report.began = recorder.time
         let clients = RunThreads()
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { client($0) }
-        let context = FaultContext(cluster: cluster, recorder: recorder, options: options, jobs: jobs)
+        let context = FaultContext(cluster: cluster, recorder: recorder, options: options, jobs: jobs, agents: agents)
         for (name, error) in runNemeses(context) {
             if let failure = error as? RecoveryFailure {
                 report.problems.append(failure.message)

@@ -18,8 +18,8 @@ enum SuiteDeclaration {
         "suite", summary: "Runs every workload and every fault.",
         discussion: """
             'quick' has a short run of each workload but 'grpc'. 'full' runs each with several faults in turn, 40 random \
-            pairs of faults, 'jobs' with each of its faults, and slow syncs, poor links and rollbacks. Each result is \
-            printed with the command that repeats it.
+            pairs of faults, 'jobs' with each of its faults, slow syncs, poor links, rollbacks and the faults of agents. \
+            Each result is printed with the command that repeats it.
             """,
         arguments: [name],
         flags: [

@@ -50,6 +50,11 @@ package enum SuitePlan {
         "lock": "rollback-new-leader", "grpc": "restart kill partition",
     ]
 
+    /// The faults of agents fit only `service`. The quick suite has them in one brief run.
+    private static let agents = NemesisKind.all.filter(\.isForAgents).map(\.name)
+    private static let fullAgents =
+        agents + ["agent-kill agent-pause agent-cut", "agent-kill agent-cut partition", "agent-pause agent-cut kill"]
+
     private static let pairsCount = 40
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {
@@ -63,6 +68,7 @@ package enum SuitePlan {
             for (workload, faults) in quick { add(workload, faults.split(separator: " ").map(String.init)) }
             for faults in quickJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
             for (workload, faults) in aimed { add(workload, [String(faults.prefix { $0 != " " })], isBrief: true) }
+            add("service", agents, isBrief: true)
             return runs
         }
         for (workload, faults) in singles {
@@ -80,6 +86,7 @@ package enum SuitePlan {
         for (workload, faults) in Array(aimed) + lengthy {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
+        for faults in fullAgents { add("service", faults.split(separator: " ").map(String.init)) }
         return runs
     }
 }

@@ -5,20 +5,30 @@ import Synchronization
 ///
 /// An instance has one owner, so each change states the port that lists must show from then on (`listed`, or null).
 /// That makes each instance a register, which must be linearizable. The first clients also own a `CheckedBackend`.
+/// If the run has agents, `HostedInstances` live behind them, and some lookups and revocations go through them.
 final class ServiceWorkload: Workload {
     /// Each client's current instance, as SERVICE/ID.
     fileprivate let instances = Mutex<[Int: String]>([:])
     fileprivate let finalReads = FinalReads()
     /// The clients whose backend the list did not follow at the end.
     fileprivate let stuckClients = Mutex<[Int]>([])
+    fileprivate let hosted: HostedInstances?
+    fileprivate let hasStuckMachine = Atomic(false)
     private static let backendsCount = 4
+
+    init(agents: AgentSite? = nil) { hosted = agents.map(HostedInstances.init) }
 
     var problems: [String] {
         finalReads.problems
             + stuckClients.withLock { $0 }.map { "the backend of client \($0) was not checked after the last fault" }
+            + (hasStuckMachine.load(ordering: .relaxed)
+                ? ["the instances behind agents were not all listed again after the last fault"] : [])
     }
 
-    func prepare(_ client: WorkloadClient) throws { try client.requireEndpoint("/v1/services") }
+    func prepare(_ client: WorkloadClient) throws {
+        try client.requireEndpoint("/v1/services")
+        try hosted?.prepare(client)
+    }
 
     func actor(_ index: Int) -> any WorkloadActor { ServiceActor(self, ownsBackend: index < Self.backendsCount) }
 
@@ -33,11 +43,17 @@ final class ServiceWorkload: Workload {
         guard history.hasAnswer("register", with: nil) else { return .unknown("no instance was registered") }
         let backends = BackendChecker.check(history.operations)
         guard backends == .valid else { return backends }
+        let machines = MachineChecker.check(history.operations).verdict
+        guard machines == .valid else { return machines }
         var accesses: [RecordedOperation] = []
         for operation in history.operations {
             var access = operation
             if operation.function == "lookup" {
                 access.function = "read"
+            } else if operation.function == "agent-lookup", operation.result["stale"] == .bool(false) {
+                access.function = "read"
+                access.argument = .null
+                access.result = operation.result["port"] ?? .null
             } else if let listed = operation.argument["listed"] {
                 guard operation.result["refused"] == nil else {
                     return .violation(Violation("the owner of an instance was refused a change", [operation]))
@@ -88,24 +104,43 @@ private final class ServiceActor: WorkloadActor {
     private var instance: Instance?
     private var names: [String] = []
     private let backend: CheckedBackend?
+    private let caller: AgentCaller?
+    private var nextMachineLookup = ContinuousClock.now
 
     init(_ workload: ServiceWorkload, ownsBackend: Bool) {
         self.workload = workload
         backend = ownsBackend ? CheckedBackend() : nil
+        caller = workload.hosted.map { AgentCaller($0.site) }
     }
 
     func step(_ client: WorkloadClient) {
         backend?.step(client)
+        visitMachines(client)
         if let instance { change(instance, client) } else { create(client) }
         let all = workload.instances.withLock { $0.values.sorted() }
         if let name = client.random.oneIn(2) ? names.last : all.randomElement(using: &client.random) {
             lookUp(name, client)
+            if let caller, client.random.oneIn(3) { lookUp(name, through: caller, client) }
         }
     }
 
     func finish(_ client: WorkloadClient) {
         for name in names { workload.finalReads.read(name) { lookUp(name, client, isPaced: false) } }
         if backend?.finish(client) == false { workload.stuckClients.withLock { $0.append(client.index) } }
+        guard let hosted = workload.hosted, client.index == 0 else { return }
+        let haveReturned = eventually(within: .seconds(30)) { hosted.lookUp(client) }
+        workload.hasStuckMachine.store(!haveReturned, ordering: .relaxed)
+    }
+
+    private func visitMachines(_ client: WorkloadClient) {
+        guard let hosted = workload.hosted, let caller, ContinuousClock.now >= nextMachineLookup else { return }
+        nextMachineLookup = .now + .milliseconds(400)
+        // The count of clients includes the one that sets up the run.
+        for agent in stride(from: client.index, to: AgentSite.count, by: client.clientsCount - 1) {
+            hosted.renewBrief(on: agent, client)
+        }
+        hosted.lookUp(client)
+        if client.random.oneIn(3) { hosted.lookUp(through: caller, client) }
     }
 
     private func create(_ client: WorkloadClient) {
@@ -146,7 +181,11 @@ private final class ServiceActor: WorkloadActor {
             // If the removal failed, ending the lease removes the instance.
             fallthrough
         default:
-            apply("revoke", current, nil, client) { client.send("DELETE", "/v1/leases/\(current.lease)") }
+            apply("revoke", current, nil, client) {
+                let target = "/v1/leases/\(current.lease)"
+                guard let caller, client.random.oneIn(3) else { return client.send("DELETE", target) }
+                return caller.send("DELETE", target, client)
+            }
             if let former = current.formerLease { revoke(former, client) }
         }
     }
@@ -179,9 +218,18 @@ private final class ServiceActor: WorkloadActor {
     private func lookUp(_ name: String, _ client: WorkloadClient, isPaced: Bool = true) -> Bool {
         let parts = name.split(separator: "/").map(String.init)
         return client.perform("lookup", key: name, isPaced: isPaced) {
-            client.send("GET", "/v1/services/\(parts[0])").reading(missing: .null) { service in
-                service["instances"]?.list?.first { $0["id"]?.text == parts[1] }?["port"] ?? .null
-            }
+            client.send("GET", "/v1/services/\(parts[0])").reading(missing: .null) { Self.port(of: parts[1], in: $0) }
         }.value != nil
+    }
+
+    private func lookUp(_ name: String, through caller: AgentCaller, _ client: WorkloadClient) {
+        let parts = name.split(separator: "/").map(String.init)
+        caller.lookUp("agent-lookup", key: name, "/v1/services/\(parts[0])", client, as: "port") {
+            Self.port(of: parts[1], in: $0)
+        }
+    }
+
+    private static func port(of id: String, in service: HistoryValue) -> HistoryValue {
+        service["instances"]?.list?.first { $0["id"]?.text == id }?["port"] ?? .null
     }
 }

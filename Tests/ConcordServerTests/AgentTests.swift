@@ -19,7 +19,9 @@ import Testing
 
     @Test func `only lookups may be answered from the cache`() throws {
         let consul = ["GET /v1/health/service/a?passing", "GET /v1/catalog/services", "GET /v1/agent/services"]
-        let others = ["GET /v1/kv/a", "GET /v1/session/list", "PUT /v1/catalog/register", "GET /v1/health/service/a?consistent"]
+        let others = [
+            "GET /v1/kv/a", "GET /v1/session/list", "PUT /v1/catalog/register", "GET /v1/health/service/a?consistent",
+        ]
         #expect(try (consul + others).filter { try passed($0).isLookup } == consul)
         let own = ["GET /v1/services", "GET /v1/services/a?wait=1s"]
         let rest = ["GET /v1/services/a?watch", "GET /v1/locks/a", "GET /v1/kv/services", "PUT /v1/services/a/b"]
@@ -30,7 +32,8 @@ import Testing
         let line = "GET /v1/health/service/a?passing"
         let different = [
             try passed(line), try passed(line + "&token=a"), try passed(line + "&token=b"), try passed(line + "&tag=a"),
-            try passed(line, headers: "Authorization: Bearer a\r\n"), try passed(line, headers: "X-Consul-Token: c\r\n"),
+            try passed(line, headers: "Authorization: Bearer a\r\n"),
+            try passed(line, headers: "X-Consul-Token: c\r\n"),
         ]
         #expect(Set(different.map(\.cacheKey)).count == different.count)
         #expect(try passed(line + "&index=7&wait=1m").cacheKey == different[0].cacheKey)
@@ -38,7 +41,9 @@ import Testing
     }
 
     @Test func `a blocked read of a key or a session guards a lock`() throws {
-        let lines = ["/v1/kv/a?index=7", "/v1/session/info/a?index=7", "/v1/kv/a?index=0", "/v1/health/service/a?index=7"]
+        let lines = [
+            "/v1/kv/a?index=7", "/v1/session/info/a?index=7", "/v1/kv/a?index=0", "/v1/health/service/a?index=7",
+        ]
         #expect(try lines.map { try passed("GET \($0)").guardsLock } == [true, true, false, false])
     }
 
@@ -72,12 +77,16 @@ import Testing
     }
 
     private func local(port: UInt16 = 1) -> CheckDefinition.Source {
-        .local(Probe(kind: .tcp, host: "h", port: port, timeoutMilliseconds: 100), ProbeSchedule(intervalMilliseconds: 1000, fall: 2, rise: 1))
+        .local(
+            Probe(kind: .tcp, host: "h", port: port, timeoutMilliseconds: 100),
+            ProbeSchedule(intervalMilliseconds: 1000, fall: 2, rise: 1))
     }
 
     @Test func `only changes are reported, by the check's thresholds, and never as unreachable`() {
         var checks = AgentChecks()
-        let (good, silent) = (ProbeResult.answered(.passing, reason: ""), ProbeResult.unanswered(.unreachable, reason: ""))
+        let (good, silent) = (
+            ProbeResult.answered(.passing, reason: ""), ProbeResult.unanswered(.unreachable, reason: "")
+        )
         var reported: [CheckStatus?] = []
         for (second, result) in [good, good, silent, silent, silent, good].enumerated() {
             let now = UInt64(second) * 1000
@@ -107,7 +116,9 @@ import Testing
     // MARK: Service files
 
     private func read(_ bytes: [UInt8]) -> Result<[ServiceFile.Service], ServiceFile.Failure> {
-        Result { () throws(ServiceFile.Failure) in try ServiceFile(bytes, machine: Array("Box".utf8), address: "10.0.0.1").services }
+        Result { () throws(ServiceFile.Failure) in
+            try ServiceFile(bytes, machine: Array("Box".utf8), address: "10.0.0.1").services
+        }
     }
 
     private static let consulFile = """
@@ -125,15 +136,22 @@ import Testing
         let services = try read(Array((mark + Self.consulFile.replacing("\n", with: lineEnd)).utf8)).get()
         #expect(services.map(\.line) == [3, 4] && services.map(\.token) == ["secret", nil])
         #expect(services.map(\.key.id) == [Array("web@box".utf8), Array("main@box".utf8)])
-        #expect(services.flatMap(\.commands).map { [$0.check] + $0.arguments } == [["service:web", "true"], ["disk", "df"]])
+        #expect(
+            services.flatMap(\.commands).map { [$0.check] + $0.arguments } == [
+                ["service:web", "true"], ["disk", "df"],
+            ])
         #expect(!services[0].body.contains("secret".utf8))
     }
 
-    @Test func `a file of Concord has the machine's name and address by default, and keeps its commands to itself`() throws {
+    @Test func `a file of Concord has the machine's name and address by default, and keeps its commands to itself`()
+        throws
+    {
         let text = #"[{"service": "web", "port": 80, "checks": [{"name": "c", "command": "exit 0", "fall": 1}]}]"#
         let service = try #require(try read(Array(text.utf8)).get().first)
         #expect(String(decoding: service.target, as: UTF8.self) == "/v1/services/web/Box")
-        #expect(service.commands.map(\.arguments) == [["/bin/sh", "-c", "exit 0"]] && service.commands[0].schedule.fall == 1)
+        #expect(
+            service.commands.map(\.arguments) == [["/bin/sh", "-c", "exit 0"]] && service.commands[0].schedule.fall == 1
+        )
         #expect(service.body.contains("10.0.0.1".utf8) && !service.body.contains("exit".utf8))
     }
 
@@ -144,7 +162,9 @@ import Testing
         ("{\n\"check\": {\"name\": \"a\", \"ttl\": \"1s\"}}", 2, "service_id"), ("{\0}\0", 1, "UTF-16"),
     ])
     func `a bad file is named with its line and its cause`(text: String, line: Int, cause: String) {
-        guard case .failure(let failure) = read(Array(text.utf8)) else { return _ = Issue.record("the file was accepted") }
+        guard case .failure(let failure) = read(Array(text.utf8)) else {
+            return _ = Issue.record("the file was accepted")
+        }
         #expect(failure.line == line && failure.reason.contains(cause), "\(failure)")
     }
 

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordConsul
 import ConcordDNS
 import ConcordEndpoints
 import ConcordGateway
@@ -32,7 +33,7 @@ import Testing
 
     @Test func `a name in Consul's domain asks for a service, a tag or a node`() throws {
         func service(_ name: String, _ tag: String = "") -> String {
-            "\(ConsulName.service(Array(name.utf8), tag: Array(tag.utf8)))"
+            "\(AddressQuery.service(Array(name.utf8), tag: Array(tag.utf8)))"
         }
         var zone = zone
         #expect(try summary(respond(message("web.service.consul", 1), [])) == "REFUSED 0 0 0")
@@ -40,7 +41,7 @@ import Testing
         let cases = [
             ("Web.Service.CONSUL", service("web")), ("v1.2.web.service.dc1.consul", service("web", "v1.2")),
             ("_web._tcp.service.consul", service("web")), ("_web._blue.consul", service("web", "blue")),
-            ("10.0.0.1.node.consul", "\(ConsulName.node(Array("10.0.0.1".utf8)))"),
+            ("10.0.0.1.node.consul", "\(AddressQuery.node(Array("10.0.0.1".utf8)))"),
             ("0a000001.addr.dc1.consul", "NOERROR 1 0 0"), ("0a0000.addr.consul", "NXDOMAIN 0 1 0"),
             ("web.service.dc2.consul", "NXDOMAIN 0 1 0"), ("web.query.consul", "NXDOMAIN 0 1 0"),
             ("service.consul", "NOERROR 0 1 0"), ("consul", "NOERROR 0 1 0"),
@@ -49,7 +50,7 @@ import Testing
             let found =
                 switch zone.decide(try #require(DNSQuery(message(name, 1), isStream: false))) {
                 case .respond(let response): summary(response)
-                case .lookUp(let label): ConsulName(label: label).map { "\($0)" } ?? "no name of Consul"
+                case .lookUp(let label): "\(AddressQuery(label: label))"
                 }
             #expect(found == expected, "\(name)")
         }

@@ -6,7 +6,9 @@ import Testing
 @Suite struct EvidenceTests {
     private var harness = HealthHarness(members: 1, level: 5)
 
-    private var healths: [InstanceHealth?] { (0..<4).map { harness.cluster.state.health(of: HealthHarness.instance($0)) } }
+    private var healths: [InstanceHealth?] {
+        (0..<4).map { harness.cluster.state.health(of: HealthHarness.instance($0)) }
+    }
     private var gone: [Bool] { healths.compactMap { $0?.isGone } }
     private var graces: [Bool] { healths.compactMap { $0.map { $0.unreachableSince != nil } } }
 
@@ -17,7 +19,9 @@ import Testing
         harness.pass(2000)
     }
 
-    private mutating func silence(_ hosts: Int..., for milliseconds: UInt64, with result: ProbeResult = HealthHarness.silent) {
+    private mutating func silence(
+        _ hosts: Int..., for milliseconds: UInt64, with result: ProbeResult = HealthHarness.silent
+    ) {
         harness.answer = { hosts.contains(Int($1.port) - 1) ? result : HealthHarness.passing }
         harness.pass(milliseconds)
     }
@@ -36,7 +40,8 @@ import Testing
         #expect(gone == [true])
     }
 
-    @Test(arguments: [1, 3]) mutating func `a partition takes no grace and removes nothing, nor does its end`(fall: Int) {
+    @Test(arguments: [1, 3]) mutating func `a partition takes no grace and removes nothing, nor does its end`(fall: Int)
+    {
         probe(hosts: 4, fall: fall, removeAfter: 1000)
         silence(0, 1, 2, 3, for: 10_000)
         #expect(graces == [true, true, true, true])
@@ -81,7 +86,9 @@ import Testing
     /// Each agent renews once a second, at its own phase.
     private mutating func renew(_ numbers: Int..., seconds: Int) {
         for step in 0..<4 * seconds {
-            if numbers.contains(step % 4), let lease = harness.cluster.state.machine(named: Array("m\(step % 4)".utf8))?.lease {
+            if numbers.contains(step % 4),
+                let lease = harness.cluster.state.machine(named: Array("m\(step % 4)".utf8))?.lease
+            {
                 _ = harness.cluster.keepAlive(lease, at: harness.cluster.leader)
             }
             harness.pass(250)
@@ -101,7 +108,8 @@ import Testing
         #expect(gone == [true, false, false, false])
     }
 
-    @Test mutating func `when most agents fall silent, those that do not return are gone a TTL after the others have`() {
+    @Test mutating func `when most agents fall silent, those that do not return are gone a TTL after the others have`()
+    {
         startAgents()
         renew(3, seconds: 20)
         #expect(graces == [true, true, true, false])

@@ -60,7 +60,9 @@ import Testing
         #expect(lease != nil && lease != old && state.listed() == ["a"])
     }
 
-    @Test mutating func `the instances of a silent machine are in panic until the leader confirms, and return with it`() throws {
+    @Test mutating func `the instances of a silent machine are in panic until the leader confirms, and return with it`()
+        throws
+    {
         register("a")
         state.register("b")
         expire()
@@ -72,7 +74,7 @@ import Testing
         expectConsistent(state)
         attach()
         #expect(state.listed() == ["a"] && state.health(of: ServiceInstanceKey("a"))?.isGone == false)
-        #expect(!state.propose("a", .confirm), "a confirmation that comes late is ignored")
+        #expect(state.propose("a", .confirm) == false, "a confirmation that comes late is ignored")
     }
 
     @Test mutating func `panic lists no failing instance of a silent machine, and none if it is off`() {
@@ -133,7 +135,8 @@ import Testing
             MachineReport(ServiceInstanceKey($0), CheckReport(check: $1, status: .passing))
         }
         _ = state.perform(.consul(.report(machine: Self.name, reports)))
-        #expect([("a", "p"), ("a", "r"), ("b", "r")].map { state.check($0, $1)?.status } == [.passing, .failing, .failing])
+        #expect(
+            [("a", "p"), ("a", "r"), ("b", "r")].map { state.check($0, $1)?.status } == [.passing, .failing, .failing])
     }
 
     @Test mutating func `none of this is applied at feature level 4`() {

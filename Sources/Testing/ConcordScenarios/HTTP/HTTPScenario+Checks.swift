@@ -145,6 +145,9 @@ extension HTTPScenario {
         let request = link.asked.removeFirst().request
         let labels = reply.isUnrouted ? #"method="other",endpoint="other""# : labels(of: request)
         records.counters[#"concord_http_requests_total{\#(labels),code="\#(reply.status)"}"#, default: 0] += 1
+        if reply.status >= 400, labels == #"method="PUT",endpoint="/v1/services/{name}/{instance}""# {
+            records.notices.append("refused \(link.channel.origin.address ?? "")")
+        }
         if let limit = reply.overload {
             records.counters[#"concord_overload_refusals_total{reason="\#(limit)"}"#, default: 0] += 1
             return
@@ -189,6 +192,7 @@ extension HTTPScenario {
             case .backupEnded(let bytes, let milliseconds, let reason):
                 "backup \(bytes) \(milliseconds) \(reason == nil ? "sent" : "aborted")"
             case .clientDropped(_, _, let reason): reason
+            case .registrationRefused(let address, _): "refused \(address)"
             }
         }
         try compare(lines, exchange(&records.notices, with: []), "the logs")

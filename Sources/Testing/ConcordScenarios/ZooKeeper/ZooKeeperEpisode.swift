@@ -178,7 +178,7 @@ final class ZooKeeperEpisode {
             case .slowRequest(let slow):
                 lines[String(slow.address?.split(separator: ":").last ?? ""), default: []].append(
                     "\(slow.method) \(slow.path) \(slow.result ?? "") \(slow.milliseconds) \(slow.queuedMilliseconds)")
-            case .backupEnded: lines[""] = []
+            case .backupEnded, .registrationRefused: lines[""] = []
             }
         }
         return lines

@@ -73,15 +73,19 @@ extension ClusterSimulation {
     /// Whether no target at all has answered the leader since the instance fell silent, although another one should have.
     private func lacksEvidence(_ confirmation: HealthModel.Confirmation) -> Bool {
         guard let proposedAt = health.proposedAt[confirmation.term]?[confirmation.index] else { return true }
-        let rounds = health.rounds.filter { $0.term == confirmation.term && $0.endedAt <= proposedAt && $0.status != nil }
+        let rounds = health.rounds.filter {
+            $0.term == confirmation.term && $0.endedAt <= proposedAt && $0.status != nil
+        }
         let answered = rounds.filter { $0.status != .unreachable }
         return confirmation.probes.allSatisfy { probe in
             let heardAt = answered.last { $0.probe == probe && $0.mustCount }?.startedAt ?? 0
-            guard let silentSince = rounds.first(where: { $0.probe == probe && $0.startedAt > heardAt })?.startedAt else {
+            guard let silentSince = rounds.first(where: { $0.probe == probe && $0.startedAt > heardAt })?.startedAt
+            else {
                 return true
             }
             // Rounds of one turn begin together on the leader's clock.
-            return confirmation.otherGoodSince ?? .max < silentSince && !answered.contains { $0.startedAt + 100_000 >= silentSince }
+            return confirmation.otherGoodSince ?? .max < silentSince
+                && !answered.contains { $0.startedAt + 100_000 >= silentSince }
         }
     }
 

@@ -187,7 +187,8 @@ struct HealthModel {
             confirmations.append(
                 Confirmation(
                     probes: instance.checks.filter { $0.status == .unreachable }.compactMap(\.definition.probe),
-                    otherGoodSince: others.filter { $0.definition.isProbed && $0.status.isGood }.map(\.turned.time).min(),
+                    otherGoodSince: others.filter { $0.definition.isProbed && $0.status.isGood }.map(\.turned.time)
+                        .min(),
                     term: agreed.term, index: agreed.index))
             reached.insert(.instanceGone)
             instances[key]?.hasGrace = false

@@ -136,7 +136,8 @@ struct HealthWorkload {
         guard name != "r" else { return .reported(ttlMilliseconds: random.draw(from: [nil, 1000, 1000, 1500])) }
         let probe = Probe(
             kind: random.draw(from: [.tcp, .grpc(service: ""), .http(isHead: false, target: "/", headers: [])]),
-            host: "\(name)\(number)", port: UInt16(number + 1), timeoutMilliseconds: random.draw(from: [50, 50, 200, 600]))
+            host: "\(name)\(number)", port: UInt16(number + 1),
+            timeoutMilliseconds: random.draw(from: [50, 50, 200, 600]))
         let schedule = ProbeSchedule(
             intervalMilliseconds: random.draw(from: [1000, 1000, 1130]), fall: 1 + Int(random.below(3)),
             rise: 1 + Int(random.below(2)))

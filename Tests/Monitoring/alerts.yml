@@ -1,4 +1,5 @@
-# Tests of the alerts about health checks, for `promtool test rules`. Member a has trouble, and b stays just short of it.
+# Tests of the alerts about health checks and failing requests, for `promtool test rules`. Member a has trouble, and b
+# stays just short of it.
 rule_files: [../../docs/monitoring/alerts.yml]
 tests:
   - interval: 1m
@@ -21,3 +22,29 @@ tests:
           - {labels: '{alertname="ConcordServiceInPanic"}', value: 1}
           - {labels: '{alertname="ConcordProbesDelayed",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordProbesVoid",instance="a"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'concord_etcd_requests_total{job="c",instance="a",code="notFound"}', values: 0+94x21}
+      - {series: 'concord_etcd_requests_total{job="c",instance="a",code="unavailable"}', values: 0+6x21}
+      - {series: 'concord_etcd_requests_total{job="c",instance="b",code="notFound"}', values: 0+96x21}
+      - {series: 'concord_etcd_requests_total{job="c",instance="b",code="unavailable"}', values: 0+4x21}
+      - {series: 'concord_consul_requests_total{job="c",instance="a",code="404"}', values: 0+94x21}
+      - {series: 'concord_consul_requests_total{job="c",instance="a",code="500"}', values: 0+6x21}
+      - {series: 'concord_consul_requests_total{job="c",instance="b",code="404"}', values: 0+96x21}
+      - {series: 'concord_consul_requests_total{job="c",instance="b",code="500"}', values: 0+4x21}
+      - {series: 'concord_zookeeper_responses_total{job="c",instance="a",result="noNode"}', values: 0+94x21}
+      - {series: 'concord_zookeeper_responses_total{job="c",instance="a",result="sessionExpired"}', values: 0+6x21}
+      - {series: 'concord_zookeeper_responses_total{job="c",instance="b",result="noNode"}', values: 0+96x21}
+      - {series: 'concord_zookeeper_responses_total{job="c",instance="b",result="sessionExpired"}', values: 0+4x21}
+      - {series: 'concord_dns_queries_total{job="c",instance="a",code="NXDOMAIN"}', values: 0+94x21}
+      - {series: 'concord_dns_queries_total{job="c",instance="a",code="SERVFAIL"}', values: 0+6x21}
+      - {series: 'concord_dns_queries_total{job="c",instance="b",code="NXDOMAIN"}', values: 0+96x21}
+      - {series: 'concord_dns_queries_total{job="c",instance="b",code="SERVFAIL"}', values: 0+4x21}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConcordEtcdCallsFailing",instance="a"}', value: 1}
+          - {labels: '{alertname="ConcordConsulRequestsFailing",instance="a"}', value: 1}
+          - {labels: '{alertname="ConcordZooKeeperRequestsFailing",instance="a"}', value: 1}
+          - {labels: '{alertname="ConcordDNSQueriesFailing",instance="a"}', value: 1}

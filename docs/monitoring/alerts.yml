@@ -85,6 +85,34 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fails more than 5% of its requests. Read its log."
+      - alert: ConcordEtcdCallsFailing
+        expr: sum by (job, instance) (rate(concord_etcd_requests_total{code=~"unavailable|deadlineExceeded|resourceExhausted|internal"}[5m]))
+          / sum by (job, instance) (rate(concord_etcd_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of the calls of etcd's clients. Check its leader, load and quotas."
+      - alert: ConcordConsulRequestsFailing
+        expr: sum by (job, instance) (rate(concord_consul_requests_total{code=~"5.."}[5m]))
+          / sum by (job, instance) (rate(concord_consul_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of the requests of Consul's clients. Check its leader and its log."
+      - alert: ConcordZooKeeperRequestsFailing
+        expr: sum by (job, instance) (rate(concord_zookeeper_responses_total{result=~"sessionExpired|sessionMoved|quotaExceeded|marshallingError|unimplemented"}[5m]))
+          / sum by (job, instance) (rate(concord_zookeeper_responses_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of the requests of ZooKeeper's clients. Check its quotas and its log."
+      - alert: ConcordDNSQueriesFailing
+        expr: sum by (job, instance) (rate(concord_dns_queries_total{code="SERVFAIL"}[5m]))
+          / sum by (job, instance) (rate(concord_dns_queries_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of its DNS queries. Check its leader and load."
       - alert: ConcordClusterDown
         expr: max by (job) (up{job=~"concordd.*"}) == 0
         for: 1m

@@ -329,7 +329,7 @@ let package = Package(
             [
                 "ConcordScripted", "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState",
                 "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI", "ConcordGateway",
-                "ConcordEtcd",
+                "ConcordEtcd", "ConcordConsul", "ConcordHTTP", "ConcordHTTP2",
             ]),
         tests(
             "ConcordEndpointsTests",

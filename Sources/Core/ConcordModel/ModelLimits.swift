@@ -6,6 +6,9 @@ package enum ModelLimits {
     package static let featureLevel: UInt16 = 5
     /// The feature level from which a lease has a deadline on the cluster clock.
     package static let leaseDeadlinesFeatureLevel: UInt16 = 5
+    /// The feature level from which `apply` checks the rights for imports from etcd and for attaching to etcd's leases,
+    /// and takes a certificate for a user only in etcd's calls. Below it, only the member that admits a request does.
+    package static let strictRightsFeatureLevel: UInt16 = 5
     /// A lease with a longer TTL keeps its deadline when it is renewed. Its renewals are rare enough to be logged.
     package static let shortLeaseMillisecondsMax: UInt64 = 300_000
     /// How far such a deadline is set beyond what a renewal needs. With the time to expire it, that is under a minute.

@@ -11,6 +11,22 @@ extension StateMachine {
         return prefixes.count == 1 ? Array(prefixes[0].dropFirst(ServiceInstanceKey.root.count).dropLast()) : label
     }
 
+    /// Returns the services that a name in Consul's API stands for.
+    ///
+    /// Consul ignores case, so these are all its spellings. But rights tell spellings apart, so with access control it is
+    /// the name itself, unless no service has it and exactly one differs only in case.
+    package func consulServices(named name: [UInt8]) -> [[UInt8]] {
+        let members = name.folded == ConsulLimits.memberService ? [ConsulLimits.memberService] : []
+        func service(_ prefix: [UInt8]) -> [UInt8] { Array(prefix.dropFirst(ServiceInstanceKey.root.count).dropLast()) }
+        guard isAccessEnabled else {
+            return members + spellings(of: name).map(service).filter { !members.contains($0) }
+        }
+        if hasKey(startingWith: ServiceInstanceKey.prefix(of: name)) { return [name] }
+        guard members.isEmpty else { return members }
+        let prefixes = prefixes(spelling: name.folded, readsDotsAsHyphens: false, where: hasKey)
+        return prefixes.count == 1 ? [service(prefixes[0])] : [name]
+    }
+
     /// Returns the key prefixes of the services, present or in the history, that have this name when case is ignored.
     func spellings(of name: [UInt8]) -> [[UInt8]] {
         let found = prefixes(spelling: name.folded, readsDotsAsHyphens: false) { prefix in

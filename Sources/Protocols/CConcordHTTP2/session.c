@@ -2,6 +2,7 @@
 
 #include <nghttp2/nghttp2.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct concord_http2 {
     nghttp2_session *session;
@@ -183,6 +184,17 @@ int concord_grpc_finish(
     int error = has_responded ? nghttp2_submit_trailer(owner->session, stream, fields + 2, status_count)
                               : nghttp2_submit_response(owner->session, stream, fields, 2 + status_count, NULL);
     return error == NGHTTP2_ERR_NOMEM;
+}
+
+int concord_grpc_refuse(concord_http2 *owner, int32_t stream, int has_wrong_method, const char *message) {
+    nghttp2_nv fields[] = {
+        {(uint8_t *)":status", (uint8_t *)(has_wrong_method ? "405" : "415"), 7, 3},
+        CONSTANT_HEADER("allow", "POST"),
+        CONSTANT_HEADER("content-type", "application/grpc"),
+        CONSTANT_HEADER("grpc-status", "12"),
+        {(uint8_t *)"grpc-message", (uint8_t *)message, 12, strlen(message)},
+    };
+    return nghttp2_submit_response(owner->session, stream, fields, 5, NULL) == NGHTTP2_ERR_NOMEM;
 }
 
 int concord_http2_resume(concord_http2 *owner, int32_t stream) {

@@ -236,7 +236,7 @@ final class ConsulCall {
     func respond(_ reply: Reply) {
         if reply.status == 403, gateway.isAuditing, !isAudited, isOpen { gateway.audit(auditEntry(failure: reply)) }
         if reply.status >= 400, route.action.isRegistration, isOpen {
-            let reason = TokenText.redacted("\(route.path): \(reply.response.body.prefix(1024).text)")
+            let reason = "\(route.path): " + TokenText.redacted(reply.response.body[...], cutAt: 1024)
             gateway.notices.append(.registrationRefused(address: callerAddress, reason: reason))
         }
         exchange.respond(reply.response)
@@ -258,10 +258,10 @@ final class ConsulCall {
     /// The audit log gets keys and names, but no values, queries or session secrets.
     private func auditEntry(failure: Reply?) -> AuditEntry {
         let hidesName = [.destroySession, .renewSession, .readSession].contains(route.action)
-        let path = "\(route.path)" + (hidesName ? "" : name.prefix(CallLimits.auditedKeyBytesMax).text)
+        let path = "\(route.path)" + (hidesName ? "" : name.shownInLog)
         var entry = AuditEntry(
             principal: principal, on: exchange.channel, method: "consul \(request.method.name)",
-            path: TokenText.redacted(path))
+            path: path)
         entry.result = failure.map { $0.status == 403 ? "forbidden" : "failed" } ?? "ok"
         entry.isDenial = failure?.status == 403
         return entry
@@ -289,11 +289,15 @@ extension ConsulCall: QueuedCall {
     func timeOut() { respond(.noLeader) }
 }
 
+extension [UInt8] {
+    fileprivate var shownInLog: String { TokenText.redacted(self[...], cutAt: CallLimits.auditedKeyBytesMax) }
+}
+
 extension ConsulOperation {
     fileprivate var auditDetails: [String] {
         switch self {
         case .transaction(let steps):
-            steps.filter(\.verb.isWrite).map { "\($0.verb.name) \($0.key.prefix(CallLimits.auditedKeyBytesMax).text)" }
+            steps.filter(\.verb.isWrite).map { "\($0.verb.name) \($0.key.shownInLog)" }
         case .register(let registration):
             ["node \(registration.node.text)" + (registration.serviceID.map { ", service \($0.text)" } ?? "")]
                 + registration.checks.map { "check \($0.name) \($0.probe?.shownTarget ?? "report")" }

@@ -17,8 +17,11 @@ final class QueryHub {
     private struct Answer: Sendable {
         let change: ConsulChange
         let reply: Reply
+        /// The services that the reply shows, which may be spelled differently from the request.
+        let services: [[UInt8]]
 
         init(_ read: IndexedRead, _ state: StateMachine) {
+            services = if case .service(let name) = read.subject { state.consulServices(named: name) } else { [] }
             change = state.lastChange(of: read.subject)
             reply = read.render(state)
         }
@@ -239,7 +242,10 @@ final class QueryHub {
     private func settle(_ call: ConsulCall, with answer: Answer, of view: View, _ state: StateMachine) -> Bool {
         call.check(state)
         // A token may have been revoked while the call was blocked.
-        if call.isOpen { call.attempt { () throws(Reply) in try call.require(view.read.right, in: state) } }
+        let shown = state.isAccessEnabled ? answer.services.map(Right.init(toRead:)) : []
+        for right in [view.read.right] + shown where call.isOpen {
+            call.attempt { () throws(Reply) in try call.require(right, in: state) }
+        }
         guard call.isOpen else { return true }
         // An index from the future was given by another cluster, and counts as none.
         let known = call.knownIndex <= state.revision.consulIndex ? call.knownIndex : 0

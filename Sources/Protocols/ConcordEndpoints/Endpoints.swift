@@ -70,6 +70,9 @@ package struct Endpoints: Sendable {
             throw Problem(
                 .invalidRequest, "a member serves no path prefix; the proxy in front of it must remove \(prefix)")
         }
+        if request.headers.first("content-type")?.starts(with: "application/grpc") == true {
+            throw Problem(.notFound, "gRPC needs HTTP/2; a proxy must offer the member only h2, and not http/1.1 too")
+        }
         if request.path.starts(with: "/v3/") {
             throw Problem(.notFound, "this member does not speak etcd's protocol; start concordd with --etcd")
         }

@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordGateway
 internal import ConcordHTTP2
 internal import ConcordModel
@@ -30,6 +31,8 @@ extension EtcdCall {
 
     func audit(_ entry: AuditEntry, _ reply: ReplicaReply, _ failure: GRPCStatus?) {
         var entry = entry
+        // This member may have learned of the user only while the call waited.
+        entry.tokenID = entry.tokenID ?? token?.id
         if case .failed(.outcomeUnknown) = reply.result {
             entry.result = "unknown"
         } else if let failure {
@@ -50,10 +53,12 @@ extension EtcdCall {
     }
 
     private var auditEntry: AuditEntry {
-        AuditEntry(principal: principal, on: channel, method: "etcd \(method.name)", path: shownSubject)
+        var entry = AuditEntry(principal: principal, on: channel, method: "etcd \(method.name)", path: shownSubject)
+        entry.tokenID = token?.id
+        return entry
     }
 
     private static func shown(_ key: [UInt8]) -> String {
-        String(decoding: key.prefix(CallLimits.auditedKeyBytesMax), as: UTF8.self)
+        TokenText.redacted(key[...], cutAt: CallLimits.auditedKeyBytesMax)
     }
 }

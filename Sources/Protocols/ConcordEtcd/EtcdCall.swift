@@ -10,6 +10,8 @@ final class CallLedger {
     var callsCount = 0
     var requestBytes = 0
     var responseBytes = 0
+    /// The reads of a connection that are in the `ResponseQueue`, oldest first.
+    var waiting: ArraySlice<ResponseQueue.Place> = []
 }
 
 /// One call of an etcd client, whichever way it came. The services in `Services` are extensions of it.
@@ -41,6 +43,11 @@ final class EtcdCall {
     private(set) var outbox = Outbox()
     /// When the client last read something or completed a message, or had no reason to.
     var activeAt: UInt64
+    /// When the client stops waiting.
+    private var deadline = UInt64.max
+    /// Whether a write has gone to the replica.
+    private(set) var mayHaveWritten = false
+    var responseWait = ResponseWait.none
     private let ledgers: (own: CallLedger, all: CallLedger)
     private var requestBytes = 0
 
@@ -69,9 +76,21 @@ final class EtcdCall {
     /// Whether a stream must wait until its client has read more.
     var isFull: Bool { outbox.heldBytes >= (gateway.exceedsResponseBytes ? 1 : frontEnd.settings.budgets.streamBytes) }
 
-    /// Whether a large answer to a read must be refused. One connection may take half of the memory for responses.
-    var lacksResponseMemory: Bool {
-        gateway.exceedsResponseBytes || ledgers.own.responseBytes > gateway.limits.responseBytesMax / 2
+    /// - Parameter text: the value of `grpc-timeout`, which is up to eight digits and a unit. Any other is ignored.
+    func setTimeout(_ text: ArraySlice<UInt8>) {
+        let digits = text.dropLast()
+        guard (1...8).contains(digits.count), digits.allSatisfy(\.isASCIIDigit) else { return }
+        let count = digits.reduce(0 as UInt64) { $0 * 10 + UInt64($1 & 0x0F) }
+        switch text.last {
+        case UInt8(ascii: "H"): deadline = gateway.now + count * 3_600_000
+        case UInt8(ascii: "M"): deadline = gateway.now + count * 60_000
+        case UInt8(ascii: "S"): deadline = gateway.now + count * 1000
+        case UInt8(ascii: "m"): deadline = gateway.now + count
+        case UInt8(ascii: "u"): deadline = gateway.now + count / 1000 + 1
+        case UInt8(ascii: "n"): deadline = gateway.now + count / 1_000_000 + 1
+        default: return
+        }
+        frontEnd.sweep(by: deadline)
     }
 
     /// Charges the call with a request, instead of its earlier ones.
@@ -133,10 +152,15 @@ final class EtcdCall {
     /// Passes a request to the replica, and ends the call if it fails. A reset does not take the request back.
     func submit(_ body: ReplicaRequest.Body, then finish: @escaping (ReplicaReply) -> Void) {
         let entry = gateway.isAuditing ? auditEntry(of: body) : nil
+        var principal = principal
+        switch body {
+        case .write: mayHaveWritten = true
+        default: principal = sharedPrincipal
+        }
         frontEnd.submit(body, as: principal, cost: RequestCost(bytes: requestBytes)) { [self] reply, queued in
             record.queuedMilliseconds += queued
             guard let reply else { return end(gateway.member.isReady ? .tooManyRequests : .noLeader) }
-            let failure = GRPCStatus(reply.result, of: principal)
+            let failure = GRPCStatus(reply.result, of: self.principal)
             if let entry { audit(entry, reply, failure) }
             if let failure { end(failure, isAudited: entry != nil) } else { finish(reply) }
         }
@@ -155,7 +179,9 @@ final class EtcdCall {
 
     /// Ends the call with its only message.
     func reply(_ response: consuming Response) {
-        guard response.size <= connection?.responseBytesMax ?? 0 else { return end(.responseTooLarge) }
+        guard response.size <= connection?.responseBytesMax ?? 0 else {
+            return end(mayHaveWritten ? .resultsTooLarge : .responseTooLarge)
+        }
         if isOpen { enqueue(response) }
         end(.ok)
     }
@@ -176,6 +202,7 @@ final class EtcdCall {
         self.status = status
         isOccupied = true
         onDrain = nil
+        responseWait = .none
         if let watches = watches.take() { frontEnd.watches.close(watches) }
         onEnd.take()?(status)
         if !isAudited, status.isDenial { audit(denial: status) }
@@ -196,7 +223,13 @@ final class EtcdCall {
 
     /// Ends what cannot last any longer.
     func sweep() {
-        guard isOpen, method.isLasting else { return }
+        guard isOpen else { return }
+        guard gateway.now < deadline else { return end(.deadlineExceeded) }
+        frontEnd.sweep(by: deadline)
+        if case .queued(let since, _) = responseWait, gateway.now >= since + CallLimits.unreadMilliseconds {
+            return end(.tooManyRequests)
+        }
+        guard method.isLasting else { return }
         if frontEnd.isStopping { return end(.stopped) }
         if gateway.member.isDiverged || requiresLeader && frontEnd.lacksLeader { return end(.noLeader) }
         if let watches { frontEnd.watches.notifyProgress(on: watches) }
@@ -212,6 +245,7 @@ final class EtcdCall {
 
     private func enqueue(_ response: consuming Response) {
         if outbox.isEmpty { activeAt = gateway.now }
+        responseWait = .none
         var response: Response? = response
         changeOutbox { outbox in response.take().map { outbox.append($0) } }
     }
@@ -308,5 +342,7 @@ struct Outbox: Sendable {
 
 extension EtcdMethod {
     /// Whether the call must wait for the end of an import.
-    fileprivate var usesKeys: Bool { rawValue <= EtcdMethod.resign.rawValue && self != .leaseLeases }
+    fileprivate var usesKeys: Bool {
+        rawValue <= EtcdMethod.resign.rawValue && self != .leaseLeases || self == .rangeStream
+    }
 }

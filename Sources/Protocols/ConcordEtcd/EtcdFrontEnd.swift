@@ -20,6 +20,7 @@ package final class EtcdFrontEnd: FrontEnd {
     let barriers: BarrierQueue
     let watches: EtcdWatchHub
     let reads: JobQueue
+    let responses: ResponseQueue
     /// Apart from `reads`, so that strangers who guess passwords cannot hold those up.
     let passwords: JobQueue
     var renewals = RenewalBatch()
@@ -36,6 +37,8 @@ package final class EtcdFrontEnd: FrontEnd {
     private var runnable: ArraySlice<any EtcdConnection> = []
     private var workEnd: UInt64 = 0
     private var sweptAt: UInt64 = 0
+    /// The first timeout among the calls that were swept or have begun since then.
+    private var firstTimeout = UInt64.max
     /// The connections that the current sweep has yet to finish.
     private var unswept: ArraySlice<any EtcdConnection> = []
     /// How many more connections and calls this turn may sweep.
@@ -53,6 +56,7 @@ package final class EtcdFrontEnd: FrontEnd {
         barriers = BarrierQueue(gateway)
         watches = EtcdWatchHub(gateway, settings)
         reads = JobQueue(gateway)
+        responses = ResponseQueue(gateway)
         passwords = JobQueue(gateway)
     }
 
@@ -64,14 +68,17 @@ package final class EtcdFrontEnd: FrontEnd {
         if !runnable.isEmpty || watches.hasWork || reads.canStart || passwords.canStart || !renewals.isEmpty {
             return 0
         }
-        if !unswept.isEmpty { return 0 }
+        if !unswept.isEmpty || responses.canServe { return 0 }
         return min(barriers.nextDeadline, connectionsCount == 0 ? .max : nextSweep)
     }
 
     private var nextSweep: UInt64 {
         let interval = gateway.exceedsResponseBytes ? CallLimits.shortSweepMilliseconds : CallLimits.sweepMilliseconds
-        return sweptAt + min(interval, settings.progressMilliseconds)
+        let regular = sweptAt + min(interval, settings.progressMilliseconds)
+        return min(regular, max(firstTimeout, sweptAt + CallLimits.shortSweepMilliseconds))
     }
+
+    func sweep(by timeout: UInt64) { firstTimeout = min(firstTimeout, timeout) }
 
     /// Whether calls with the metadata `hasleader` must fail.
     var lacksLeader: Bool { leaderlessSince.map { gateway.now >= $0 + CallLimits.leaderlessMilliseconds } ?? false }
@@ -203,6 +210,7 @@ package final class EtcdFrontEnd: FrontEnd {
         if !unwelcomed.isEmpty { welcomeConnections() }
         sweep()
         watches.serve(state)
+        responses.serve()
         beginStep()
         while barriers.serveNext(state), mayWork {}
         reads.serve(state)
@@ -240,6 +248,7 @@ package final class EtcdFrontEnd: FrontEnd {
         if unswept.isEmpty {
             guard gateway.now >= nextSweep || gateway.member.isDiverged && watches.count > 0 else { return }
             sweptAt = gateway.now
+            firstTimeout = .max
             unswept = ArraySlice(connections.elements)
         }
         while sweepSteps > 0, unswept.first?.sweep() == true {

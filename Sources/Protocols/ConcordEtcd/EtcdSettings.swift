@@ -5,13 +5,15 @@ package struct EtcdSettings: Sendable {
 
     /// How often a quiet watch with `progress_notify` is told the revision.
     package var progressMilliseconds: UInt64 = 5000
+    /// The release of etcd that clients are told of.
+    package var version = EtcdSettings.defaultVersion
     package var deriveKey: KeyDerivation
     package var budgets = EtcdBudgets()
 
-    package init(deriveKey: @escaping KeyDerivation) { self.deriveKey = deriveKey }
+    /// kubeadm raises the patch release that it demands from time to time, so this is above all real ones.
+    package static let defaultVersion = "3.5.99"
 
-    /// The release of etcd whose behaviour is followed. Below 3.5.13, Kubernetes sends no progress requests.
-    package static let version = "3.5.16"
+    package init(deriveKey: @escaping KeyDerivation) { self.deriveKey = deriveKey }
 }
 
 /// The amounts at which work takes another way, with the same result. The simulator lowers them.
@@ -20,7 +22,7 @@ package struct EtcdBudgets: Sendable {
     package var inlineSteps = 20_000
     /// The events and watches that a scan passes between two looks at the clock.
     package var scanStride = 256
-    /// The events of one response, unless a single revision has more.
+    /// The events of one response, unless a single revision has more, and the keys of one part of a `RangeStream`.
     package var eventBytes = 1 << 20
     /// A stream with this much unsent output gets no further events or answers until its client has read them.
     package var streamBytes = 1 << 20
@@ -48,7 +50,7 @@ enum CallLimits {
 
     /// How long a call with `hasleader` outlives its leader. Each failure makes Kubernetes list everything again.
     static let leaderlessMilliseconds: UInt64 = 3000
-    /// How long a client may leave a response unread.
+    /// How long a client may leave a response unread, and a read may wait for the memory of its response.
     static let unreadMilliseconds: UInt64 = 60_000
     /// The time for a message to arrive, which every `messageBytesPerSecondMin` of it extend by a second.
     static let messageMilliseconds: UInt64 = 10_000
@@ -56,7 +58,7 @@ enum CallLimits {
     /// A connection is pinged after this long without input, and closed after twice as long.
     static let silenceMilliseconds: UInt64 = 60_000
     static let sweepMilliseconds: UInt64 = 1000
-    /// The interval while the memory for responses is used up.
+    /// The interval while the memory for responses is used up, or calls time out.
     static let shortSweepMilliseconds: UInt64 = 100
     /// The connections and calls that one turn sweeps. All of them may have to end at once.
     static let sweepStepsPerTurn = 2000

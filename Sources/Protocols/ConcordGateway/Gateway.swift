@@ -164,11 +164,11 @@ package final class Gateway {
     // MARK: Callers
 
     /// Returns the caller's token if the audit log or a rate limit needs it. Rights do not depend on this.
-    package func trackedToken(of principal: Principal, on channel: Channel) -> AccessToken? {
+    package func trackedToken(of principal: Principal, on channel: Channel, asEtcd: Bool = false) -> AccessToken? {
         guard !principal.bytes.isEmpty else { return nil }
         let version = member.access.version
         if !isAuditing, let known = channel.unlimited, known == (principal, version) { return nil }
-        let token = member.access.token(of: principal)
+        let token = member.access.token(of: principal, asEtcd: asEtcd)
         if token?.requestsPerSecond == 0 { channel.unlimited = (principal, version) }
         return token
     }
@@ -181,8 +181,10 @@ package final class Gateway {
 
     /// Returns who a client is that shows no token. Unless a token is bound to its certificate, it counts as having one
     /// named `port:NAME`, so that a token bound to that name gives one port's anonymous clients rights of their own.
-    package func caller(_ certificate: Principal = .anonymous, onPort name: String) -> Principal {
-        guard member.access.isEnabled, member.access.token(of: certificate) == nil else { return certificate }
+    package func caller(_ certificate: Principal = .anonymous, onPort name: String, asEtcd: Bool = false) -> Principal {
+        guard member.access.isEnabled, member.access.token(of: certificate, asEtcd: asEtcd) == nil else {
+            return certificate
+        }
         let port = Principal(certificate: Array("port:\(name)".utf8))
         return member.access.token(of: port) == nil ? certificate : port
     }

@@ -138,8 +138,11 @@ package import ConcordBytes
         }
         if isNamed(":path") {
             stream.path = unsafe Array(value)
+        } else if isNamed(":method") {
+            stream.isPost = unsafe value.elementsEqual("POST".utf8)
         } else if isNamed("content-type") {
-            stream.isGRPC = unsafe value.starts(with: "application/grpc".utf8)
+            let type = unsafe value.prefix { $0 != UInt8(ascii: "+") && $0 != UInt8(ascii: ";") }
+            stream.hasGRPCType = unsafe type.elementsEqual("application/grpc".utf8)
         } else if let position = metadataNames.firstIndex(where: isNamed) {
             unsafe stream.metadata.append((position, Array(value)))
         }
@@ -170,6 +173,14 @@ package import ConcordBytes
         stream.response = .ended
         unsafe check(
             concord_grpc_finish(handle, stream.id, hasResponded, UInt32(status.code.rawValue), message, message.count))
+    }
+
+    /// Answers a request that is not gRPC. Its client would take gRPC's status 200 for a success.
+    package func refuse(_ stream: GRPCStream) {
+        guard stream.response == .none else { return }
+        stream.response = .ended
+        let message = "concord: HTTP/2 carries only gRPC; use HTTP/1.1"
+        unsafe check(concord_grpc_refuse(handle, stream.id, stream.hasGRPCType ? 1 : 0, message))
     }
 
     /// Ends a stream without a status. Clients report an internal error, after which they may try again.

@@ -42,8 +42,6 @@ package final class GRPCStream {
     package internal(set) var path: [UInt8] = []
     /// The headers that the server was asked to keep, by their position in its list.
     package internal(set) var metadata: [(name: Int, value: [UInt8])] = []
-    /// Whether the request's content type is that of gRPC.
-    package internal(set) var isGRPC = false
     package internal(set) var hasInputEnded = false
     /// Whether the stream is gone, after its response or by a reset.
     package internal(set) var isClosed = false
@@ -54,12 +52,16 @@ package final class GRPCStream {
     var output = ByteQueue()
     var headerBytes = 0
     var hasHead = false
+    var isPost = false
+    var hasGRPCType = false
     var isTouched = false
     var response = Response.none
 
     enum Response { case none, sending, deferred, ended }
 
     init(id: Int32) { self.id = id }
+
+    package var isGRPC: Bool { isPost && hasGRPCType }
 
     /// The bytes that have arrived and are not taken yet.
     package var inputCount: Int { input.count }

@@ -1,3 +1,4 @@
+import ConcordAPI
 package import ConcordGateway
 import ConcordModel
 import ConcordReplica
@@ -28,7 +29,7 @@ extension ZooKeeperFrontEnd {
     func auditEntry(_ operation: String, _ path: [UInt8], _ connection: ZooKeeperConnection) -> AuditEntry {
         var entry = AuditEntry(
             principal: connection.principal, on: connection.channel, method: "zookeeper \(operation)",
-            path: String(decoding: path.prefix(ZooKeeperLimits.auditedPathBytesMax), as: UTF8.self))
+            path: TokenText.redacted(path[...], cutAt: ZooKeeperLimits.auditedPathBytesMax))
         entry.address = connection.address
         return entry
     }

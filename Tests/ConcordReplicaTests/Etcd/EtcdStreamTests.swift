@@ -29,7 +29,7 @@ import Testing
     @Test func `an unknown method is unimplemented, and the connection goes on`() {
         let etcd = EtcdHarness()
         let connection = etcd.dial()
-        _ = connection.call(("etcdserverpb.KV/RangeStream", ""), [WireMessage()])
+        _ = connection.call(("etcdserverpb.KV/Other", ""), [WireMessage()])
         _ = connection.call(("etcdserverpb.KV/Range", ""), [])
         _ = connection.call(("etcdserverpb.KV/Range", ""), [WireMessage(EtcdRange([1]))])
         #expect(ends(etcd.exchange(connection)) == [12, 13, 0])

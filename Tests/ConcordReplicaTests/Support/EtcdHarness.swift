@@ -13,7 +13,14 @@ final class EtcdHarness {
     let ports: [MemoryPort]
 
     init(level: UInt16 = 4, budgets: EtcdBudgets = EtcdBudgets()) {
-        cluster = LeaseHarness(level: level)
+        var count: UInt8 = 0
+        let environment = Gateway.Environment(
+            nanoseconds: { 0 },
+            randomBytes: {
+                count &+= 1
+                return [UInt8](repeating: count, count: $0)
+            })
+        cluster = LeaseHarness(level: level, environment: environment)
         ports = cluster.members.cluster.members.map(\.port)
         for port in ports { port.serveEtcd(budgets: budgets) }
         pass(1)

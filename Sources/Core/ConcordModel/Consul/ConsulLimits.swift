@@ -1,6 +1,8 @@
 package enum ConsulLimits {
     /// The feature level that introduces Consul's keys, sessions, nodes and rights.
     package static let featureLevel: UInt16 = 4
+    /// The service that lists the members.
+    package static let memberService = Array("consul".utf8)
 
     /// A longer key would not fit into a URL.
     package static let keyBytesMax = 16 << 10

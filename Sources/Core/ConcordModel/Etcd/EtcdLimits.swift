@@ -17,6 +17,8 @@ package enum EtcdLimits {
     package static let importedPerStepMax = 1000
     /// Revisions are also the ids of native leases, which must stay below those of etcd's.
     package static let importedRevisionMax: UInt64 = 1 << 60
+    /// The highest revision that a new import may bring. JSON's numbers are exact only below 2⁵³, which leaves room.
+    package static let admittedRevisionMax: UInt64 = 1 << 48
     /// A password's salt, which starts with the number of iterations.
     package static let saltBytes = 20
 }

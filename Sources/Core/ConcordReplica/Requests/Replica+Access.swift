@@ -27,7 +27,10 @@ package struct AccessGate: Sendable {
     }
 
     /// Returns the token that a principal proves, if any.
-    package func token(of principal: Principal) -> AccessToken? { table?.identify(principal, clock: clock)?.token }
+    /// - Parameter asEtcd: whether a certificate without a binding stands for the user of its name.
+    package func token(of principal: Principal, asEtcd: Bool = false) -> AccessToken? {
+        table?.identify(principal, clock: clock, asEtcd: asEtcd)?.token
+    }
 }
 
 extension Replica {
@@ -83,6 +86,7 @@ extension Replica {
         case .write(let operation, _, let tokens):
             guard state.isAccessEnabled else { break }
             denial = state.denial(of: operation, tokens: tokens, to: principal, clock: accessClock)
+            principal = state.loggedPrincipal(principal, of: operation, clock: accessClock)
         case .transferLeadership: denial = accessGate.denial(of: Right(.cluster, .write), to: principal)
         // The leader checks a keep-alive.
         case .keepAlive(let keepAlive): return admit(keepAlive, of: request, deadline: deadline, isCurrent: isCurrent)

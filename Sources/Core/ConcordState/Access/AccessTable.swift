@@ -22,16 +22,16 @@ package struct AccessTable: Sendable {
     // MARK: Checks
 
     /// Verifies a principal's claim at a time on the cluster clock. Returns `nil` if the claim is false.
-    package func identify(_ principal: Principal, clock: UInt64) -> Identity? {
+    /// - Parameter asEtcd: whether a certificate without a binding stands for the user of its name, as it does in etcd.
+    package func identify(_ principal: Principal, clock: UInt64, asEtcd: Bool = false) -> Identity? {
         guard isEnabled else { return .unrestricted }
         switch principal.kind {
         case .local: return .unrestricted
         case .anonymous: return .anonymous
         case .invalid: return nil
         case .certificate:
-            // As in etcd, a certificate also stands for the user of its name.
             let (name, bound) = (Array(principal.name), certificates[Array(principal.name)])
-            guard let token = tokens.record(bound ?? name)?.token, bound != nil || !token.salt.isEmpty,
+            guard let token = tokens.record(bound ?? name)?.token, bound != nil || asEtcd && !token.salt.isEmpty,
                 clock < token.expiresAt ?? .max
             else { return .anonymous }
             return .token(token)
@@ -73,8 +73,10 @@ package struct AccessTable: Sendable {
     }
 
     /// - Parameter missing: returns a right that the verified identity needs and lacks.
-    func denial(to principal: Principal, clock: UInt64, missing: (Identity) -> Right?) -> AccessDenial? {
-        guard let identity = identify(principal, clock: clock) else { return .unauthenticated }
+    func denial(
+        to principal: Principal, clock: UInt64, asEtcd: Bool = false, missing: (Identity) -> Right?
+    ) -> AccessDenial? {
+        guard let identity = identify(principal, clock: clock, asEtcd: asEtcd) else { return .unauthenticated }
         if case .unrestricted = identity { return nil }
         guard let right = missing(identity) else { return nil }
         return identity.token == nil ? .unauthenticated : .forbidden(right)

@@ -6,13 +6,16 @@ package import ConcordModel
 // and the events below it. Each `clock` is a time on the cluster clock.
 
 extension StateMachine {
+    /// - Parameter isStrict: false only for an entry that members of older releases apply too.
     package func denial(
-        of operation: Operation, tokens: [LockToken], to principal: Principal, clock: UInt64
+        of operation: Operation, tokens: [LockToken], to principal: Principal, clock: UInt64, isStrict: Bool = true
     ) -> AccessDenial? {
         if case .access(.initialize) = operation, principal.kind != .local { return .unauthenticated }
         guard isAccessEnabled else { return nil }
-        return accessTable.denial(to: principal, clock: clock) {
-            missing(for: operation, $0) ?? missing(for: tokens, $0)
+        return accessTable.denial(to: principal, clock: clock, asEtcd: operation.isEtcd || !isStrict) { caller in
+            if let right = missing(for: operation, caller) ?? missing(for: tokens, caller) { return right }
+            guard isStrict, case .etcd(let operation) = operation else { return nil }
+            return missingIfStrict(for: operation, caller)
         }
     }
 
@@ -47,15 +50,25 @@ extension StateMachine {
     /// Checks a command at its position in the log. The leader's own commands have no caller.
     func accessRefusal(of command: Command) -> RefusalError? {
         let principal = Principal(bytes: command.principal)
-        guard let denial = denial(of: command.operation, tokens: command.tokens, to: principal, clock: clock),
-            !(command.operation.isLeaderOnly && command.origin == nil)
-        else { return nil }
+        let denial = denial(
+            of: command.operation, tokens: command.tokens, to: principal, clock: clock, isStrict: hasStrictRights)
+        guard let denial, !(command.operation.isLeaderOnly && command.origin == nil) else { return nil }
         return RefusalError(denial == .unauthenticated ? .unauthenticated : .forbidden)
     }
 
     /// Returns the id of the token that sent a command; empty if there is none.
     func tokenID(of command: Command) -> [UInt8] {
-        accessTable.identify(Principal(bytes: command.principal), clock: clock)?.token?.id ?? []
+        accessTable.identify(Principal(bytes: command.principal), clock: clock, asEtcd: !hasStrictRights)?.token?.id
+            ?? []
+    }
+
+    var hasStrictRights: Bool { featureLevel >= ModelLimits.strictRightsFeatureLevel }
+
+    /// Returns the caller to log with an admitted operation. Below the feature level of strict rights, `apply` would
+    /// take a certificate without a binding for etcd's user of that name.
+    package func loggedPrincipal(_ principal: Principal, of operation: Operation, clock: UInt64) -> Principal {
+        guard !hasStrictRights, principal.kind == .certificate, !operation.isEtcd else { return principal }
+        return accessTable.identify(principal, clock: clock) == .anonymous ? .anonymous : principal
     }
 
     // MARK: Operations
@@ -203,6 +216,10 @@ extension StateMachine {
     func missing(_ right: Right, _ caller: Identity) -> Right? {
         accessTable.allows(caller, right) ? nil : right
     }
+}
+
+extension Operation {
+    fileprivate var isEtcd: Bool { if case .etcd = self { true } else { false } }
 }
 
 extension Right {

@@ -85,9 +85,10 @@ extension StateMachine {
 
     package func consulInstancesCount(on node: [UInt8]) -> Int { tree.services.instancesCount(on: node) }
 
-    /// The instances of a service in all spellings, or of all services.
+    /// The instances of the services that a name stands for, or of all services.
     package func consulInstances(of service: [UInt8]?) -> [RegisteredInstance] {
-        (service.map { spellings(of: $0) } ?? [ServiceInstanceKey.root]).flatMap {
+        let services = service.map { consulServices(named: $0) }
+        return (services?.map { ServiceInstanceKey.prefix(of: $0) } ?? [ServiceInstanceKey.root]).flatMap {
             tree.nodes.compactMap(startingWith: $0, registeredInstance)
         }
     }

@@ -32,7 +32,8 @@ private struct EtcdRights {
 
 extension StateMachine {
     package func denial(of need: EtcdNeed, to principal: Principal, clock: UInt64) -> AccessDenial? {
-        isAccessEnabled ? accessTable.denial(to: principal, clock: clock) { missing(for: need, $0) } : nil
+        guard isAccessEnabled else { return nil }
+        return accessTable.denial(to: principal, clock: clock, asEtcd: true) { missing(for: need, $0) }
     }
 
     func missing(for operation: EtcdOperation, _ caller: Identity) -> Right? {
@@ -45,6 +46,18 @@ extension StateMachine {
         case .alarm: missing(for: .right(Right(.cluster, .admin)), caller)
         case .access: missing(for: .right(Right(.auth, .admin)), caller)
         }
+    }
+
+    /// An import raises the revision of all protocols. A key in a stranger's lease would keep that stranger from
+    /// revoking it.
+    func missingIfStrict(for operation: EtcdOperation, _ caller: Identity) -> Right? {
+        if case .importing = operation { return missing(Right(.cluster, .admin), caller) }
+        guard case .transaction(let transaction) = operation else { return nil }
+        var ids: Set<Int64> = []
+        transaction.forEachStep { if case .put(let put) = $0, put.lease != 0 { ids.insert(put.lease) } }
+        guard !ids.isEmpty else { return nil }
+        let writable = EtcdRights(accessTable.rights(of: caller)).writable
+        return ids.compactMap(etcdLease).allSatisfy { covers(writable, keysOf: $0) } ? nil : Right.allOfEtcd
     }
 
     func missing(for need: EtcdNeed, _ caller: Identity) -> Right? {

@@ -27,9 +27,13 @@ package struct ZNodeChange: Equatable, Sendable {
 
 extension StateMachine {
     /// - Parameter clock: a time on the cluster clock, at which the principal's token must be valid.
-    package func caller(_ principal: Principal, _ identities: [ACLIdentity], clock: UInt64) -> ZNodeCaller {
+    /// - Parameter isStrict: false only for an entry that members of older releases apply too.
+    package func caller(
+        _ principal: Principal, _ identities: [ACLIdentity], clock: UInt64, isStrict: Bool = true
+    ) -> ZNodeCaller {
         ZNodeCaller(
-            identity: isAccessEnabled ? accessTable.identify(principal, clock: clock) : .unrestricted,
+            identity: isAccessEnabled
+                ? accessTable.identify(principal, clock: clock, asEtcd: !isStrict) : .unrestricted,
             identities: identities)
     }
 

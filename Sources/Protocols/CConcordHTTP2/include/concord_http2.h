@@ -57,6 +57,8 @@ int concord_grpc_respond(concord_http2 *session, int32_t stream);
 // Sends the status, as trailers or, without `has_responded`, as the whole response. `message` is percent-encoded.
 int concord_grpc_finish(
     concord_http2 *session, int32_t stream, int has_responded, unsigned code, const uint8_t *message, size_t count);
+// Answers a request that is not gRPC with 405 or else 415. `message` is percent-encoded.
+int concord_grpc_refuse(concord_http2 *session, int32_t stream, int has_wrong_method, const char *message);
 int concord_http2_resume(concord_http2 *session, int32_t stream);
 int concord_http2_reset(concord_http2 *session, int32_t stream);
 int concord_http2_ping(concord_http2 *session);

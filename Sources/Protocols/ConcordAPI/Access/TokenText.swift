@@ -56,15 +56,42 @@ package enum TokenText {
 
     package static func occurs(in text: [UInt8]) -> Bool { range(in: text[...]) != nil }
 
-    /// Blanks the secrets of all tokens in a text that is about to be logged.
-    package static func redacted(_ text: String) -> String {
-        guard text.utf8.count > 2 * secretBytes else { return text }
-        var (kept, rest) = ([UInt8](), ArraySlice(text.utf8))
+    /// Blanks the secrets of all tokens and of Consul's sessions in a text that is about to be logged.
+    package static func redacted(_ text: String) -> String { redacted(ArraySlice(text.utf8), cutAt: text.utf8.count) }
+
+    /// Returns the first `count` bytes of a text without its secrets. A secret that was cut first would not be found.
+    package static func redacted(_ text: ArraySlice<UInt8>, cutAt count: Int) -> String {
+        String(decoding: withoutSecrets(text, cutAt: count), as: UTF8.self)
+    }
+
+    static func withoutSecrets(_ text: ArraySlice<UInt8>, cutAt count: Int) -> [UInt8] {
+        var (kept, rest) = ([UInt8](), text.prefix(count))
+        for secret in secrets(in: text.prefix(count + 2 * secretBytes)) where secret.lowerBound < rest.endIndex {
+            kept += rest[..<max(secret.lowerBound, rest.startIndex)] + "REDACTED".utf8
+            rest = rest.dropFirst(max(secret.upperBound - rest.startIndex, 0))
+        }
+        return kept + rest
+    }
+
+    /// The id of a session is 64 secret bits and then its lease. Unlike in any standard UUID, its fourth group thus
+    /// begins with zeros.
+    private static let sessionShape = Array("xxxxxxxx-xxxx-xxxx-000x-".utf8)
+    private static let sessionSecretCount = 18
+
+    /// Returns where the secrets are, in order.
+    private static func secrets(in text: ArraySlice<UInt8>) -> [Range<Int>] {
+        var (found, rest) = ([Range<Int>](), text)
         while let token = range(in: rest) {
-            kept += rest[..<(token.upperBound - 2 * secretBytes)] + "REDACTED".utf8
+            found.append(token.upperBound - 2 * secretBytes..<token.upperBound)
             rest = rest[token.upperBound...]
         }
-        return String(decoding: kept + rest, as: UTF8.self)
+        for start in text.indices.dropLast(sessionShape.count) where text[start + 8] == UInt8(ascii: "-") {
+            let isSession = zip(sessionShape, text[start...]).allSatisfy {
+                $0 == UInt8(ascii: "x") ? $1.hexadecimalValue != nil : $0 == $1
+            }
+            if isSession { found.append(start..<start + sessionSecretCount) }
+        }
+        return found.sorted { $0.lowerBound < $1.lowerBound }
     }
 
     /// Extracts the token from a file or variable, or returns `nil` if it holds anything else. A token is ASCII, so

@@ -14,10 +14,10 @@ package enum UTF8Text {
     }
 
     /// Quotes request bytes for an error message. They are truncated and escaped so that they cannot inject log lines
-    /// or terminal control sequences.
+    /// or terminal control sequences, and lose their secrets because the message may be logged.
     package static func quoted(_ bytes: ArraySlice<UInt8>, max: Int = 64) -> String {
         var text = "'"
-        for byte in bytes.prefix(max) {
+        for byte in TokenText.withoutSecrets(bytes, cutAt: max) {
             if byte >= 0x20 && byte < 0x7F && byte != UInt8(ascii: "\\") && byte != UInt8(ascii: "'") {
                 text.unicodeScalars.append(Unicode.Scalar(byte))
             } else {

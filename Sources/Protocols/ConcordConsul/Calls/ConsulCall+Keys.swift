@@ -76,7 +76,7 @@ extension ConsulCall {
     }
 
     func transact(_ transaction: Transaction) throws(Reply) {
-        guard transaction.hasWrites else { return try answerReads(transaction) }
+        guard transaction.needsLog else { return try answerReads(transaction) }
         apply(transaction.steps) { [self] result throws(Reply) in
             try compute(isLarge: result.bytes > settings.inlineBytes, { transaction.reply(result) }) { [self] in
                 respond($0)

@@ -7,11 +7,15 @@ struct Transaction: Sendable {
     private(set) var steps: [ConsulStep] = []
     /// The session of each step as the client wrote it, for messages.
     private var sessions: [[UInt8]] = []
-    private(set) var hasWrites = false
+    /// Whether the client has asked for a write, which decides the form of the reply.
+    private var hasWrites = false
     /// The errors of the steps that lack a key or a known verb, by their positions.
     private var faults: [Int: String] = [:]
 
     private static let lacksKey = "Must provide key"
+
+    /// A malformed write has become a check, which takes only the right to read and so must not reach the log.
+    var needsLog: Bool { steps.contains(where: \.verb.isWrite) }
 
     init(_ json: JSON) throws(Reply) {
         let operations = try Fields(["body": json]).list("body")

@@ -10,8 +10,6 @@ package struct Catalog {
     /// The nodes that were read so far, by their names in lower case.
     private var known: [[UInt8]: CatalogNode] = [:]
 
-    private static let memberService = Array("consul".utf8)
-
     package init(_ state: StateMachine, datacenter: String) {
         self.state = state
         self.datacenter = datacenter
@@ -64,11 +62,13 @@ package struct Catalog {
 
     /// The instances of one service or of all, which include the members.
     mutating func services(named name: [UInt8]?) -> [CatalogService] {
-        let members = name?.folded ?? Catalog.memberService == Catalog.memberService ? state.members.members : []
+        let name = name?.escaping("/")
+        let listsMembers = name.map { state.consulServices(named: $0).contains(ConsulLimits.memberService) } ?? true
+        let members = listsMembers ? state.members.members : []
         let own = members.map {
-            CatalogService(named: Catalog.memberService, port: $0.hostAndPort.port, on: node(of: $0))
+            CatalogService(named: ConsulLimits.memberService, port: $0.hostAndPort.port, on: node(of: $0))
         }
-        return (own + services(state.consulInstances(of: name?.escaping("/")))).sortedByNode(\.node.name, \.id)
+        return (own + services(state.consulInstances(of: name))).sortedByNode(\.node.name, \.id)
     }
 
     mutating func services(_ instances: [RegisteredInstance]) -> [CatalogService] {

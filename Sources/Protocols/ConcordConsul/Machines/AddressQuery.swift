@@ -39,7 +39,7 @@ package enum AddressQuery: Equatable, Sendable {
     private func service(in state: StateMachine) -> [UInt8]? {
         switch self {
         case .label(let label): state.service(labelled: label)
-        case .service(let name, _): name
+        case .service(let name, _): state.consulServices(named: name.escaping("/")).first
         case .node: nil
         }
     }

@@ -122,6 +122,8 @@ extension ByteWriter {
 extension Collection<UInt8> {
     var text: String { String(decoding: self, as: UTF8.self) }
 
-    /// The bytes in quotation marks, for a message.
-    var quoted: String { JSON(prefix(1024)).encoded.text }
+    /// The bytes in quotation marks, for a message. A log would not recognize a secret that was cut here.
+    var quoted: String {
+        (count > 1024 ? JSON(TokenText.redacted(ArraySlice(self), cutAt: 1024)) : JSON(prefix(1024))).encoded.text
+    }
 }

@@ -33,6 +33,11 @@ extension HTTPFrontEnd {
         return true
     }
 
+    /// - Returns: whether the guest has taken a health check with parameters, of which Concord's own have none.
+    @inline(never) func passProbe(_ request: HTTPRequest, on connection: HTTPConnection) -> Bool {
+        request.hasQuery && Endpoints.isHealthCheck(request) && pass(request, on: connection)
+    }
+
     /// - Returns: whether the guest has taken a connection that begins with the preface of HTTP/2 (RFC 9113 §3.4).
     @inline(never) func passHTTP2(on connection: HTTPConnection) -> Bool {
         let channel = connection.channel

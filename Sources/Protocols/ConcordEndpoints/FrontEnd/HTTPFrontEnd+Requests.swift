@@ -120,7 +120,7 @@ extension HTTPFrontEnd {
         if gateway.isAuditing { connection.request.audited = AuditRecord(request, decision, tokenID: tokenID) }
         // Without `consume`, the request's body would be copied.
         switch consume decision {
-        case .respond(let reply): respond(with: reply, on: connection)
+        case .respond(let reply): if !passProbe(request, on: connection) { respond(with: reply, on: connection) }
         case .submit(let body, let timeoutMilliseconds, let pending):
             submit(body, timeoutMilliseconds: timeoutMilliseconds, pending, on: connection)
         }

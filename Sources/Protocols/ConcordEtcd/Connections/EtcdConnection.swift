@@ -33,7 +33,7 @@ struct CredentialReader {
     /// - Parameter text: a token, bare as etcd's clients send it or after `Bearer`. Other schemes are meant for a proxy.
     mutating func principal(showing text: ArraySlice<UInt8>?, on channel: Channel, _ gateway: Gateway) -> Principal {
         if channel.origin.isAdmin { return .local }
-        guard let text, !text.isEmpty else { return gateway.caller(channel.certificate, onPort: "etcd") }
+        guard let text, !text.isEmpty else { return gateway.caller(channel.certificate, onPort: "etcd", asEtcd: true) }
         if let known, text.equalsInConstantTime(known.text) { return known.principal }
         var token = text
         if let space = text.firstIndex(of: 0x20) {

@@ -20,7 +20,7 @@ final class GRPCConnection: EtcdConnection {
     /// The streams that the current sweep has yet to look at.
     private var unswept: ArraySlice<GRPCStream> = []
 
-    private static let metadataNames: [StaticString] = ["token", "authorization", "hasleader"]
+    private static let metadataNames: [StaticString] = ["token", "authorization", "hasleader", "grpc-timeout"]
 
     init?(_ channel: Channel, _ frontEnd: EtcdFrontEnd) {
         // The stream beyond the limit gets etcd's error. Otherwise a client would wait for a free one in silence.
@@ -106,9 +106,7 @@ final class GRPCConnection: EtcdConnection {
     }
 
     private func begin(_ stream: GRPCStream) {
-        guard stream.isGRPC else {
-            return server.finish(stream, GRPCStatus(.unimplemented, "concord: HTTP/2 carries only gRPC; use HTTP/1.1"))
-        }
+        guard stream.isGRPC else { return server.refuse(stream) }
         guard let method = EtcdMethod(grpcPath: stream.path) else {
             let name = String(decoding: stream.path.prefix(200), as: UTF8.self)
             return server.finish(stream, GRPCStatus(.unimplemented, "concord: unknown method \(name)"))
@@ -119,6 +117,7 @@ final class GRPCConnection: EtcdConnection {
             requiresLeader: stream.metadata.contains { $0.name == 2 && $0.value.elementsEqual("true".utf8) }, on: self)
         call.stream = stream
         stream.responder = call
+        if let timeout = stream.metadata.first(where: { $0.name == 3 }) { call.setTimeout(timeout.value[...]) }
         call.admit()
     }
 
@@ -153,6 +152,11 @@ final class GRPCConnection: EtcdConnection {
     }
 
     private func abandon(_ call: EtcdCall, on stream: GRPCStream) {
+        // gRPC reports any end of a stream inside a message as `Internal`. Only a lost connection says "unknown".
+        guard !call.mayHaveWritten else {
+            frontEnd.sweepSteps -= ledger.callsCount
+            return gateway.close(channel, because: "the client does not read the response to its write")
+        }
         server.reset(stream)
         call.close()
         frontEnd.schedule(self)

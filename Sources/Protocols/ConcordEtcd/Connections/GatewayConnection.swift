@@ -24,8 +24,7 @@ final class GatewayConnection: EtcdConnection {
     private var isClosed = false
 
     static func claims(_ request: HTTPRequest) -> Bool {
-        request.path.starts(with: "/v3/") || request.path.starts(with: "/v3beta/") || request.path.equals("/version")
-            || request.path.equals("/health")
+        request.path.starts(with: "/v3/") || request.path.starts(with: "/v3beta/") || EtcdProbe.claims(request)
     }
 
     init(_ request: HTTPRequest, on channel: Channel, of owner: any FrontEnd, _ frontEnd: EtcdFrontEnd) {
@@ -89,7 +88,7 @@ final class GatewayConnection: EtcdConnection {
     // MARK: The request
 
     private func begin(_ request: HTTPRequest, _ state: StateMachine) {
-        if request.path.equals("/version") || request.path.equals("/health") { return answerProbe(request) }
+        if EtcdProbe.claims(request) { return answerProbe(request, state) }
         guard let method = EtcdMethod(gatewayPath: request.path) else {
             return refuse(request, 404, GRPCStatus(.notFound, "concord: etcd's gateway has no such route"))
         }
@@ -103,6 +102,7 @@ final class GatewayConnection: EtcdConnection {
             method, as: credentials.principal(showing: token, on: channel, gateway),
             requiresLeader: request.headers.first("grpc-metadata-hasleader")?.equals("true") == true, on: self)
         self.call = call
+        if let timeout = request.headers.first("grpc-timeout") { call.setTimeout(timeout) }
         call.admit()
         if let reason = call.hold(requestBytes: request.body.count) { call.refuse(reason) }
         guard call.isOpen else { return }
@@ -127,17 +127,12 @@ final class GatewayConnection: EtcdConnection {
     }
 
     /// Like `/readyz`, these need no token.
-    private func answerProbe(_ request: HTTPRequest) {
+    private func answerProbe(_ request: HTTPRequest, _ state: StateMachine) {
         guard request.method == .get || request.method == .head else {
             return refuse(request, 405, GRPCStatus(.unimplemented, "concord: this route takes only GET"))
         }
-        var (status, text) = (200, #"{"etcdserver":"\#(EtcdSettings.version)","etcdcluster":"3.5.0"}"#)
-        if request.path.equals("/health") {
-            let isHealthy = gateway.member.isReady || request.query.firstRange(of: "serializable=true".utf8) != nil
-            status = isHealthy ? 200 : 503
-            text = isHealthy ? #"{"health":"true","reason":""}"# : #"{"health":"false","reason":"RAFT NO LEADER"}"#
-        }
-        answer(status, Array(text.utf8), isHead: request.method == .head)
+        let page = EtcdProbe(request, gateway.member, state, frontEnd.settings)
+        answer(page.status, Array(page.text.utf8), isHead: request.method == .head, isJSON: page.isJSON)
     }
 
     private func refuse(_ request: HTTPRequest, _ httpStatus: Int, _ status: GRPCStatus) {
@@ -189,16 +184,17 @@ final class GatewayConnection: EtcdConnection {
         writeHead(status) { $0.beginStream(isChunked: isChunked) }
     }
 
-    private func answer(_ status: Int, _ document: [UInt8], isHead: Bool = false) {
-        writeHead(status) { $0.writeBodyLength(document.count) }
+    private func answer(_ status: Int, _ document: [UInt8], isHead: Bool = false, isJSON: Bool = true) {
+        writeHead(status, isJSON: isJSON) { $0.writeBodyLength(document.count) }
         if !isHead { channel.append(document) }
         giveBack()
     }
 
-    private func writeHead(_ status: Int, _ end: (inout ByteWriter) -> Void) {
+    private func writeHead(_ status: Int, isJSON: Bool = true, _ end: (inout ByteWriter) -> Void) {
         var head = ByteWriter(capacity: 192)
         head.writeStatusLine(status, keepAlive: staysOpen)
-        head.writeHeader("Content-Type", "application/json")
+        let type: StaticString = isJSON ? "application/json" : "text/plain; charset=utf-8"
+        head.writeHeader("Content-Type", type)
         head.writeHeader("Cache-Control", "no-store")
         head.writeHeader("X-Content-Type-Options", "nosniff")
         end(&head)

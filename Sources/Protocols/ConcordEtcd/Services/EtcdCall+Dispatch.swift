@@ -23,7 +23,7 @@ extension EtcdCall {
         do throws(GRPCStatus) {
             let reader = ProtoReader(message)
             switch method {
-            case .range, .put, .deleteRange, .txn, .importRange:
+            case .range, .rangeStream, .put, .deleteRange, .txn, .importRange:
                 try startTransaction(reader, bytes: message.count, state)
             case .importStep:
                 guard message.count <= ModelLimits.valueBytesMax else { throw .requestTooLarge }
@@ -89,7 +89,7 @@ extension EtcdCall {
         if let refusal = refusal(in: state) { end(refusal) }
         if isOpen, let reason = hold(requestBytes: bytes) { refuse(reason) }
         // The Go client would take this error on a stream for the end of its watches or leases.
-        if isOpen, !method.hasRequestStream, let token = gateway.trackedToken(of: principal, on: channel),
+        if isOpen, !method.hasRequestStream, let token = gateway.trackedToken(of: principal, on: channel, asEtcd: true),
             gateway.delay(for: token, isRenewal: false) != nil
         {
             audit(denial: .tooManyRequests)

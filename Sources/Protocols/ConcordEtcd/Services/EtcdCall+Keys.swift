@@ -4,7 +4,7 @@ internal import ConcordModel
 internal import ConcordReplica
 internal import ConcordState
 
-// The KV service. Range, Put and DeleteRange are transactions of one step.
+// The KV service. Range, RangeStream, Put and DeleteRange are transactions of one step.
 
 extension EtcdCall {
     func startTransaction(_ request: ProtoReader, bytes: Int, _ state: StateMachine) throws(GRPCStatus) {
@@ -42,18 +42,36 @@ extension EtcdCall {
     // MARK: Reads
 
     private func answerRead(_ transaction: EtcdTransaction, in local: StateMachine?) {
-        let (header, isWhole) = (frontEnd.header(at: 0), method == .txn)
+        let (header, isWhole, isStream) = (frontEnd.header(at: 0), method == .txn, method == .rangeStream)
         authorize(.transaction(transaction), in: local) { [self] state in
             read(transaction, in: state) { result, revision in
-                Response(isWhole ? result : result.steps[0], header: header.at(revision))
-            } then: { [self] response in
-                guard response.heldBytes > OverloadLimits.smallBytes, lacksResponseMemory else {
-                    return reply(response)
-                }
-                gateway.discard(response)
-                refuse(.responseBytes)
+                let (shown, header) = (isWhole ? result : result.steps[0], header.at(revision))
+                return (Response(shown, header: header), isStream ? RangeParts(shown, header: header) : nil)
+            } then: { [self] (response: Response, parts: RangeParts?) in
+                guard
+                    response.heldBytes <= OverloadLimits.smallBytes
+                        || frontEnd.responses.admits(self, else: { [self] in answerRead(transaction, in: $0) })
+                else { return gateway.discard((response, parts)) }
+                if let parts { sendAll(parts, of: response) } else { reply(response) }
             }
         }
+    }
+
+    /// The connection is charged as for the whole response, whose keys stay in memory until the last part.
+    private func sendAll(_ parts: RangeParts, of whole: Response) {
+        guard let ledger = connection?.ledger else { return }
+        ledger.responseBytes += whole.heldBytes
+        onEnd = { [gateway] _ in
+            ledger.responseBytes -= whole.heldBytes
+            if whole.itemsCount > CallLimits.inlineItemsMax { gateway.discard(whole) }
+        }
+        sendNext(of: parts)
+    }
+
+    private func sendNext(of parts: RangeParts) {
+        var rest = parts
+        send(rest.next(bytesMax: frontEnd.settings.budgets.eventBytes))
+        if rest.isEnded { end(.ok) } else { onDrain = { [self, rest] in sendNext(of: rest) } }
     }
 
     /// Runs a transaction without writes, on the worker thread if it is much work. It ends the call if that fails.
@@ -90,10 +108,7 @@ extension EtcdCall {
             guard case .outcome(let outcome) = reply.result, case .etcd(let result) = outcome.details else {
                 return end(.timeout)
             }
-            if case .tooLarge = result {
-                return end(
-                    GRPCStatus(.resourceExhausted, "concord: the transaction has run, but its reads are too large"))
-            }
+            if case .tooLarge = result { return end(.resultsTooLarge) }
             finish(result, max(outcome.revision.rawValue, 1))
         }
     }
@@ -107,6 +122,42 @@ extension EtcdCall {
     /// Carries out an operation whose response has only a header.
     func write(_ operation: EtcdOperation) {
         submit(.write(.etcd(operation), .none)) { [self] in reply(at: $0.outcomeRevision) }
+    }
+}
+
+/// The messages of a `RangeStream`. Each has some keys, and the last also the other fields of the response.
+private struct RangeParts: Sendable {
+    private var entries: ArraySlice<EtcdKeyValue>
+    private let header: ResponseHeader
+    private let count: UInt64
+    private let hasMore: Bool
+
+    init?(_ result: EtcdResponse, header: ResponseHeader) {
+        guard case .read(_, let entries, let count, let hasMore) = result else { return nil }
+        self.entries = entries[...]
+        self.header = header
+        self.count = count
+        self.hasMore = hasMore
+    }
+
+    var isEnded: Bool { entries.isEmpty }
+
+    /// A part has at least one key, if there is any.
+    mutating func next(bytesMax: Int) -> Response {
+        var left = bytesMax
+        let fitting = entries.prefix(CallLimits.inlineItemsMax).prefix {
+            left -= $0.wireSize
+            return left >= 0
+        }
+        let taken = Array(entries.prefix(max(fitting.count, 1)))
+        entries = entries.dropFirst(taken.count)
+        var part = isEnded ? Response(header) : Response()
+        part.add(2, entries: taken)
+        part.add(3, isEnded && hasMore)
+        part.add(4, isEnded ? count : 0)
+        var message = Response()
+        message.add(1, message: part)
+        return message
     }
 }
 

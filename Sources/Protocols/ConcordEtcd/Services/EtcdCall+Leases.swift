@@ -133,7 +133,9 @@ extension EtcdCall {
     private func addKeys(of lease: LeaseID, id: Int64, to start: Response) {
         withState { [self] state in
             let (principal, clock) = (principal, gateway.member.access.clock)
-            replyWithList(count: state.leaseView(lease)?.ownedCount ?? 0, in: state) { state in
+            let count = state.leaseView(lease)?.ownedCount ?? 0
+            guard mayList(count, else: { [self] in addKeys(of: lease, id: id, to: start) }) else { return }
+            replyWithList(count: count, in: state) { state in
                 // A key may have joined the lease since the first check.
                 guard state.denial(of: .keysOfLease(id, .read), to: principal, clock: clock) == nil else { return nil }
                 var answer = start
@@ -145,6 +147,7 @@ extension EtcdCall {
 
     func listLeases() {
         authorize(.anyRight) { [self] state in
+            guard mayList(Int(state.etcdLeasesCount), else: listLeases) else { return }
             replyWithList(count: Int(state.etcdLeasesCount), in: state) {
                 [start = response(at: state.etcdRevision)] state in
                 var answer = start
@@ -154,13 +157,17 @@ extension EtcdCall {
         }
     }
 
+    private func mayList(_ count: Int, else again: @escaping () -> Void) -> Bool {
+        count <= CallLimits.inlineItemsMax / 5 || frontEnd.responses.admits(self) { _ in again() }
+    }
+
     /// - Parameter build: returns `nil` to deny the call.
     private func replyWithList(
         count: Int, in state: StateMachine, _ build: @escaping @Sendable (StateMachine) -> Response?
     ) {
         let finish = { [self] (answer: Response?) in if let answer { reply(answer) } else { end(.permissionDenied) } }
         guard count > CallLimits.inlineItemsMax / 5 else { return finish(build(state)) }
-        if lacksResponseMemory { refuse(.responseBytes) } else { offload(build, then: finish) }
+        offload(build, then: finish)
     }
 }
 

@@ -68,7 +68,7 @@ extension EtcdCall {
         let status = gateway.member.status
         // Some clients take a size of 0 for a missing one.
         let bytes = max(state.stateBytes, 1)
-        answer.add(2, text: EtcdSettings.version)
+        answer.add(2, text: frontEnd.settings.version)
         answer.add(3, bytes)
         answer.add(4, UInt64(truncatingIfNeeded: status.raftStatus.leader?.rawValue ?? 0))
         answer.add(5, status.commitIndex.rawValue)
@@ -81,7 +81,6 @@ extension EtcdCall {
 
     // MARK: Alarms
 
-    /// Besides the alarms that clients have raised, NOSPACE is listed while less than a hundredth of a quota is left.
     private func handleAlarm(_ request: ProtoFields) throws(GRPCStatus) {
         let (action, member, kind) = (request.signed(1), UInt64(bitPattern: request.signed(2)), request.signed(3))
         guard (0...2).contains(action), action != 1 || kind <= 1 else {
@@ -99,13 +98,8 @@ extension EtcdCall {
             }
         }
         authorize(action == 0 ? .anyRight : .right(Right(.cluster, .admin))) { [self] state in
-            let (status, own) = (gateway.member.status, UInt64(truncatingIfNeeded: gateway.member.id))
-            let isFull =
-                status.stateBytes > status.stateBytesMax / 100 * 99
-                || status.nodesCount > status.stateNodesMax / 100 * 99
             guard action != 0 else {
-                let all = state.etcdAlarms + (isFull && !state.etcdAlarms.contains(own) ? [own] : [])
-                return answer(kind <= 1 ? all : [], state.etcdRevision)
+                return answer(kind <= 1 ? gateway.member.alarms(in: state) : [], state.etcdRevision)
             }
             guard kind == 1, action == 1 || state.etcdAlarms.contains(member) else {
                 return answer([], state.etcdRevision)
@@ -155,6 +149,17 @@ extension EtcdCall {
             }
             if isOpen { onDrain = { [self] in send(rest, since: since) } }
         }
+    }
+}
+
+extension MemberView {
+    /// Returns the members with NOSPACE. Besides those that clients have named, this one has it while less than a
+    /// hundredth of a quota is left.
+    func alarms(in state: StateMachine) -> [UInt64] {
+        let own = UInt64(truncatingIfNeeded: id)
+        let isFull =
+            status.stateBytes > status.stateBytesMax / 100 * 99 || status.nodesCount > status.stateNodesMax / 100 * 99
+        return state.etcdAlarms + (isFull && !state.etcdAlarms.contains(own) ? [own] : [])
     }
 }
 

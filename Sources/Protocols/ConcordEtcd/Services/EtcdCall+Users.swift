@@ -11,6 +11,15 @@ internal import ConcordState
 extension EtcdCall {
     private static let administration = EtcdNeed.right(Right(.auth, .admin))
 
+    /// The user or token that the caller proves.
+    var token: AccessToken? { gateway.member.access.token(of: principal, asEtcd: true) }
+
+    /// The caller for a request that other protocols make too, in which a user's certificate would count for nothing.
+    var sharedPrincipal: Principal {
+        guard principal.kind == .certificate, let token, let password = token.password else { return principal }
+        return Principal(token: token.id, digest: password.digest)
+    }
+
     // MARK: Passwords
 
     func authenticate(_ name: [UInt8], password: [UInt8]) {
@@ -55,12 +64,22 @@ extension EtcdCall {
                 .invalidArgument, "concord: a password has 1 to \(CallLimits.passwordBytesMax) bytes, and is not hashed"
             )
         }
-        authorize(EtcdCall.administration) { [self] _ in
-            let count = [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: CallLimits.passwordIterations >> $0) }
-            let salt = count + gateway.environment.randomBytes(EtcdLimits.saltBytes - count.count)
-            deriveToken(of: name, password: password, salt: salt) { [self] token in
-                write(.access(change(AccessToken.Password(salt: salt, digest: SHA256.digest(token[...])))))
+        let count = [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: CallLimits.passwordIterations >> $0) }
+        let derive = { [self] (salt: [UInt8], finish: @escaping (AccessToken.Password) -> Void) in
+            deriveToken(of: name, password: password, salt: salt) {
+                finish(AccessToken.Password(salt: salt, digest: SHA256.digest($0[...])))
             }
+        }
+        let renew = { [self] in
+            let salt = count + gateway.environment.randomBytes(EtcdLimits.saltBytes - count.count)
+            derive(salt) { [self] in write(.access(change($0))) }
+        }
+        authorize(EtcdCall.administration) { [self] state in
+            // Provisioning tools set a password again and again. A new salt would end all logins of the user each time.
+            guard let old = state.access.token(named: name)?.password, old.salt.starts(with: count) else {
+                return renew()
+            }
+            derive(old.salt) { [self] in if $0 == old { write(.access(change(old))) } else { renew() } }
         }
     }
 
@@ -116,7 +135,7 @@ extension EtcdCall {
     func readAccess(_ request: ProtoFields) {
         let name = request.bytes(1)
         afterBarrier { [self] state in
-            let own = gateway.member.access.token(of: principal)
+            let own = token
             let isOwn = method == .userGet && own?.id == name || method == .roleGet && own?.roles.contains(name) == true
             if !isOwn, let denial = denial(of: .right(Right(.auth, .read)), in: state) { return end(denial) }
             var answer = response(at: state.etcdRevision)

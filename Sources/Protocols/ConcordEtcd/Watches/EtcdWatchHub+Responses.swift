@@ -46,6 +46,11 @@ extension EtcdWatchHub {
         guard watch.checkedAccess != current else { return true }
         watch.checkedAccess = current
         guard let denial = call.denial(of: .reading(watch.options.range), in: state) else { return true }
+        // The Go client shows the error of a stream, but not why one watch was canceled.
+        guard denial != .invalidToken else {
+            call.end(denial)
+            return false
+        }
         call.audit(denial: denial, of: watch.options.range.key)
         cancel(watch, reason: denial.goText, at: state.etcdRevision)
         return false

@@ -1,4 +1,4 @@
-/// The calls of etcd 3.5's API, and two of Concord's own for `concord import-etcd`.
+/// The calls of etcd 3.5's API, `RangeStream` of 3.7, and two of Concord's own for `concord import-etcd`.
 enum EtcdMethod: Int, CaseIterable, Sendable {
     case range, put, deleteRange, txn, compact, watch
     case leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases
@@ -9,6 +9,7 @@ enum EtcdMethod: Int, CaseIterable, Sendable {
     case userAdd, userGet, userList, userDelete, userChangePassword, userGrantRole, userRevokeRole
     case roleAdd, roleGet, roleList, roleDelete, roleGrantPermission, roleRevokePermission
     case importStep, importRange
+    case rangeStream
 
     var name: String { "\(self)".prefix(1).uppercased() + "\(self)".dropFirst() }
     var grpcPath: String { "/\(service)/\(name)" }
@@ -17,7 +18,7 @@ enum EtcdMethod: Int, CaseIterable, Sendable {
     var response: MessageType { description.response }
 
     var hasRequestStream: Bool { self == .watch || self == .leaseKeepAlive }
-    var hasResponseStream: Bool { hasRequestStream || self == .observe || self == .snapshot }
+    var hasResponseStream: Bool { hasRequestStream || self == .observe || self == .snapshot || self == .rangeStream }
     /// Whether the call may last for any length of time.
     var isLasting: Bool { hasResponseStream || self == .lock || self == .campaign }
 
@@ -61,6 +62,7 @@ enum EtcdMethod: Int, CaseIterable, Sendable {
     private var description: (route: String, request: MessageType, response: MessageType) {
         switch self {
         case .range: ("kv/range", .rangeRequest, .rangeResponse)
+        case .rangeStream: ("kv/rangestream", .rangeRequest, .rangeStreamResponse)
         case .put: ("kv/put", .putRequest, .putResponse)
         case .deleteRange: ("kv/deleterange", .deleteRequest, .deleteResponse)
         case .txn: ("kv/txn", .transactionRequest, .transactionResponse)

@@ -173,13 +173,15 @@ extension EtcdImport {
                 let entry = EtcdKeyValue(
                     key: fields.bytes(1), value: fields.bytes(5), created: numbers[0], modified: numbers[1],
                     version: numbers[2], lease: fields.signed(6))
-                guard entry.isImportable else { throw invalid }
+                guard entry.isImportable, max(entry.modified, entry.version) <= EtcdLimits.admittedRevisionMax else {
+                    throw invalid
+                }
                 keys.append(entry)
             case 4: deletedKeys.append(Array(reader.bytes[field.content ?? 0..<0]))
             default: finalRevision = field.varint
             }
             guard max(leases.count, keys.count, deletedKeys.count) <= EtcdLimits.importedPerStepMax,
-                finalRevision <= EtcdLimits.importedRevisionMax
+                finalRevision <= EtcdLimits.admittedRevisionMax
             else { throw invalid }
         }
     }

@@ -34,6 +34,9 @@ extension GRPCStatus {
 
     static let malformed = GRPCStatus(.internal, "grpc: error unmarshalling request: the message is malformed")
     static let responseTooLarge = GRPCStatus(.resourceExhausted, "concord: the response is too large; set a limit")
+    static let resultsTooLarge = GRPCStatus(
+        .resourceExhausted, "concord: the transaction has run, but its reads are too large")
+    static let deadlineExceeded = GRPCStatus(.deadlineExceeded, "context deadline exceeded")
     static let lacksFirstToken = GRPCStatus(
         .unavailable, "concord: the cluster has no token yet; run 'concord token init' on a member's machine")
 

@@ -11,7 +11,7 @@ enum MessageType: Int, CaseIterable, Sendable {
     case grantPermissionRequest, revokePermissionRequest
     case tokenResponse, authStatusResponse, rolesResponse, usersResponse, permissionsResponse
     case lockRequest, lockResponse, unlockRequest, leaderKey, leaderRequest, campaignResponse, leaderResponse
-    case importRequest
+    case importRequest, rangeStreamResponse
 
     struct Field: Sendable {
         enum Kind: Sendable {
@@ -65,6 +65,7 @@ enum MessageType: Int, CaseIterable, Sendable {
                 one(13, "max_create_revision"),
             ]
         case .rangeResponse: [headerField, many(2, "kvs", .message(.keyValue)), one(3, "more", .bool), one(4, "count")]
+        case .rangeStreamResponse: [one(1, "range_response", .message(.rangeResponse))]
         case .putRequest:
             [
                 keyField, one(2, "value", .bytes), one(3, "lease"), one(4, "prev_kv", .bool),

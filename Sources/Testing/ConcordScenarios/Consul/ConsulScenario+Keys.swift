@@ -121,13 +121,13 @@ extension ConsulScenario {
             }
             return Answer(["Results": results.map { ["KV": $0] as Document }, "Errors": Document.null] + ending)
         }
-        guard !steps.contains(where: { Step.writes.contains($0.verb) }) else {
+        guard !steps.contains(where: \.isWrite) else {
             return try write(request, needs: steps.flatMap(rights), details: details(of: steps)) { answer(ending: [:]) }
         }
         try call(request) { _ in
             try authorize(caller, ["*"] + steps.flatMap(rights))
-            return answer(ending: ["Index": 0, "LastContact": 0, "KnownLeader": true, "ConsistencyLevel": ""])
-                .at(model.index)
+            let ending: Document = ["Index": 0, "LastContact": 0, "KnownLeader": true, "ConsistencyLevel": ""]
+            return answer(ending: steps.contains { Step.writes.contains($0.verb) } ? [:] : ending).at(model.index)
         }
     }
 

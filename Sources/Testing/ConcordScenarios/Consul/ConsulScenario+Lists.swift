@@ -84,9 +84,11 @@ extension ConsulScenario {
 
     func healthQuery(of name: String) -> Query {
         Query(
-            request: Request("GET health/service/", name), subject: "catalog " + name, right: "services:read:/\(name)/"
-        ) { model in
-            let listed = model.catalog.listings.filter { $0.service.name.lowercased() == name }
+            request: Request("GET health/service/", name), subject: "catalog " + name, right: "services:read:/\(name)/",
+            service: name
+        ) { [unowned self] model in
+            let names = services(named: name, in: model)
+            let listed = model.catalog.listings.filter { names.contains($0.service.name) }
             return Answer(listed.map { $0.healthDocument(in: model.catalog.datacenter) })
         }
     }
@@ -108,9 +110,11 @@ extension ConsulScenario {
         let line = draw("GET health/service/", "GET health/service/", "GET catalog/service/", "GET health/checks/")
         var request = Request(
             line, name, query: options + tags.map { "tag=" + $0 } + (passing.map { ["passing" + $0] } ?? []))
+        let spellings = { [unowned self] (model: Model) in services(named: name, in: model) }
         func listed(_ model: Model, tags: [String]) -> [Listing] {
-            model.catalog.listings.filter { listing in
-                listing.service.name.lowercased() == name.lowercased() && selects(listing.machine)
+            let names = spellings(model)
+            return model.catalog.listings.filter { listing in
+                names.contains(listing.service.name) && selects(listing.machine)
                     && Set(listing.service.tags.map { $0.lowercased() }).isSuperset(of: tags.map { $0.lowercased() })
             }
         }
@@ -136,7 +140,10 @@ extension ConsulScenario {
             }
         }
         let right = "services:read:/\(name.replacing("/", with: "%2F"))/"
-        try ask(Query(request: request, subject: "catalog " + name.lowercased(), right: right) { Answer(render($0)) })
+        try ask(
+            Query(request: request, subject: "catalog " + name.lowercased(), right: right, service: name) {
+                Answer(render($0))
+            })
         if options.isEmpty, tags.count < 2 {
             try checkAddresses(listed(model, tags: tags), name: name, tag: tags.first ?? "")
         }

@@ -13,6 +13,8 @@ extension ConsulScenario {
         /// A name in `Model.changes`. A final `*` stands for all that begin so.
         let subject: String
         let right: String
+        /// The name of the service that is asked for, whose spelling in the catalog needs a right too.
+        var service: String?
         let render: (Model) -> Answer
     }
 
@@ -35,8 +37,19 @@ extension ConsulScenario {
         return model.changes.reduce(1) { $1.key.hasPrefix(prefix) ? max($0, $1.value) : $0 }
     }
 
+    /// The services that a name stands for. Only without access control do several spellings count as one.
+    func services(named name: String, in model: Model) -> [String] {
+        let spellings = Set(model.catalog.listings.map(\.service.name).filter { $0.lowercased() == name.lowercased() })
+        return !access.isEnabled || spellings.count == 1 ? spellings.sorted() : [name]
+    }
+
+    private func rights(of query: Query) -> [String] {
+        let shown = query.service.map { services(named: $0, in: model) } ?? []
+        return [query.right] + shown.map { "services:read:/\($0.replacing("/", with: "%2F"))/" }
+    }
+
     func answer(_ query: Query, for caller: Caller) -> Answer {
-        do { try authorize(caller, [query.right]) } catch { if let denial = error as? Answer { return denial } }
+        do { try authorize(caller, rights(of: query)) } catch { if let denial = error as? Answer { return denial } }
         return query.render(model).at(index(of: query))
     }
 
@@ -48,7 +61,7 @@ extension ConsulScenario {
             query.request.query.append(
                 draw("stale", "consistent", "cached", "near=x", "dc=", "dc=\(settings.datacenter)"))
         }
-        if chance(30), waiters.count < 8, (try? authorize(caller, [query.right])) != nil {
+        if chance(30), waiters.count < 8, (try? authorize(caller, rights(of: query))) != nil {
             return try block(query, wait: random.draw(from: ConsulScenario.waits))
         }
         // An index from the future counts as none.

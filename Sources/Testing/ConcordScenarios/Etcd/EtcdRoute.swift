@@ -14,7 +14,7 @@ struct EtcdRoute: Equatable {
     }
 
     var hasRequestStream: Bool { name == "Watch" || name == "LeaseKeepAlive" }
-    var hasResponseStream: Bool { hasRequestStream || name == "Observe" || name == "Snapshot" }
+    var hasResponseStream: Bool { hasRequestStream || ["Observe", "Snapshot", "RangeStream"].contains(name) }
     var isLasting: Bool { hasResponseStream || name == "Lock" || name == "Campaign" }
 
     static func keys(_ name: String) -> EtcdRoute {

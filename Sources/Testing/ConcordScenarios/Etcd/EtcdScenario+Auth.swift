@@ -107,6 +107,7 @@ extension EtcdScenario {
     }
 
     private func setPassword(of name: String, to password: String) {
+        guard users.users[name]?.password != password else { return }
         facts.lastSecret += 1
         users.users[name]?.password = password
         users.users[name]?.secret = facts.lastSecret

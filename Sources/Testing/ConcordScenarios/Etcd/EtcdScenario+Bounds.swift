@@ -115,10 +115,11 @@ extension EtcdScenario {
 
         let unread = try ask(.keys("Range"), WireMessage(read(1000)), on: blockedLink(), gets: nil)
         gateway.limits.responseBytesMax = 1000
-        try ask(.lease("TimeToLive"), keysOfLease, gets: .overloaded)
-        let refusing = try countJobs { try ask(.keys("Range"), WireMessage(read(1000)), gets: .overloaded) }
-        try expect(refusing, 1, "the jobs that free a refused response")
+        var waiting = [try ask(.lease("TimeToLive"), keysOfLease, gets: nil)]
+        let freeing = try countJobs { waiting.append(try ask(.keys("Range"), WireMessage(read(1000)), gets: nil)) }
+        try expect(freeing, 1, "the jobs that free a response that must wait")
         try leave(unread)
+        for exchange in waiting { try settle(exchange, with: .ok) }
         gateway.limits = OverloadLimits()
 
         try expectJob(beyond: 2500, "unread events") { count in

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordEtcd
 import ConcordModel
 import ConcordScripted
 import ConcordSimulator
@@ -9,9 +10,32 @@ import ConcordState
 extension EtcdScenario {
     func useKeys() throws {
         guard chance(95) else { return try compact(chance(30) ? model.compacted : requests.someRevision()) }
+        guard chance(95) else { return try streamRange() }
         var transaction = drawTransaction()
         if chance(30) { transaction = varied(transaction) }
         try run(transaction, mayLeave: true)
+    }
+
+    /// The parts of a RangeStream add up to the response of a Range, and each has as many keys as fit.
+    private func streamRange() throws {
+        var read = EtcdRead(requests.range())
+        read.limit = random.draw(from: [0, 0, 2])
+        guard !read.range.key.isEmpty else { return }
+        try call(.keys("RangeStream"), WireMessage(.read(read)), subject: read.range.key) { exchange in
+            guard case .transaction(_, let steps) = try perform(EtcdTransaction(then: [.read(read)]), as: caller),
+                case .read(let revision, var rest, let count, let hasMore) = steps[0]
+            else { throw Violation("the model has no result of a read") }
+            while true {
+                var sizes = rest.map { WireMessage($0).protobuf.count }
+                while sizes.count > 1, sizes.reduce(0, +) > budgets.eventBytes { sizes.removeLast() }
+                guard sizes.count < rest.count else { break }
+                let part = WireMessage().with(2, "kvs[]", rest.prefix(sizes.count).map { WireMessage($0) })
+                try expect(WireMessage().with(1, "range_response", [part]), on: exchange)
+                rest.removeFirst(sizes.count)
+            }
+            let last = header().with(.read(revision: revision, rest, count: count, hasMore: hasMore))
+            return WireMessage().with(1, "range_response", [last])
+        }
     }
 
     private func drawTransaction() -> EtcdTransaction {
@@ -146,6 +170,9 @@ extension EtcdScenario {
         -> EtcdResponse
     {
         try users.require(caller, for: transaction)
+        var leased: [[UInt8]] = []
+        transaction.forEachStep { if case .put(let put) = $0, put.lease != 0 { leased += keys(of: put.lease) } }
+        try users.require(caller, writes: leased.map { EtcdRange($0) })
         let hasPut = transaction.containsStep { if case .put = $0 { true } else { false } }
         if hasPut, !facts.alarms.isEmpty { throw EtcdStatus.noSpace }
         return try apply(.transaction(transaction), floor: floor) ?? .tooLarge

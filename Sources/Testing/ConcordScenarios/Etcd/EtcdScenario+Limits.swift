@@ -161,6 +161,7 @@ extension EtcdScenario {
     }
 
     /// One connection gets half of the memory. An unread response lasts 60 s, or 1 s while the memory is used up.
+    /// A read waits for memory for 60 s.
     private func meetResponseMemory() throws {
         try run(put(EtcdScenario.largeKey, bytes: 6000))
         let isUsedUp = chance(50)
@@ -169,22 +170,22 @@ extension EtcdScenario {
         let unread = start(sent.route, [sent.message], on: link)
         try cluster.settle()
         gateway.limits.responseBytesMax = isUsedUp ? 5000 : 10_000
-        try countingRefusal("response_bytes") {
-            let refused = start(sent.route, [sent.message], on: isUsedUp ? nil : link)
-            try cluster.settle()
-            try expectEnd(.overloaded, of: refused)
-        }
+        let waiting = start(sent.route, [sent.message], on: isUsedUp ? connect(speaksJSON: chance(50)) : link)
+        try countingRefusal("response_bytes") { try cluster.settle() }
         try run(isUsedUp ? EtcdTransaction() : largeRead)
         try advanceFrontEnd(by: isUsedUp ? 800 : 59_800)
-        try expectSilence(of: unread)
+        for exchange in [unread, waiting] { try expectSilence(of: exchange) }
         if chance(30) {
             link.setWindows(isOpen: true)
             try cluster.settle()
-            return try expect(unread) { try answer(largeRead, of: unread, floor: 0) }
+            for exchange in [unread, waiting] { try expect(exchange) { try answer(largeRead, of: exchange, floor: 0) } }
+            return
         }
         try countingRefusal("response_bytes") { try advanceFrontEnd(by: 200) }
         try require(unread.status == .reset, "\(unread.summary), although its client does not read")
         try retire(unread, .ok)
+        guard isUsedUp else { return try expectEnd(.overloaded, of: waiting) }
+        try expect(waiting) { try answer(largeRead, of: waiting, floor: 0) }
     }
 
     // MARK: Time

@@ -59,7 +59,7 @@ extension EtcdScenario {
         try call(.maintenance("Status")) { _ in
             try users.require(caller)
             let status = cluster.status
-            return header().with(2, "version", text: "3.5.16").with(3, "dbSize", unsigned: max(status.stateBytes, 1))
+            return header().with(2, "version", text: "3.5.99").with(3, "dbSize", unsigned: max(status.stateBytes, 1))
                 .with(4, "leader", unsigned: leaderID).with(5, "raftIndex", unsigned: status.commitIndex.rawValue)
                 .with(6, "raftTerm", unsigned: status.raftStatus.term.rawValue)
                 .with(7, "raftAppliedIndex", unsigned: status.appliedIndex.rawValue)
@@ -100,10 +100,12 @@ extension EtcdScenario {
     func checkHealth(isServing: Bool) throws {
         try call(.check) { _ in WireMessage().with(1, "status", isServing ? 1 : 2, of: ["", "SERVING", "NOT_SERVING"]) }
         let (healthy, ill) = (#"{"health":"true","reason":""}"#, #"{"health":"false","reason":"RAFT NO LEADER"}"#)
+        let full = facts.alarms.isEmpty ? nil : #"{"health":"false","reason":"ALARM NOSPACE"}"#
         let (target, status, body) = random.draw(from: [
-            ("/version", 200, #"{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}"#),
-            ("/health?serializable=true", 200, healthy),
-            ("/health", isServing ? 200 : 503, isServing ? healthy : ill),
+            ("/version", 200, #"{"etcdserver":"3.5.99","etcdcluster":"3.5.0"}"#),
+            ("/health?exclude=NOSPACE&serializable=true", 200, healthy),
+            ("/health?serializable=true", full == nil ? 200 : 503, full ?? healthy),
+            ("/health", isServing && full == nil ? 200 : 503, full ?? (isServing ? healthy : ill)),
         ])
         let isHead = chance(30)
         let page = try fetch(isHead ? "HEAD" : "GET", target, status: status)
@@ -225,7 +227,7 @@ extension EtcdScenario {
                 throw EtcdStatus(own: 3)
             }
             try logged(exchange) {
-                try users.require(caller, writes: [EtcdUsers.everything])
+                try users.requireRoot(caller)
                 let isEmpty = model.leases.isEmpty && model.keys(at: .max).isEmpty
                 guard isUnderWay || step.begins && isEmpty else { throw EtcdStatus(own: 9) }
                 let known = model.leases.union(step.leases.map(\.id) + [0])

@@ -172,6 +172,13 @@ extension EtcdScenario {
             }
         }
         try require(stream.answers.isEmpty, "\(exchange.summary), not \(stream.answers[0].message.json)")
+        // A token that is no longer valid ends the whole stream, instead of its next event.
+        if stream.live.values.contains(where: {
+            denial(of: $0, on: stream) == .invalidToken && !dueEvents(of: $0).isEmpty
+        }) {
+            streams.watches.removeAll { $0 === stream }
+            return try expectEnd(.invalidToken, of: exchange)
+        }
         for (id, watch) in stream.live.sorted(by: { $0.key < $1.key }) {
             try require(
                 dueEvents(of: watch).isEmpty, "watch \(id) lacks \(dueEvents(of: watch).map { WireMessage($0).json })")

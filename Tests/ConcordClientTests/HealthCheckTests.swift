@@ -184,7 +184,7 @@ extension RecipeScenario {
             }
         }
         let expected = [
-            "a passing", "a", "a unreachable panic set by the test", "a", "a failing hidden set by the test",
+            "a passing", "a", "a unreachable hidden set by the test", "not_found", "a failing hidden set by the test",
             "not_found",
         ]
         #expect(events == expected)

@@ -12,6 +12,7 @@ import Testing
         "ConcordProbe": ["Synchronization"],
         "ConcordDrivers": ["Synchronization"],
         "ConcordServer": ["Synchronization"],
+        "ConcordAgent": ["Synchronization"],
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
         "ConcordTestKit": ["Foundation", "Synchronization"],
         "ConcordTool": ["Foundation", "Synchronization"],

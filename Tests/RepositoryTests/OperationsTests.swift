@@ -170,11 +170,11 @@ struct LoggedEvent: Hashable, Comparable, CustomStringConvertible {
 }
 
 /// Finds the warnings and errors that a source file logs. It recognises `log.warning`, `log.error`, directly encoded
-/// lines, and calls to a `complain` wrapper.
+/// lines, and calls to `warnSparingly` or a `complain` wrapper.
 enum LoggedEvents {
     /// A quick test that spares most files the slow regular expressions below.
     static func mayLog(_ file: SourceText) -> Bool {
-        [".warning", ".error"].contains(where: file.lines.joined().containsBytes)
+        [".warning", ".error", "warnSparingly"].contains(where: file.lines.joined().containsBytes)
     }
 
     static func events(_ file: SourceText) -> [LoggedEvent] {
@@ -184,6 +184,9 @@ enum LoggedEvents {
         }
         found += text.matches(of: /level: \.(warning|error),\s*event: "(\w+)"/).map {
             LoggedEvent(name: String($0.output.2), level: String($0.output.1))
+        }
+        found += text.matches(of: /\bwarnSparingly\(\s*"(\w+)"/).map {
+            LoggedEvent(name: String($0.output.1), level: "warning")
         }
         if let logWrapper = logWrapper(text) {
             found += text.matches(of: /\bcomplain\(\s*[^,]+,\s*(?:StaticString\()?"(\w+)"/).map {
@@ -198,8 +201,9 @@ enum LoggedEvents {
         let text = code(file)
         let logWrapper = logWrapper(text)
         var findings: [Finding] = []
+        let passesOn = logWrapper != nil || text.contains("func warnSparingly(_ event: StaticString")
         let calls = text.matches(of: /\blog\??\.(?:warning|error)\(\s*([^,)]*)/)
-        for call in calls where !call.output.1.hasPrefix("\"") && !(logWrapper != nil && call.output.1 == "event") {
+        for call in calls where !call.output.1.hasPrefix("\"") && !(passesOn && call.output.1 == "event") {
             findings.append(Finding(file.path, "logs an event that is not a literal: \(call.output.1)"))
         }
         guard logWrapper != nil else { return findings }

@@ -45,7 +45,7 @@ import ConcordBytes
     @usableFromInline package let method: HTTPMethod
     @usableFromInline package let headers: HTTPHeaders
     /// The range of the path in the head. It is empty for an absolute-form target without a path.
-    @usableFromInline package let pathRange: Range<Int>
+    @usableFromInline package var pathRange: Range<Int>
     @usableFromInline let queryRange: Range<Int>?
     @usableFromInline package var body: [UInt8]
     /// Whether another request may follow on this connection.
@@ -63,10 +63,10 @@ import ConcordBytes
     @inlinable package var hasQuery: Bool { queryRange != nil }
 
     /// Returns the request without the first bytes of its path.
-    package func droppingPathPrefix(_ count: Int) -> HTTPRequest {
-        HTTPRequest(
-            method: method, headers: headers, pathRange: pathRange.dropFirst(count), queryRange: queryRange, body: body,
-            keepAlive: keepAlive)
+    @inlinable package func droppingPathPrefix(_ count: Int) -> HTTPRequest {
+        var request = self
+        request.pathRange = pathRange.dropFirst(count)
+        return request
     }
 
     /// The size of the head and the body.

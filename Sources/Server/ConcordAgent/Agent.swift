@@ -158,7 +158,7 @@ package final class Agent: Sendable {
     /// - Parameter request: what was passed on, without the agent's header.
     func noteChange(by passed: PassedRequest, _ request: MemberRequest, _ response: ServiceResponse) {
         guard response.status < 300 else {
-            if passed.isRegistration { keeper.complain("registration_refused", response.complaint) }
+            if passed.isRegistration { keeper.warnSparingly("registration_refused", response.complaint) }
             return
         }
         let subject = passed.subject(on: keeper.header())

@@ -66,7 +66,7 @@ final class AgentDNS: Sendable {
             else { return DNSResponse(.serverFailure, to: query) }
             guard response.status == 200 else {
                 if response.status == 403 {
-                    agent.keeper.complain(
+                    agent.keeper.warnSparingly(
                         "dns_refused",
                         "give --anonymous-token-file a token that reads the services: \(response.complaint)")
                 }

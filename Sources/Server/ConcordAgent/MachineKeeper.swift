@@ -70,7 +70,7 @@ final class MachineKeeper: Sendable {
                     if let lease { isRenewed = try renew(lease) }
                 }
             } catch {
-                complain("agent_cut_off", error.reason)
+                warnSparingly("agent_cut_off", error.reason)
             }
             tried()
             // The jitter spreads a fleet that a partition has brought into step.
@@ -103,7 +103,7 @@ final class MachineKeeper: Sendable {
             request(.put, query: query), isRepeatable: true, patience: AgentLimits.callMilliseconds / 2)
         guard response.status == 200, let view = try? MachineView(decoding: response.body) else {
             let isOld = response.status == 404
-            complain("machine_refused", isOld ? "the members know no agents: upgrade them first" : response.complaint)
+            warnSparingly("machine_refused", isOld ? "the members know no agents: upgrade them first" : response.complaint)
             return nil
         }
         link.follow(view.members.compactMap(MemberURL.init))
@@ -113,7 +113,7 @@ final class MachineKeeper: Sendable {
     }
 
     /// Warns of the same trouble at most once a minute.
-    func complain(_ event: StaticString, _ reason: String) {
+    func warnSparingly(_ event: StaticString, _ reason: String) {
         let now = SystemClock.monotonicMilliseconds()
         guard let repeated = state.withLock({ $0.throttle.admit("\(event) \(reason)", now: now) }) else { return }
         log.warning(event, [("reason", .text(TokenText.redacted(reason))), ("repeated", .number(repeated))])

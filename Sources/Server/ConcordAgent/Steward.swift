@@ -62,7 +62,7 @@ final class Steward {
                 do throws(LinkFailure) {
                     try talk()
                 } catch {
-                    keeper.complain("agent_cut_off", error.reason)
+                    keeper.warnSparingly("agent_cut_off", error.reason)
                     retryAt = now + AgentLimits.retryMilliseconds
                 }
             }
@@ -161,7 +161,7 @@ final class Steward {
                 everFiled[instance.key] = nil
                 continue
             }
-            keeper.complain("deregistration_refused", refusal)
+            keeper.warnSparingly("deregistration_refused", refusal)
         }
     }
 

@@ -256,10 +256,11 @@ extension ConsulScenario {
         let (members, id) = (model.catalog.members, model.catalog.ids[node])
         let configuration: Document = [
             "Datacenter": settings.datacenter, "NodeName": node, "NodeID": id, "Revision": "", "Server": false,
-            "Version": "1.7.3",
+            "Version": "1.21.0",
         ]
+        let mesh: Document = ["ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1]
         let own: Document = [
-            "Config": configuration, "DebugConfig": configuration, "Coord": Document.null,
+            "Config": configuration, "DebugConfig": configuration + mesh, "Coord": Document.null,
             "Member": member(node, port: 0, tags: ["id": id, "role": "node"]), "Stats": Document([]),
             "Meta": ["consul-network-segment": ""] as Document,
         ]
@@ -291,7 +292,7 @@ extension ConsulScenario {
 
     private func member(_ name: String, port: Int, tags: Document) -> Document {
         let common: Document = [
-            "build": "1.7.3:", "dc": settings.datacenter, "segment": "", "vsn": "2", "vsn_max": "3", "vsn_min": "2",
+            "build": "1.21.0:", "dc": settings.datacenter, "segment": "", "vsn": "2", "vsn_max": "3", "vsn_min": "2",
         ]
         return [
             "Name": name, "Addr": name, "Port": port, "Tags": common + tags, "Status": 1, "ProtocolMin": 1,

@@ -88,7 +88,7 @@ extension StateScenario {
         // An image may hold any node below the services' prefix.
         let value = state.node(name.key)?.value ?? []
         try must(putUncounted("services/web/", value))
-        try must(putUncounted("services/web/2", value.prefix(1) + [4] + value.dropFirst(2)))
+        try must(putUncounted("services/web/2", value.prefix(1) + [8] + value.dropFirst(2)))
         try expect(state.consulInstances(of: nil).count, 1, "the instances among malformed nodes")
     }
 }

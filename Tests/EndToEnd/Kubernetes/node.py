@@ -54,7 +54,8 @@ class Pod:
         return directory
 
     def start(self):
-        fields = {'metadata.name': self.name, 'metadata.namespace': NAMESPACE}
+        fields = {'metadata.name': self.name, 'metadata.namespace': NAMESPACE,
+                  'spec.nodeName': 'node-1', 'status.hostIP': '10.9.0.1'}
         variables = [f"{one['name']}={one.get('value') or fields[one['valueFrom']['fieldRef']['fieldPath']]}"
                      for one in self.container['env']]
         # Kubernetes would replace these two forms, and this class does not.

@@ -4,6 +4,7 @@ import json
 import os
 import secrets
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -134,6 +135,40 @@ def resize_and_break(node):
     lose_volume(node, 'concord-1', 3)
 
 
+def agents():
+    run('concord', 'role', 'set', 'agent', '--allow', 'services:write:/@machines/,leases:write')
+    Path('agent.token').write_text(run('concord', 'token', 'create', 'agent', '--role', 'agent'))
+    kubectl('create', 'secret', 'generic', 'concord-agent', '--from-file=token=agent.token',
+            '--from-file=private/pki/ca.crt')
+    kubectl('apply', '-f', CHECKOUT / 'docker/kubernetes/agent.yaml')
+    template = get('daemonset', 'concord-agent')['spec']['template']
+    admit(template)
+
+    def started(name):
+        pod = Pod(name, template['spec'])
+        pod.start()
+        check(f'{name} passes its probes', lambda: pod.passes('readinessProbe') and pod.passes('livenessProbe'), 30)
+        return pod
+
+    def instances():
+        return json.loads(run('concord', 'service', 'list', 'web', '--json'))['instances']
+
+    old = started('agent-old')
+    # The members have no --probe-allow, so only the agent can make this check pass.
+    add = ['concord', '-e', f'http://{old.address}:7400', 'service', 'add', 'web', '--address', '10.9.0.1',
+           '--port', '8080', '--check-tcp', '8080', '--check-interval', '1s']
+    with socket.create_server(('10.9.0.1', 8080)):
+        check('a service is registered through the agent', lambda: succeeds(*add), 30)
+        check('  and is listed on its node', lambda: [one['machine'] for one in instances()] == ['node-1'], 30)
+        before = instances()
+        new = started('agent-new')
+        old.delete(15)
+        time.sleep(12)
+        check('a new pod has taken over, and nothing has changed', lambda: instances() == before, 0)
+        new.delete(9)
+        check('without an agent, the service is unlisted', lambda: not instances(), 20)
+
+
 def main():
     os.umask(0o022)
     os.chdir(tempfile.mkdtemp(prefix='concord-kubernetes-'))
@@ -164,6 +199,8 @@ def main():
     backup.start()
     check('the backup job succeeds', lambda: backup.process.poll() == 0, 30)
     run('concord', 'snapshot', 'inspect', *Path('claims/concord-backups').glob('*.snapshot'))
+
+    agents()
 
     pinned = get('secret', 'concord-cluster')['data']
     check('an installation with other keys is refused', lambda: not succeeds(*install, 'other'), 0)

@@ -1553,7 +1553,8 @@ paths:
       description: |
         A service without instances returns an empty list. A member that cannot confirm that its list is current returns
         an error, never an empty list. An instance is listed unless it drains or one of its checks is `failing` or
-        `unreachable`. A service in panic also lists instances that recently became `unreachable`.
+        `unreachable`. A service in panic also lists instances that recently became `unreachable`, unless the leader has
+        confirmed that they are gone.
 
         With `watch`, the response streams the list, initially and after each change to an instance. Intermediate states
         may be skipped. `progress`, `no_leader` and `end` messages are sent as in `GET /v1/watch`; unlike lists, they
@@ -3161,7 +3162,9 @@ components:
         checks: {type: array, maxItems: 8, items: {$ref: "#/components/schemas/CheckDefinition"}}
         remove_after:
           $ref: "#/components/schemas/Duration"
-          description: From 1s to 8760h. Deletes the instance once a check has been `failing` this long. Needs a check.
+          description: |
+            From 1s to 8760h. Deletes the instance once a check has been `failing` this long, or it has been `unreachable`
+            this long and the leader has confirmed that it is gone. Needs a check.
     CheckDefinition:
       type: object
       description: Has exactly one of `tcp`, `http`, `grpc` and `report`. The members probe the first three.
@@ -3174,7 +3177,9 @@ components:
         http:
           type: string
           maxLength: 2048
-          description: "`http[s]://HOST[:PORT]/PATH`, without user info. Passes on 2xx or 3xx; 429 is `warning`."
+          description: |
+            `http[s]://HOST[:PORT]/PATH`, without user info. Follows up to ten redirects on the same host, and then passes on
+            2xx or 3xx. 429 and a redirect to another host are `warning`.
         grpc: {type: string, description: "`[grpc://]HOST:PORT[/SERVICE]`. Passes if the standard health call says SERVING."}
         report: {type: boolean, description: "If true, a client reports the status."}
         interval: {$ref: "#/components/schemas/Duration", description: "Probed only. From 1s to 1h; default 10s."}
@@ -3249,8 +3254,12 @@ components:
         draining: {type: boolean}
         lease: {type: string, pattern: "^([0-9a-f]{16}|none)$"}
         revision: {type: integer, description: The revision of the instance's last change.}
+        machine: {type: string, description: The machine through whose agent it was registered; otherwise absent.}
         status: {$ref: "#/components/schemas/CheckStatus", description: The worst of its checks; absent without checks.}
-        checks: {type: array, items: {$ref: "#/components/schemas/Check"}}
+        checks:
+          type: array
+          items: {$ref: "#/components/schemas/Check"}
+          description: While its machine's agent is silent, these include an `unreachable` one named `@machine`.
         remove_after: {$ref: "#/components/schemas/Duration"}
         panic: {type: boolean, description: Present if the instance is listed only because its service is in panic.}
         listed: {type: boolean, description: Present with `all`.}
@@ -3481,6 +3490,7 @@ components:
           default: 1
           description: |
             A service is in panic while fewer than this share of its undrained instances are listed; 0 turns panic off.
+            Any other value also keeps the instances of silent agents listed while the leader doubts its own view.
             Absent below feature level 4.
         etcd_request_bytes_max:
           type: integer

@@ -151,7 +151,9 @@ def agents():
         return pod
 
     def instances():
-        return json.loads(run('concord', 'service', 'list', 'web', '--json'))['instances']
+        header = 'Authorization: Bearer ' + Path('private/admin.token').read_text().strip()
+        return json.loads(run('curl', '-fsS', '--noproxy', '*', '--cacert', 'private/pki/ca.crt', '-H', '@-',
+                              f'https://concord-0.{DOMAIN}:7400/v1/services/web', input=header))['instances']
 
     old = started('agent-old')
     # The members have no --probe-allow, so only the agent can make this check pass.
@@ -211,6 +213,8 @@ def main():
     time.sleep(4 * Node.DNS_DELAY)
     check('without any volume, no second cluster forms',
           lambda: len(node.pods) == 3 and not node.ready and not list(Path('claims').glob('*-[012]/data/member')), 0)
+    # The node must not start pods in a directory that is being removed.
+    node.lock.acquire()
     shutil.rmtree(Path.cwd(), ignore_errors=True)
 
 

@@ -133,7 +133,8 @@ package final class Agent: Sendable {
         }
         let (own, lent) = (try configuration.tokenFile.map(read), try configuration.anonymousTokenFile.map(read))
         keeper.token = own
-        lentToken.withLock { $0 = lent }
+        // Answers are repeated only to the token that got them.
+        if lentToken.withLock({ exchange(&$0, with: lent) }) != lent { lookups.forget() }
     }
 
     // MARK: Callers

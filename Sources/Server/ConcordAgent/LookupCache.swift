@@ -34,6 +34,8 @@ package struct LookupCache: Sendable {
         bytes += size
     }
 
+    mutating func removeAll() { (entries, bytes) = ([:], 0) }
+
     package func last(for key: [UInt8], now: UInt64) -> (response: ServiceResponse, ageMilliseconds: UInt64)? {
         guard let entry = entries[key], case let age = now - min(now, entry.answeredAt), age < ageMax else {
             return nil

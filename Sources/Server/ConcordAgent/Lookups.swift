@@ -44,6 +44,8 @@ final class Lookups: Sendable {
         return (response, false)
     }
 
+    func forget() { cache.withLock { $0.removeAll() } }
+
     /// The last answer, marked as stale in the ways of HTTP, Concord and Consul.
     func last(for key: [UInt8]) -> Answer? {
         guard let (last, age) = cache.withLock({ $0.last(for: key, now: now) }) else { return nil }

@@ -27,6 +27,25 @@ def start_members() -> Members:
     return start("--cluster-secret-file", "secret", "--allow-unauthenticated", hosts=HOSTS)
 
 
+def check_a_node_exists_before_its_first_service(members: Members) -> None:
+    caller = Caller(members[0], THIRD)
+    equal(caller.get(f"catalog/node/{THIRD}")["Services"], {}, "the services of the caller's node")
+    equal(caller.get("agent/host")["Host"]["hostname"], THIRD, "the name of the host")
+
+
+def check_an_agent_sums_up_the_health_of_its_services(members: Members) -> None:
+    caller, targets = Caller(members[0], THIRD), ["agent/health/service/id/sum", "agent/health/service/name/sum"]
+    caller.register("sum")
+    for verb, code, status in [("pass", 200, "passing"), ("warn", 429, "warning"), ("fail", 503, "critical")]:
+        caller.put(f"agent/check/{verb}/service:sum")
+        by_id, by_name = (caller.ask("GET", target) for target in targets)
+        equal((by_id.status, by_name.status, by_name.body), (code, code, [by_id.body]), f"the replies when {status}")
+        equal(by_id.body["AggregatedStatus"], status, "the status")
+        equal(caller.ask("GET", f"{targets[0]}?format=text").body, status.encode(), "the text")
+    caller.put("agent/service/deregister/sum")
+    equal([caller.ask("GET", target).status for target in targets], [404, 404], "the replies without the service")
+
+
 def check_two_machines_can_use_one_id(members: Members) -> None:
     Caller(members[0], FIRST).register("web", Port=81)
     Caller(members[0], SECOND).register("web", Port=82)

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
 
-from launcher import check
+from launcher import check, until
 from rules_support import FIRST, SECOND, Caller, Members, equal, none_of, revision, step, text, ttl_check
 
 BODY_BYTES_MAX = 512 * 1024
@@ -52,7 +52,10 @@ def check_kinds_of_checks(members: Members) -> None:
     kinds: list[tuple[str, Any]] = [
         ("script", {"Args": ["true"]}), ("script", {"Script": "true"}), ("script", {"ScriptArgs": ["true"]}),
         ("docker", {"DockerContainerID": "none", "Args": ["true"]}), ("alias", {"AliasService": "web"}),
-        ("alias", {"AliasNode": FIRST}), ("UDP", {"UDP": f"{FIRST}:8000"})]
+        ("alias", {"AliasNode": FIRST}), ("UDP", {"UDP": f"{FIRST}:8000"}), ("OSService", {"OSService": "web"}),
+        ("TCPUseTLS", {"TCP": f"{FIRST}:8000", "TCPUseTLS": True}),
+        ("DisableRedirects", {"HTTP": f"http://{FIRST}:8000/", "DisableRedirects": True}),
+        ("FailuresBeforeWarning", {"TCP": f"{FIRST}:8000", "FailuresBeforeWarning": 1, "FailuresBeforeCritical": 3})]
     rows: list[tuple[str, str, Any]] = [("node", "PUT agent/check/register", {"Name": "disk", "TTL": "1m"})]
     for pattern, fields in kinds:
         one = {**fields, "Interval": "10s"}
@@ -83,6 +86,11 @@ def check_fields(members: Members) -> None:
         ("matches", "GET health/service/web?filter=" + quote('Service.ID matches "w.*"'), None),
         ("Colour", "GET health/service/web?filter=" + quote('Service.Colour == "red"'), None),
     ])
+
+
+def check_a_refused_registration_is_logged(members: Members) -> None:
+    Caller(members[2]).ask("PUT", "agent/service/register", {"Name": "new", "SocketPath": "/run/new"})
+    until(lambda: re.search("registration_refused.*Unix socket", members[2].process.err), "a line in the log")
 
 
 def check_sizes(members: Members) -> None:

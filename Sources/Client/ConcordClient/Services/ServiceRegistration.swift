@@ -21,6 +21,8 @@ public struct ServiceRegistration: Hashable, Sendable {
     public let instance: ServiceInstance
     /// The lease that owns the instance; `nil` if it is permanent.
     public let lease: String?
+    /// The machine whose agent registered the instance, if one did.
+    public let machine: String?
     /// The worst status of the checks; `passing` if there are none.
     public let status: HealthStatus
     /// The instance's checks.
@@ -38,6 +40,7 @@ public struct ServiceRegistration: Hashable, Sendable {
     init(_ document: InstanceDocument) {
         instance = ServiceInstance(document)
         lease = document.lease == RegistrationRequest.noLease ? nil : document.lease
+        machine = document.machine
         status = document.status.map { HealthStatus(rawValue: $0) ?? .failing } ?? .passing
         checks = (document.checks ?? []).map { check in
             Check(

@@ -78,6 +78,8 @@ package struct InstanceDocument: Codable, Equatable, Sendable {
     /// Present if the instance is listed only because its service is in panic.
     package var panic: Bool?
     package var removeAfter: String?
+    /// Present if the instance was registered through an agent.
+    package var machine: String?
     /// Present only with `?all`.
     package var listed: Bool?
 
@@ -113,11 +115,13 @@ package struct InstanceDocument: Codable, Equatable, Sendable {
         try members.encodeIfPresent(checks, forKey: .checks)
         try members.encodeIfPresent(panic, forKey: .panic)
         try members.encodeIfPresent(removeAfter, forKey: .removeAfter)
+        try members.encodeIfPresent(machine, forKey: .machine)
         try members.encodeIfPresent(listed, forKey: .listed)
     }
 
     private enum CodingKeys: String, CodingKey {
         case id, address, port, tags, zone, weight, metadata, draining, lease, revision, status, checks, panic, listed
+        case machine
         case removeAfter = "remove_after"
     }
 }

@@ -57,7 +57,8 @@ extension ConsulScenario {
         501|service mesh|GET connect/ca/roots,GET health/connect/web,PUT config,GET discovery-chain/web
         501|does not support|GET /,GET /ui/,GET internal/ui/nodes,PUT agent/join/x,PUT acl/token,GET namespaces
         501|does not support|GET query,PUT event/fire/x,GET coordinate/nodes,GET snapshot,GET operator/raft
-        501|this route|GET agent/metrics,GET catalog/node-services/x
+        501|this route|GET agent/metrics,GET agent/health/x
+        501|partitions and peering|GET partitions,GET peerings
         """#)
 
     /// Each row has the statuses from an agent and from the catalog, a phrase, and fields of a service.
@@ -67,6 +68,10 @@ extension ConsulScenario {
         400|400|service mesh|"Connect":{"SidecarService":{}}
         400|400|service mesh|"Connect":{"Native":true}
         400|400|namespaces|"Namespace":"x"
+        400|400|partitions|"Partition":"x"
+        400|400|peering|"PeerName":"x"
+        400|400|Unix socket|"SocketPath":"/run/x"
+        400|400|several ports|"Ports":[{"Port":80}]
         400|500|Invalid service address|"Address":"0.0.0.0"
         400|400|Invalid address|"Address":"[fd00::8]"
         400|500|Invalid Service Meta|"Meta":{"consul-x":""}

@@ -29,6 +29,7 @@ extension ConsulScenario {
             ("env not in \(prefix)Meta", { $0.meta?["env"] == nil }),
             ("\(prefix)Meta[\"env\"] != `test`", { $0.meta?["env"] != "test" }),
             ("\(prefix)EnableTagOverride == true", { $0.overridesTags }),
+            ("\(prefix)Kind == ``", { _ in true }), ("\(prefix)Kind == `connect-proxy`", { _ in false }),
             ("\(prefix)Address == db.example", { $0.address == "db.example" }),
             ("\(prefix)TaggedAddresses.alt.Port == 99", { $0.tagged["alt"] != nil }),
         ]
@@ -164,14 +165,19 @@ extension ConsulScenario {
         let (name, state) = (
             draw(drawNode(), node, "M0").lowercased(), draw("any", "any", "passing", "warning", "critical", "other")
         )
-        let datacenter = settings.datacenter
+        let (datacenter, caller) = (settings.datacenter, node)
+        // The caller's node exists before anything is registered on it.
+        func named(in catalog: Directory) -> Machine? {
+            catalog.machines.first { $0.name.lowercased() == name } ?? (name == caller ? catalog.node(name) : nil)
+        }
         var request: Request
         let render: (Directory) -> Answer
         switch random.below(5) {
         case 0:
-            request = Request("GET catalog/services", query: options + draw([], ["filter=%28"]))
+            request = Request("GET catalog/services", query: options)
+            let holds = filter(&request, by: serviceFilters("Service"))
             render = { catalog in
-                let services = catalog.listings.filter { selects($0.machine) }.map(\.service)
+                let services = catalog.listings.filter { selects($0.machine) && holds($0) }.map(\.service)
                 let tags = Dictionary(grouping: services, by: \.name).mapValues { Set($0.flatMap(\.tags)).sorted() }
                 return Answer(Document(sorting: tags))
             }
@@ -180,15 +186,20 @@ extension ConsulScenario {
             let holds = filter(&request, by: nodeFilters)
             render = { Answer($0.machines.filter { selects($0) && holds($0) }.map { $0.document(in: datacenter) }) }
         case 2:
-            request = Request("GET catalog/node/", draw(name, name.uppercased()), query: options)
+            let isList = chance(40)
+            let line = isList ? "GET catalog/node-services/" : "GET catalog/node/"
+            request = Request(line, draw(name, name.uppercased()), query: options)
             let holds = filter(&request, by: serviceFilters(""))
             render = { catalog in
-                guard let machine = catalog.machines.first(where: { $0.name.lowercased() == name }) else {
-                    return Answer(Document.null)
+                guard let machine = named(in: catalog)?.document(in: datacenter) else {
+                    return Answer(isList ? ["Node": Document.null, "Services": Document.null] : Document.null)
                 }
                 let services = catalog.listings.filter { $0.service.node == name && holds($0) }
-                let listed = Document(services.map { ($0.service.id, $0.document) })
-                return Answer(["Node": machine.document(in: datacenter), "Services": listed] as Document)
+                return isList
+                    ? Answer(["Node": machine, "Services": services.map(\.document)] as Document)
+                    : Answer(
+                        ["Node": machine, "Services": Document(services.map { ($0.service.id, $0.document) })]
+                            as Document)
             }
         default:
             let isOfNode = chance(50)
@@ -198,7 +209,8 @@ extension ConsulScenario {
                 : Request("GET health/state/", state, query: options)
             let holds = filter(&request, by: checkFilters)
             render = { catalog in
-                let listed = (catalog.machines.flatMap(\.checks) + catalog.listings.flatMap(\.checks)).filter {
+                let machines = isOfNode ? named(in: catalog).map { [$0] } ?? [] : catalog.machines
+                let listed = (machines.flatMap(\.checks) + catalog.listings.flatMap(\.checks)).filter {
                     isOfNode
                         ? $0.machine.name.lowercased() == name
                         : selects($0.machine) && ["any", $0.check.status].contains(state)

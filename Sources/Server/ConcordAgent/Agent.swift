@@ -133,7 +133,8 @@ package final class Agent: Sendable {
         }
         let (own, lent) = (try configuration.tokenFile.map(read), try configuration.anonymousTokenFile.map(read))
         keeper.token = own
-        lentToken.withLock { $0 = lent }
+        // Answers are repeated only to the token that got them.
+        if lentToken.withLock({ exchange(&$0, with: lent) }) != lent { lookups.forget() }
     }
 
     // MARK: Callers
@@ -158,7 +159,7 @@ package final class Agent: Sendable {
     /// - Parameter request: what was passed on, without the agent's header.
     func noteChange(by passed: PassedRequest, _ request: MemberRequest, _ response: ServiceResponse) {
         guard response.status < 300 else {
-            if passed.isRegistration { keeper.complain("registration_refused", response.complaint) }
+            if passed.isRegistration { keeper.warnSparingly("registration_refused", response.complaint) }
             return
         }
         let subject = passed.subject(on: keeper.header())

@@ -1,11 +1,10 @@
 """etcd's clients through the guide's HAProxy configuration for gRPC."""
+import re
 import unittest
 from pathlib import Path
 
 import proxies
 from launcher import LOOPBACK, Member, cluster, free_port, run, sandbox, start_all
-
-TLS = 'ssl ca-file /etc/ssl/concord-ca.crt alpn h2 check-alpn http/1.1'
 
 
 class GRPCTests(unittest.TestCase):
@@ -20,7 +19,7 @@ class GRPCTests(unittest.TestCase):
         port = free_port()
         text = proxies.from_guide('grpc', port, members)
         if not has_tls:
-            text = text.replace(TLS.replace('/etc/ssl/', f'{Path.cwd()}/'), 'proto h2 check-proto h1')
+            text = re.sub(r'(?m)^ +server .*', r'\g<0> proto h2 check-proto h1', re.sub('default-server ssl .*', '', text))
         proxy = proxies.haproxy(port, text)
         etcdctl = ['env', 'ETCDCTL_API=3', 'etcdctl', '--cacert=pki/ca.crt', f'--endpoints=https://{LOOPBACK}:{port}']
         self.assertEqual(run(*etcdctl, 'put', 'a', 'b').split(), ['OK'])

@@ -1,14 +1,13 @@
 """Nomad deploys a job with a service, and RabbitMQ forms a cluster, both through agents and with their defaults."""
 import json
 import os
-import shutil
 from argparse import Namespace
 from pathlib import Path
 
 from launcher import ENVIRONMENT, ROOT, Process, check, run, until
 from machines import Machine, secure_cluster, token
 from parts import conda_program
-from support import becomes, name_host, unpack
+from support import AS_NOBODY, becomes, name_host, unpack
 
 RABBITMQ = ROOT / ".build/rabbitmq"
 JOB = """job "hello" {
@@ -51,6 +50,9 @@ def prepare(_: Namespace) -> None:
     nomad_program()
     if not (RABBITMQ / "usr/lib/rabbitmq").exists():
         unpack(RABBITMQ, rabbitmq_packages)
+    # Debian's script ignores ERL_ROOTDIR.
+    script = RABBITMQ / "usr/lib/erlang/bin/erl"
+    script.write_text(script.read_text().replace("ROOTDIR=/usr/lib/erlang", f"ROOTDIR={script.parents[1]}"))
 
 
 def main(_: Namespace) -> None:
@@ -66,7 +68,8 @@ def nomad(machine: Machine) -> None:
     Path("nomad.json").write_text(json.dumps({
         "disable_update_check": True, "client": {"cpu_total_compute": 2000, "options": {"fingerprint.denylist": clouds}}}))
     Path("hello.nomad").write_text(JOB)
-    words = [*machine.wrapper, nomad_program(), "agent", "-dev", "-bind", "0.0.0.0", "-config", "nomad.json"]
+    # As root, Nomad wants control groups, which a machine here does not have.
+    words = [*machine.wrapper, *AS_NOBODY, nomad_program(), "agent", "-dev", "-bind", "0.0.0.0", "-config", "nomad.json"]
     agent = Process("nomad", words, env={**ENVIRONMENT, "CONSUL_HTTP_TOKEN": token("app")})
     until(lambda: "node registration complete" in agent.out, lambda: agent.out[-3000:], 60)
     run(*machine.wrapper, nomad_program(), "job", "run", "-detach", "hello.nomad")
@@ -95,16 +98,16 @@ def rabbitmq(machines: list[Machine]) -> None:
         (folder / ".erlang.cookie").write_text("THESAMEONBOTH")
         (folder / ".erlang.cookie").chmod(0o400)
         brokers[machine.name] = {
-            **ENVIRONMENT, "HOME": str(folder), "ERL_ROOTDIR": str(erlang), "PATH": f"{erlang}/bin:{os.environ['PATH']}",
+            **ENVIRONMENT, "HOME": str(folder), "PATH": f"{erlang}/bin:{os.environ['PATH']}",
             "LD_LIBRARY_PATH": ":".join(map(str, RABBITMQ.glob("usr/lib/*-linux-gnu"))), "LANG": "C.UTF-8",
             "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"), "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "plugins"),
             "RABBITMQ_MNESIA_BASE": str(folder / "data"), "RABBITMQ_LOG_BASE": str(folder), "RABBITMQ_LOGS": "-"}
         broker = Process("rabbitmq", [*machine.wrapper, home / "sbin/rabbitmq-server"], env=brokers[machine.name])
-        until(lambda: "Server startup complete" in broker.out, lambda: broker.out[-3000:] + broker.err, 180)  # noqa: B023
+        until(lambda: "Server startup complete" in broker.out or not broker.is_running(), "a broker", 180)  # noqa: B023
+        check(broker.is_running(), broker.out[-3000:] + broker.err)
     control = Process("rabbitmqctl", [*machines[0].wrapper, home / "sbin/rabbitmqctl", "cluster_status", "--formatter=json"],
                       env=brokers[machines[0].name])
     check(control.wait(90) == 0, control.err)
     running = sorted(json.loads(control.out)["running_nodes"])
     check(running == [f"rabbit@{machine.name}" for machine in machines], f"the brokers are {running}")
-    shutil.rmtree(folder)
     print(f"RabbitMQ formed one cluster of {' and '.join(running)}")

@@ -15,6 +15,7 @@ extension ReplicaScenario {
             ("snapshot transfer", sendSnapshot), ("damaged snapshot", damageSnapshot),
             ("slow receiver", retainLog), ("unreadable log", loseLog), ("interrupted transfer", resumeTransfer),
             ("other snapshot", offerOtherSnapshot), ("installation", install), ("files", handleSnapshotFiles),
+            ("abandoned branch", replaceBranch),
         ]
     }
 
@@ -100,6 +101,25 @@ extension ReplicaScenario {
         try expect("the recovery", in: range) { member.status.appliedIndex == leader.status.appliedIndex }
         try expect(member.status.stateHash, leader.status.stateHash, "the recovered state")
         try require(!member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "a partial snapshot stays")
+    }
+
+    /// A deposed leader's log reaches beyond the snapshot that it gets, but with entries that were never committed.
+    private func replaceBranch() throws {
+        let (deposed, _) = try form { $0.snapshots = Self.small }
+        let shared = deposed.status.lastIndex
+        cluster.cutOff = [deposed]
+        try sendSingly(Array(repeating: put("/lost"), count: 12 + Int(random.below(8))), to: deposed)
+        let leader = try awaitLeader()
+        while leader.log.released.index <= shared { try write(bytes: 4000, at: leader) }
+        try expect("the comparison", in: 0...1000) { leader.status.comparedIndex == leader.status.appliedIndex }
+        try require(deposed.status.lastIndex > leader.status.lastIndex, "the branch ends before the snapshot")
+        cluster.cutOff = []
+        try expectCatchUp(of: deposed, with: leader, in: 0...2000)
+        try write(at: leader)
+        try expectCatchUp(of: deposed, with: leader, in: 0...100)
+        let terms = Set(deposed.log.entries.map(\.term))
+        try expect(terms, [leader.status.raftStatus.term], "the terms in the log of the deposed leader")
+        try cluster.pass(20_000)
     }
 
     private var chunks: [SnapshotChunk] {

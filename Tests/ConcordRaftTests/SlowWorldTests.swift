@@ -56,6 +56,20 @@ struct SlowWorldTests {
         #expect(node.role == .preCandidate)
     }
 
+    @Test func `a candidate that gives way is not elected by a late vote`() {
+        var node = candidate(storing: 2000)
+        node.receive(message(3, 1, 1, voteResponse(1, false)))
+        #expect(node.receive(message(3, 1, 2, preVoteRequest(0, 0))).map(\.body) == [preVoteResponse(2, true)])
+        node.receive(message(2, 1, 1, voteResponse(1, true)))
+        #expect(node.role == .follower)
+    }
+
+    @Test func `a voter starts no election while its candidate repeats the request`() {
+        var node = TestNode(1)
+        for _ in 0..<20 { node.turn(at: node.now + 200) { $0.receive(message(2, 1, 1, voteRequest(0, 0))) } }
+        #expect(node.raftStatuses.allSatisfy { $0.role == .follower })
+    }
+
     @Test(arguments: [(1, 3, true), (3, 1, false)] as [(UInt128, UInt128, Bool)])
     func `after a split vote only the better candidate tries again at once`(own: UInt128, rival: UInt128, waits: Bool) {
         var node = candidate(own, storing: 0)

@@ -102,6 +102,7 @@ def rabbitmq(machines: list[Machine]) -> None:
             "LD_LIBRARY_PATH": ":".join(map(str, RABBITMQ.glob("usr/lib/*-linux-gnu"))), "LANG": "C.UTF-8",
             "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"), "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "plugins"),
             "RABBITMQ_MNESIA_BASE": str(folder / "data"), "RABBITMQ_LOG_BASE": str(folder), "RABBITMQ_LOGS": "-"}
+        Process("epmd", [*machine.wrapper, erlang / "bin/epmd"], env=brokers[machine.name])
         broker = Process("rabbitmq", [*machine.wrapper, home / "sbin/rabbitmq-server"], env=brokers[machine.name])
         until(lambda: "Server startup complete" in broker.out or not broker.is_running(), "a broker", 180)  # noqa: B023
         check(broker.is_running(), broker.out[-3000:] + broker.err)

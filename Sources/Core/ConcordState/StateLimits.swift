@@ -46,6 +46,8 @@ package enum StateLimits {
     package static let stepsPerNode = 10
     /// The cost of visiting one of etcd's keys, which is not copied, and the keys that one step counts.
     package static let stepsPerEtcdKey = 3
+    /// The bytes that a read compares in one step.
+    package static let comparedBytesPerStep = 256
     package static let countedKeysPerStep: UInt64 = 8
     /// What the reads of an etcd transaction may return beyond all keys once. Each takes 56 bytes until it is sent.
     package static let etcdReturnedKeysMax = 200_000

@@ -29,6 +29,13 @@ enum CallLimits {
     static let sessionMillisecondsMax: UInt64 = 86_400_000
     /// A larger body is parsed on the worker thread.
     static let inlineBodyBytes = 32 << 10
+    /// A longer list of tags or metadata stays encoded until it is used.
+    static let parsedElementsMax = 16
+    /// A read passes over its subject once more for each such part of its filter, tags and other selections.
+    static let selectionBytesPerPass = 32
+    /// A read with more passes is refused if they would handle more bytes, which take a few seconds.
+    static let unlimitedPassesMax = 32
+    static let selectedBytesMax = 1 << 30
     static let jsonDepthMax = 16
     static let filterDepthMax = 32
     /// Consul has no pages, so a reply is built whole.

@@ -8,6 +8,7 @@ struct IndexedRead: Sendable {
     let right: Right
     /// Whether the reply is one for the node that it describes, and not for others with the same request.
     var isOfCaller = false
+    var passesCount = 1
     let render: @Sendable (StateMachine) -> Reply
 }
 
@@ -201,7 +202,8 @@ final class QueryHub {
             return true
         }
         if view.answer == nil {
-            guard state.size(of: view.read.subject, limit: settings.inlineBytes) <= settings.inlineBytes else {
+            let limit = settings.inlineBytes / view.read.passesCount
+            guard state.size(of: view.read.subject, limit: limit) <= limit else {
                 renderOnWorker(view)
                 return false
             }

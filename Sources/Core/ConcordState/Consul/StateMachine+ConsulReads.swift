@@ -116,6 +116,15 @@ extension StateMachine {
         return size
     }
 
+    /// Returns the same for the instances that were registered on a node.
+    package func size(ofNode node: [UInt8], limit: Int) -> Int {
+        let least = consulInstancesCount(on: node) * StateLimits.consulInstanceBytes
+        guard least <= limit else { return least }
+        return tree.services.instances(on: node).reduce(least) {
+            $0 + (tree.nodes.record($1.bytes)?.body.bytes.count ?? 0)
+        }
+    }
+
     /// Visits the subject's nodes, and its tombstones with `nil`, until `body` returns false.
     private func visit(_ subject: ConsulSubject, _ body: (_ revision: UInt64, Body?) -> Bool) {
         var prefixes = [subject.range.lower]

@@ -23,7 +23,8 @@ extension StateMachine {
             if put.keepsValue { estimate.changes += bodyBytes / 1024 }
         case .delete(let range, _): addDeletions(from: range.lower, before: range.upper, to: &estimate)
         case .read(let read):
-            addScan(of: read.range, bytesEach: 0, to: &estimate)
+            let compared = read.target == .value ? tree.bodyBytesMax : 0
+            addScan(of: read.range, bytesEach: compared + read.range.end.count, to: &estimate)
             guard read.revision > 0, read.revision < revision.rawValue else { return }
             let since = tree.history.next - tree.history.firstNumber(after: UInt64(read.revision))
             estimate.changes +=

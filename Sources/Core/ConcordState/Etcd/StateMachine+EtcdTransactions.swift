@@ -103,7 +103,8 @@ extension StateMachine {
         return outcome
     }
 
-    /// The work after which the reads of a transaction are given up. Any single range needs less.
+    /// The work after which the reads of a transaction are given up. Any single range needs less, unless it sorts
+    /// very many long values that begin alike.
     package var etcdStepsMax: Int {
         StateMachine.stepsMax(keys: tree.etcdKeysCount + tree.tombstones.count + tree.history.events.count / 8)
     }

@@ -12,16 +12,19 @@ extension Tree {
         var count: UInt64 = 0
         var isCounted = false
         if !read.isCountOnly || read.range.isSingle {
+            var comparedBytes = 0
             isCounted = try forEach(in: read.range, at: past, &budget) { entry in
                 count += 1
+                comparedBytes += min(entry.keyRange.count, read.range.end.count)
                 if !read.isCountOnly, read.admits(entry) { found.append(entry) }
                 return !read.stopsAtLimit || found.count <= read.limit
             }
+            try budget.spend(comparedBytes / StateLimits.comparedBytesPerStep)
         }
         if !isCounted { count = try self.count(read.range, at: past, &budget) }
         if read.target != .key {
             try budget.spend(found.count * StateLimits.stepsPerNode)
-            found = read.sorted(found)
+            found = try read.sorted(found, &budget)
         } else if read.order == .descending {
             found.reverse()
         }
@@ -125,17 +128,43 @@ extension EtcdRead {
     }
 
     /// Ties stay in key order.
-    fileprivate func sorted(_ entries: [EtcdKeyValue]) -> [EtcdKeyValue] {
-        func precedes(_ left: EtcdKeyValue, _ right: EtcdKeyValue) -> Bool {
+    fileprivate func sorted(_ entries: [EtcdKeyValue], _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> [EtcdKeyValue]
+    {
+        func precedes(_ left: EtcdKeyValue, _ right: EtcdKeyValue) throws -> Bool {
             switch target {
             case .key: left.stored < right.stored
             case .version: left.version < right.version
             case .create: left.created < right.created
             case .modify: left.modified < right.modified
-            case .value: left.value.lexicographicallyPrecedes(right.value)
+            case .value: try left.hasValue(below: right, &budget)
             }
         }
-        return entries.sorted { order == .descending ? precedes($1, $0) : precedes($0, $1) }
+        guard let sorted = try? entries.sorted(by: { try order == .descending ? precedes($1, $0) : precedes($0, $1) })
+        else { throw StepBudgetExceeded() }
+        return sorted
+    }
+}
+
+extension EtcdKeyValue {
+    /// Pays for the bytes that the values have in common.
+    fileprivate func hasValue(below other: EtcdKeyValue, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> Bool
+    {
+        let (own, others) = (valueRange, other.valueRange)
+        let common = min(own.count, others.count)
+        var (position, isBelow) = (0, own.count < others.count)
+        while position < common {
+            let left = ByteOrder.word(storage, from: own.lowerBound + position, count: own.lowerBound + common)
+            let right = ByteOrder.word(
+                other.storage, from: others.lowerBound + position, count: others.lowerBound + common)
+            guard left == right else {
+                isBelow = left < right
+                break
+            }
+            position += 8
+        }
+        try budget.spend(position / StateLimits.comparedBytesPerStep)
+        return isBelow
     }
 }
 

@@ -121,8 +121,7 @@ extension ConsulCall {
         afterBarrier { [self] state throws(Reply) in
             let service = state.consulInstance(with: .service(id: id), on: node)?.service
             try require(list == .service ? service.map(Right.init(toRead:)) : Right(.services, .read), in: state)
-            try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) {
-                state in
+            try respond(fromNode: node, in: state) { state in
                 var catalog = Catalog(state, datacenter: datacenter)
                 let services = catalog.services(state.consulInstances(on: node))
                 let members: JSON.Members
@@ -133,14 +132,17 @@ extension ConsulCall {
                     }
                     let hash = HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(json.encoded)))
                     return Reply(json.adding(["ContentHash": JSON(hash)]))
-                case .services: members = services.map { ($0.id.text, $0.agentJSON) }
+                case .services:
+                    members = services.compactMap { service in
+                        filter.select(service.agentJSON).map { (service.id.text, $0) }
+                    }
                 case .checks:
                     let checks =
                         catalog.node(node).checks.filter { $0.id.text != CatalogCheck.serfID }
                         + services.flatMap(\.checks)
-                    members = checks.map { ($0.id.text, $0.json) }
+                    members = checks.compactMap { check in filter.select(check.json).map { (check.id.text, $0) } }
                 }
-                return Reply(.map(members.filter { filter.holds(for: $0.value) }))
+                return Reply(.map(members))
             }
         }
     }

@@ -15,8 +15,7 @@ extension ConsulCall {
         afterBarrier { [self] state throws(Reply) in
             let service = byID ? state.consulInstance(with: .service(id: name), on: node)?.service : name.escaping("/")
             try require(service.map(Right.init(toRead:)), in: state)
-            try respond(from: state, bytes: state.consulInstancesCount(on: node) * StateLimits.consulInstanceBytes) {
-                state in
+            try respond(fromNode: node, in: state) { state in
                 var catalog = Catalog(state, datacenter: datacenter)
                 let services = catalog.services(state.consulInstances(on: node)).filter {
                     (byID ? $0.id : $0.name) == name
@@ -27,10 +26,11 @@ extension ConsulCall {
                 }
                 let code = worst == .passing ? 200 : worst == .warning ? 429 : 503
                 let documents = services.map { service -> JSON in
-                    [
+                    let document: JSON = [
                         "AggregatedStatus": JSON(service.status.consulName), "Service": service.agentJSON,
                         "Checks": .array(service.checks.map(\.json)),
                     ]
+                    return .packed(document.encoded)
                 }
                 return wantsText
                     ? Reply(code, worst.consulName) : Reply(byID ? documents[0] : .array(documents), status: code)

@@ -96,7 +96,7 @@ package struct Catalog {
     package mutating func addresses(ofService name: [UInt8], tag: [UInt8]) -> [Address] {
         services(named: name).compactMap { service in
             let status = service.status
-            guard status.isGood || service.isInPanic, tag.isEmpty || service.has(tag: tag) else { return nil }
+            guard status.isGood || service.isInPanic, tag.isEmpty || service.has(tags: [tag.folded]) else { return nil }
             let weight = status == .warning ? service.weights.warning : service.weights.passing
             return ((service.address.isEmpty ? service.node.address : service.address)[...], service.port, weight)
         }

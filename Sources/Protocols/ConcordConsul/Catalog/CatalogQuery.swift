@@ -32,7 +32,7 @@ struct CatalogQuery: Sendable {
     /// The service, node or state in the path.
     private let name: [UInt8]
     private let datacenter: String
-    private let tags: [[UInt8]]
+    private let tags: Set<[UInt8]>
     private let nodeMeta: [(name: String, value: [UInt8])]
     private let isPassingOnly: Bool
     private let filter: Filter
@@ -44,7 +44,7 @@ struct CatalogQuery: Sendable {
         self.list = list
         self.name = name
         self.datacenter = datacenter
-        tags = target.all("tag")
+        tags = Set(target.all("tag").map(\.folded))
         nodeMeta = (list.isOfOneNode ? [] : target.all("node-meta")).map { pair in
             let name = pair.prefix { $0 != UInt8(ascii: ":") }
             return (name.text, Array(pair.dropFirst(name.count + 1)))
@@ -68,7 +68,7 @@ struct CatalogQuery: Sendable {
     private func render(_ state: StateMachine) -> Reply {
         var catalog = Catalog(state, datacenter: datacenter)
         let services = catalog.services(named: list.isOfOneService ? name : nil).filter { selects($0.node) }
-        var tagged: [CatalogService] { services.filter { tags.allSatisfy($0.has) } }
+        var tagged: [CatalogService] { services.filter { $0.has(tags: tags) } }
         var nodes: [CatalogNode] { catalog.nodes(of: services).filter(selects) }
         var named: CatalogNode? {
             nodes.first { $0.name.folded == name.folded } ?? (isOfCaller ? catalog.node(name) : nil)
@@ -86,16 +86,19 @@ struct CatalogQuery: Sendable {
             let state = name.text
             return reply(checks: all.filter { state == "any" || state == $0.status.consulName })
         case .node:
-            let listed = onNode.map { (name: $0.id.text, value: $0.json) }.filter { filter.holds(for: $0.value) }
+            let listed = onNode.compactMap { service in
+                filter.select(service.json).map { (name: service.id.text, value: $0) }
+            }
             return Reply(named.map { ["Node": $0.json, "Services": .map(listed)] } ?? .null)
         case .servicesOfNode:
-            let listed = onNode.map(\.json).filter(filter.holds)
+            let listed = onNode.compactMap { filter.select($0.json) }
             return Reply(["Node": named?.json ?? .null, "Services": named == nil ? .null : .array(listed)])
         case .services:
             let chosen = filter.isEmpty ? services : services.filter { filter.holds(for: $0.flatJSON) }
             let names = Dictionary(grouping: chosen, by: \.name).sorted { $0.key.lexicographicallyPrecedes($1.key) }
             let members = names.map { name, instances in
-                (name.text, JSON(strings: Set(instances.flatMap(\.tags)).sorted { $0.lexicographicallyPrecedes($1) }))
+                let tags = instances.reduce(into: Set<[UInt8]>()) { $0.formUnion($1.tags) }
+                return (name.text, JSON(strings: tags.sorted { $0.lexicographicallyPrecedes($1) }).compact)
             }
             return Reply(.map(members))
         }

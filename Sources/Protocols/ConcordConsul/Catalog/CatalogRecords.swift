@@ -74,7 +74,7 @@ struct CatalogService: Sendable {
     /// Empty stands for the node's.
     private(set) var address: [UInt8] = []
     let port: UInt16
-    private(set) var tags: [[UInt8]] = []
+    private var tagList = JSON.array([])
     private(set) var weights: (passing: UInt32, warning: UInt32) = (1, 1)
     /// In the order of their ids.
     private(set) var checks: [CatalogCheck] = []
@@ -103,10 +103,10 @@ struct CatalogService: Sendable {
         name = own["Service"].string ?? registered.service
         address = own["Address"].string ?? node.address
         port = document["port"].integer() ?? 0
-        tags = document["tags"].elements.compactMap(\.string)
+        tagList = JSON(strings: document["tags"].elements.compactMap(\.string)).compact
         weights = (document["weight"].integer() ?? 1, own["Warning"].integer() ?? 1)
-        meta = own["HasMeta"].isNull ? document["metadata"].asMap : .map(document["metadata"].members)
-        taggedAddresses = own["TaggedAddresses"].asMap
+        meta = (own["HasMeta"].isNull ? document["metadata"].asMap : .map(document["metadata"].members)).compact
+        taggedAddresses = own["TaggedAddresses"].asMap.compact
         if !own.isNull { overridesTags = own["EnableTagOverride"] }
         indexes = Indexes(created: created, modified: view.revision)
         isInPanic = view.isInPanic
@@ -123,31 +123,34 @@ struct CatalogService: Sendable {
             found.append(
                 CatalogCheck(maintenanceOf: id, reason: health?.origin?.maintenance ?? [], node: node.name, indexes))
         }
-        for position in found.indices { found[position].service = (id, name, tags) }
+        for position in found.indices { found[position].service = (id, name, tagList) }
         checks = found.sortedByNode(\.node, \.id)
     }
 
     /// The worst status of its own checks and its node's.
     var status: CheckStatus { (node.checks + checks).reduce(.passing) { max($0, $1.status) } }
 
-    func has(tag: [UInt8]) -> Bool { tags.contains { $0.folded == tag.folded } }
+    var tags: [[UInt8]] { tagList.unpacked.elements.compactMap(\.string) }
+
+    /// - Parameter wanted: in lower case.
+    func has(tags wanted: Set<[UInt8]>) -> Bool { wanted.isEmpty || wanted.isSubset(of: Set(tags.map(\.folded))) }
 
     private var weightsJSON: JSON { ["Passing": JSON(weights.passing), "Warning": JSON(weights.warning)] }
 
     private static let noProxy: JSON = ["MeshGateway": [:], "Expose": [:]]
 
     /// The service as `/v1/agent/services` has it.
-    var agentJSON: JSON { common(meta: .map(meta.members)) }
+    var agentJSON: JSON { common(meta: .map(meta.unpacked.members)) }
 
     /// The service as `/v1/catalog/node` has it.
     var json: JSON {
-        common(meta: meta).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json)
+        common(meta: meta.unpacked).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json)
     }
 
     private func common(meta: JSON) -> JSON {
         let all: JSON = [
-            "ID": JSON(id), "Service": JSON(name), "Tags": JSON(strings: tags), "Address": JSON(address),
-            "TaggedAddresses": taggedAddresses, "Meta": meta, "Port": JSON(port), "Weights": weightsJSON,
+            "ID": JSON(id), "Service": JSON(name), "Tags": tagList.unpacked, "Address": JSON(address),
+            "TaggedAddresses": taggedAddresses.unpacked, "Meta": meta, "Port": JSON(port), "Weights": weightsJSON,
             "EnableTagOverride": overridesTags,
         ]
         return all.omittingNull("TaggedAddresses")
@@ -158,9 +161,11 @@ struct CatalogService: Sendable {
     /// The service with its node, as `/v1/catalog/service` has it.
     var flatJSON: JSON {
         let own: JSON = [
-            "ServiceKind": "", "ServiceID": JSON(id), "ServiceName": JSON(name), "ServiceTags": JSON(strings: tags),
-            "ServiceAddress": JSON(address), "ServiceTaggedAddresses": taggedAddresses, "ServiceWeights": weightsJSON,
-            "ServiceMeta": .map(meta.members), "ServicePort": JSON(port), "ServiceEnableTagOverride": overridesTags,
+            "ServiceKind": "", "ServiceID": JSON(id), "ServiceName": JSON(name), "ServiceTags": tagList.unpacked,
+            "ServiceAddress": JSON(address), "ServiceTaggedAddresses": taggedAddresses.unpacked,
+            "ServiceWeights": weightsJSON,
+            "ServiceMeta": .map(meta.unpacked.members), "ServicePort": JSON(port),
+            "ServiceEnableTagOverride": overridesTags,
             "ServiceProxy": CatalogService.noProxy, "ServiceConnect": [:],
         ]
         return node.json(metaName: "NodeMeta").adding(own.omittingNull("ServiceTaggedAddresses")).adding(indexes.json)
@@ -169,11 +174,11 @@ struct CatalogService: Sendable {
     /// Has an entry in every list and map, so that it shows what a filter may select.
     static let example = {
         var service = CatalogService(named: [], port: 0, on: CatalogNode(agentAt: [], datacenter: ""))
-        service.tags = [[]]
+        service.tagList = .array([""])
         service.meta = CatalogNode.agentMeta
         service.taggedAddresses = .map([("lan", ["Address": "", "Port": 0])])
         service.checks = service.node.checks
-        service.checks[0].service.tags = service.tags
+        service.checks[0].service.tags = service.tagList
         return service
     }()
 }
@@ -183,7 +188,7 @@ struct CatalogCheck: Sendable {
 
     let id: [UInt8]
     fileprivate(set) var status = CheckStatus.passing
-    fileprivate var service: (id: [UInt8], name: [UInt8], tags: [[UInt8]]) = ([], [], [])
+    fileprivate var service: (id: [UInt8], name: [UInt8], tags: JSON) = ([], [], .array([]))
     fileprivate var output: JSON = ""
     private let title: JSON
     let node: [UInt8]
@@ -228,7 +233,7 @@ struct CatalogCheck: Sendable {
         let own: JSON = [
             "Node": JSON(node), "CheckID": JSON(id), "Name": title, "Status": JSON(status.consulName), "Notes": notes,
             "Output": output, "ServiceID": JSON(service.id), "ServiceName": JSON(service.name),
-            "ServiceTags": JSON(strings: service.tags), "Type": type, "Definition": [:],
+            "ServiceTags": service.tags.unpacked, "Type": type, "Definition": [:],
         ]
         return own.adding(indexes.json)
     }

@@ -114,6 +114,7 @@ extension JSON {
         case .bool(let flag): !flag
         case .number(let text): text == "0"
         case .string(let bytes): bytes.isEmpty
+        case .packed: unpacked.isDefault
         case .array(let elements): elements.isEmpty
         case .object(let members), .map(let members): members.allSatisfy(\.value.isDefault)
         }

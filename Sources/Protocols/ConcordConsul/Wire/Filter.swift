@@ -25,6 +25,9 @@ indirect enum Filter: Sendable {
 
     var isEmpty: Bool { if case .all(let parts) = self { parts.isEmpty } else { false } }
 
+    /// Returns an element in its packed form, if the filter holds for it.
+    func select(_ element: JSON) -> JSON? { holds(for: element) ? .packed(element.encoded) : nil }
+
     func holds(for element: JSON) -> Bool {
         switch self {
         case .all(let parts): parts.allSatisfy { $0.holds(for: element) }

@@ -14,6 +14,8 @@ enum JSON: Sendable {
     case object(Members)
     /// An object whose names are data, so that a filter may ask for any.
     case map(Members)
+    /// A value that can only be written or unpacked. Parsed, a list of short strings takes 14 times the memory.
+    case packed([UInt8])
 
     init(_ bytes: some Sequence<UInt8>) { self = .string(Array(bytes)) }
 
@@ -30,7 +32,7 @@ enum JSON: Sendable {
     var members: Members {
         switch self {
         case .object(let members), .map(let members): members
-        case .null, .bool, .number, .string, .array: []
+        case .null, .bool, .number, .string, .array, .packed: []
         }
     }
 
@@ -47,6 +49,16 @@ enum JSON: Sendable {
     /// Leaves out one member if it is null, as Go does for an empty field with `omitempty`.
     func omittingNull(_ name: String) -> JSON { .object(members.filter { $0.name != name || !$0.value.isNull }) }
 
+    /// The value in the form to keep while a read holds many of its kind.
+    var compact: JSON { elements.count + members.count > CallLimits.parsedElementsMax ? .packed(encoded) : self }
+
+    /// A packed object comes back as a map.
+    var unpacked: JSON {
+        guard case .packed(let bytes) = self else { return self }
+        let value = JSON(stored: bytes)
+        return if case .object(let members) = value { .map(members) } else { value }
+    }
+
     var encoded: [UInt8] {
         var writer = ByteWriter()
         write(into: &writer)
@@ -56,6 +68,7 @@ enum JSON: Sendable {
     func write(into writer: inout ByteWriter) {
         switch self {
         case .null: writer.writeRaw("null")
+        case .packed(let bytes): writer.writeRaw(bytes)
         case .bool(let flag): writer.writeRaw(flag ? "true" : "false")
         case .number(let text): writer.bytes += text.utf8
         case .string(let bytes): writer.writeJSONStringLossy(bytes)

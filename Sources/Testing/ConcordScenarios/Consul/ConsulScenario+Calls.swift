@@ -25,7 +25,7 @@ extension ConsulScenario {
         "GET": """
         kv/ session/info/ session/list session/node/ health/service/ health/checks/ health/node/ health/state/ \
         catalog/services catalog/service/ catalog/nodes catalog/node/ catalog/datacenters agent/service/ \
-        agent/services agent/checks agent/self agent/members status/leader status/peers
+        agent/services agent/checks agent/self agent/members status/leader status/peers catalog/node-services/
         """,
         "PUT": """
         kv/ txn session/create session/renew/ session/destroy/ catalog/register catalog/deregister \

@@ -7,6 +7,8 @@ extension ConsulScenario {
     struct Directory {
         var datacenter = ""
         var members: [String] = []
+        /// The node of the one who reads, which exists before anything is registered on it.
+        var caller = ""
         /// The ids that the member has given to addresses.
         var ids: [String: String] = [:]
         /// The nodes that were registered or are in maintenance, by their names in lower case.
@@ -115,6 +117,11 @@ extension ConsulScenario.Directory {
     }
 
     func node(_ name: String) -> ConsulScenario.Machine { nodes[name.lowercased()] ?? bareNode(name.lowercased()) }
+
+    /// - Parameter name: in lower case.
+    func visibleNode(_ name: String) -> ConsulScenario.Machine? {
+        machines.first { $0.name.lowercased() == name } ?? (name == caller ? node(name) : nil)
+    }
 
     /// What is known without a registration. Members and addresses count as having an agent.
     func bareNode(_ name: String) -> ConsulScenario.Machine {

@@ -165,11 +165,7 @@ extension ConsulScenario {
         let (name, state) = (
             draw(drawNode(), node, "M0").lowercased(), draw("any", "any", "passing", "warning", "critical", "other")
         )
-        let (datacenter, caller) = (settings.datacenter, node)
-        // The caller's node exists before anything is registered on it.
-        func named(in catalog: Directory) -> Machine? {
-            catalog.machines.first { $0.name.lowercased() == name } ?? (name == caller ? catalog.node(name) : nil)
-        }
+        let datacenter = settings.datacenter
         var request: Request
         let render: (Directory) -> Answer
         switch random.below(5) {
@@ -191,7 +187,7 @@ extension ConsulScenario {
             request = Request(line, draw(name, name.uppercased()), query: options)
             let holds = filter(&request, by: serviceFilters(""))
             render = { catalog in
-                guard let machine = named(in: catalog)?.document(in: datacenter) else {
+                guard let machine = catalog.visibleNode(name)?.document(in: datacenter) else {
                     return Answer(isList ? ["Node": Document.null, "Services": Document.null] : Document.null)
                 }
                 let services = catalog.listings.filter { $0.service.node == name && holds($0) }
@@ -209,7 +205,7 @@ extension ConsulScenario {
                 : Request("GET health/state/", state, query: options)
             let holds = filter(&request, by: checkFilters)
             render = { catalog in
-                let machines = isOfNode ? named(in: catalog).map { [$0] } ?? [] : catalog.machines
+                let machines = isOfNode ? catalog.visibleNode(name).map { [$0] } ?? [] : catalog.machines
                 let listed = (machines.flatMap(\.checks) + catalog.listings.flatMap(\.checks)).filter {
                     isOfNode
                         ? $0.machine.name.lowercased() == name

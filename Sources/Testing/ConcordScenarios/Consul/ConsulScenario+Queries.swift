@@ -13,7 +13,7 @@ extension ConsulScenario {
         /// A name in `Model.changes`. A final `*` stands for all that begin so.
         let subject: String
         let right: String
-        let render: (Model) -> Answer
+        var render: (Model) -> Answer
     }
 
     struct Waiter {
@@ -44,6 +44,11 @@ extension ConsulScenario {
     func ask(_ query: Query) throws {
         queries = queries.suffix(11) + [query]
         var query = query
+        query.render = { [node, render = query.render] model in
+            var model = model
+            model.catalog.caller = node
+            return render(model)
+        }
         if chance(30) {
             query.request.query.append(
                 draw("stale", "consistent", "cached", "near=x", "dc=", "dc=\(settings.datacenter)"))

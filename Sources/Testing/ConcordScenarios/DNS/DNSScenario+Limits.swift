@@ -27,13 +27,14 @@ extension DNSScenario {
         try check(Array(responses.dropFirst()), questions.dropLast())
     }
 
-    /// A member that cannot confirm a list says so after a second.
+    /// A member that cannot confirm a list gives the last one after a second, but never says that a name is gone.
     func loseLeader() throws {
         let question = question(model.servesConsul && chance(50) ? "web.service.consul" : "web.\(model.domain)")
         cluster.isCutOff = true
         try check(exchangeDatagrams([question.bytes]), [])
         for _ in 0..<6 { try cluster.tick() }
-        try check(exchangeDatagrams([]), [question], .serverFailure)
+        let isKnown = answersStale && model.answer(question.name, question.kind).code != .nameError
+        try check(exchangeDatagrams([]), [question], isKnown ? nil : .serverFailure)
         cluster.isCutOff = false
         for _ in 0..<30 { try cluster.tick() }
     }

@@ -11,6 +11,7 @@ import ConcordSimulator
 final class DNSScenario: Scenario {
     let cluster: ScenarioCluster<Link>
     let frontEnd: DNSFrontEnd<Int>
+    let answersStale: Bool
     var model: ZoneModel
     var random: SeededRandom
     var trace: ((String) -> Void)?
@@ -25,7 +26,8 @@ final class DNSScenario: Scenario {
         var zone = DNSZone(domain: model.domain.uppercased() + random.draw(from: ["", "."]))
         zone?.setServerAddress(among: ["m0", "0.0.0.0", ZoneModel.server.text, "10.0.0.3"])
         zone?.consulDatacenter = model.servesConsul ? Array("dc1".utf8) : nil
-        frontEnd = DNSFrontEnd(zone: zone, cluster.port.gateway)
+        answersStale = seed % 3 > 0
+        frontEnd = DNSFrontEnd(zone: zone, staleMilliseconds: answersStale ? 3_600_000 : 0, cluster.port.gateway)
         cluster.port.add(frontEnd)
         self.random = random
     }

@@ -72,7 +72,8 @@ extension ReplicaScenario {
         try expect(Array(starts.dropFirst()), every: 1000...1000, atLeast: 4, "the rounds")
         // A stall of a quarter of the timeout voids a result.
         try finishProbe(.answered(.passing, reason: ""), at: leader, stall: 200)
-        try expect(leader.status.revision.rawValue, revision, "the revision after the rounds")
+        // The only machine is taken for gone, which is a change of its own.
+        try expect(leader.status.revision.rawValue, revision + 1, "the revision after the rounds")
         metrics.results[Int(CheckStatus.passing.rawValue)] = 1
         metrics.results[Int(CheckStatus.unreachable.rawValue)] = 3
         metrics.voidResults = 2

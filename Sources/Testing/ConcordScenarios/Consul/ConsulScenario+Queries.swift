@@ -15,7 +15,7 @@ extension ConsulScenario {
         let right: String
         /// The name of the service that is asked for, whose spelling in the catalog needs a right too.
         var service: String?
-        let render: (Model) -> Answer
+        var render: (Model) -> Answer
     }
 
     struct Waiter {
@@ -57,6 +57,11 @@ extension ConsulScenario {
     func ask(_ query: Query) throws {
         queries = queries.suffix(11) + [query]
         var query = query
+        query.render = { [node, render = query.render] model in
+            var model = model
+            model.catalog.caller = node
+            return render(model)
+        }
         if chance(30) {
             query.request.query.append(
                 draw("stale", "consistent", "cached", "near=x", "dc=", "dc=\(settings.datacenter)"))

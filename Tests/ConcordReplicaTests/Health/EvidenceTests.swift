@@ -52,6 +52,14 @@ import Testing
         #expect(healths.map { $0?.status } == [.passing, .passing, .passing, .passing])
     }
 
+    @Test mutating func `a machine that is registered during a partition is not taken for dead`() {
+        probe(hosts: 1, fall: 10)
+        silence(0, 1, for: 100)
+        harness.register(1, host: "h1", fall: 1)
+        silence(0, 1, for: 5000)
+        #expect(gone == [false, false])
+    }
+
     @Test mutating func `machines that die one after the other are no partition`() {
         probe(hosts: 3, fall: 2)
         silence(0, for: 5000)

@@ -10,17 +10,20 @@ private func suggestsPartition(silent: Int, heard: Int) -> Bool { silent >= 2 &&
 struct HostCensus: Sendable {
     /// The start of each host's latest round with an answer, in ascending order; 0 for none.
     private let heardAt: [UInt64]
+    private let hosts: [String: UInt64].Keys
     let validUntil: UInt64
 
-    init(heardAt: [UInt64], validUntil: UInt64) {
-        self.heardAt = heardAt.sorted()
+    init(heardAt: [String: UInt64], validUntil: UInt64) {
+        self.heardAt = heardAt.values.sorted()
+        hosts = heardAt.keys
         self.validUntil = validUntil
     }
 
     /// A host that has not been probed since counts as silent, so the first victim of a partition is not taken for dead.
-    func doubtsSilence(since start: UInt64) -> Bool {
+    /// - Parameter host: counts even if it has never answered.
+    func doubtsSilence(of host: String, since start: UInt64) -> Bool {
         let silent = heardAt.count(below: start)
-        return suggestsPartition(silent: silent, heard: heardAt.count - silent)
+        return suggestsPartition(silent: silent + (hosts.contains(host) ? 0 : 1), heard: heardAt.count - silent)
     }
 }
 

@@ -196,7 +196,9 @@ struct HealthRounds: Sendable {
             let since = check.contact.silentSince ?? check.startedAt
             check.contact.silentSince = since
             if change?.status ?? check.status == .unreachable, !check.contact.isGone {
-                let isDoubted = finding.isRefusedByAllowList || takeCensus(now: now).doubtsSilence(since: since)
+                let isDoubted =
+                    finding.isRefusedByAllowList
+                    || takeCensus(now: now).doubtsSilence(of: check.probe.host, since: since)
                 check.contact.isConfirmed = !isDoubted && !check.contact.wasDoubted
                 check.contact.wasDoubted = isDoubted
             }
@@ -222,7 +224,7 @@ struct HealthRounds: Sendable {
             }
         }
         let taken = HostCensus(
-            heardAt: Array((expected.isEmpty ? others : expected).values),
+            heardAt: expected.isEmpty ? others : expected,
             validUntil: now + UInt64(checks.count / ReplicaLimits.checksPerCensusMillisecond))
         census = taken
         return taken

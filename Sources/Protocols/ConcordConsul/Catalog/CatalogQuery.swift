@@ -36,11 +36,11 @@ struct CatalogQuery: Sendable {
     private let nodeMeta: [(name: String, value: [UInt8])]
     private let isPassingOnly: Bool
     private let filter: Filter
-    /// Whether the path names the caller's own node, which exists even if nothing is registered on it.
-    private let isOfCaller: Bool
+    /// The caller's own node, if the path names it. It exists even if nothing is registered on it.
+    private let ownNode: [UInt8]?
 
     init(_ list: CatalogList, name: [UInt8], _ target: Target, caller: String, datacenter: String) throws(Reply) {
-        isOfCaller = list.isOfOneNode && name.folded == Array(caller.utf8).folded
+        ownNode = list.isOfOneNode && name.folded == Array(caller.utf8).folded ? Array(caller.utf8) : nil
         self.list = list
         self.name = name
         self.datacenter = datacenter
@@ -62,7 +62,7 @@ struct CatalogQuery: Sendable {
         return IndexedRead(
             subject: list.isOfOneService ? .service(service) : .catalog,
             right: list.isOfOneService ? Right(toRead: service) : Right(.services, .read),
-            isOfCaller: isOfCaller, render: render)
+            isOfCaller: ownNode != nil, render: render)
     }
 
     private func render(_ state: StateMachine) -> Reply {
@@ -71,7 +71,7 @@ struct CatalogQuery: Sendable {
         var tagged: [CatalogService] { services.filter { tags.allSatisfy($0.has) } }
         var nodes: [CatalogNode] { catalog.nodes(of: services).filter(selects) }
         var named: CatalogNode? {
-            nodes.first { $0.name.folded == name.folded } ?? (isOfCaller ? catalog.node(name) : nil)
+            nodes.first { $0.name.folded == name.folded } ?? ownNode.map { catalog.node($0) }
         }
         var onNode: [CatalogService] { services.filter { $0.node.name.folded == name.folded } }
         switch list {

@@ -60,8 +60,8 @@ extension HTTPFrontEnd {
         if connection.channel.origin.isAdmin { return .local }
         if let bearer = connection.bearer.principal(of: request) { return bearer }
         // An agent lends its certificate to none of its callers.
-        let isPassedOn = !connection.channel.certificate.bytes.isEmpty && request.headers.count("concord-machine") > 0
-        return isPassedOn ? .anonymous : connection.channel.certificate
+        let certificate = connection.channel.certificate
+        return certificate.bytes.isEmpty || request.headers.count("concord-machine") == 0 ? certificate : .anonymous
     }
 
     /// Applies the caller's rate limit and routes the request.

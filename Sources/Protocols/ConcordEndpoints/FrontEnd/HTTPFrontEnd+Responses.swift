@@ -56,11 +56,17 @@ extension HTTPFrontEnd {
 
     @inline(__always) private func takeExchange(_ ticket: Ticket) -> Exchange? {
         guard var exchange = exchanges.remove(at: ticket.slot) else { return nil }
-        exchange.connection.activity = .none
-        exchange.connection.channel.isOccupied = false
-        if exchange.connection.wait != nil { endWait(on: exchange.connection) }
-        if !staysOpen(exchange.connection) { exchange.pending.keepAlive = false }
+        if !vacate(exchange.connection) { exchange.pending.keepAlive = false }
         return exchange
+    }
+
+    /// Inlined, this would make its caller copy the whole exchange.
+    /// - Returns: whether the connection stays open.
+    @inline(never) private func vacate(_ connection: HTTPConnection) -> Bool {
+        connection.activity = .none
+        connection.channel.isOccupied = false
+        if connection.wait != nil { endWait(on: connection) }
+        return staysOpen(connection)
     }
 
     private func respond(with reply: ReplicaReply, to exchange: Exchange) {

@@ -31,10 +31,11 @@ extension DNSScenario {
     func loseLeader() throws {
         let question = question(model.servesConsul && chance(50) ? "web.service.consul" : "web.\(model.domain)")
         cluster.isCutOff = true
-        try check(exchangeDatagrams([question.bytes]), [])
+        for _ in 0..<30 where cluster.port.gateway.member.isReady { try cluster.tick() }
+        let early = try exchangeDatagrams([question.bytes])
         for _ in 0..<6 { try cluster.tick() }
         let isKnown = answersStale && model.answer(question.name, question.kind).code != .nameError
-        try check(exchangeDatagrams([]), [question], isKnown ? nil : .serverFailure)
+        try check(early + exchangeDatagrams([]), [question], isKnown ? nil : .serverFailure)
         cluster.isCutOff = false
         for _ in 0..<30 { try cluster.tick() }
     }

@@ -49,9 +49,9 @@ def check_an_unreachable_instance_is_critical(members: Members) -> None:
 
 
 def check_a_check_on_the_unspecified_address_means_the_caller(members: Members) -> None:
-    Caller(members[1], SECOND).register("wild", Check={"HTTP": "http://0.0.0.0:8001/", "Interval": "1s"})
-    found = instances(members[0], "wild", "?all")[f"wild@{SECOND}"]
-    equal(found["checks"][0]["target"], f"http://{SECOND}:8001/", "the target")
+    Caller(members[1]).register("wild", Check={"HTTP": "http://0.0.0.0:8001/", "Interval": "1s"})
+    found = instances(members[0], "wild", "?all")[f"wild@{FIRST}"]
+    equal(found["checks"][0]["target"], f"http://{FIRST}:8001/", "the target")
 
 
 def check_a_probe_outside_the_allow_list_is_refused(members: Members) -> None:

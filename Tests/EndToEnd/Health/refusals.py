@@ -189,7 +189,8 @@ def endless_answers(service: Service) -> None:
 def redirect(service: Service) -> Backend:
     """Returns the backend that the redirect names, which the allow-list would permit."""
     moved, destination = Backend(INSIDE, 8020, status=302), Backend(INSIDE, 8021)
-    moved.headers["Location"] = destination.url
+    name_host("other.example", INSIDE)
+    moved.headers["Location"] = destination.url.replace(INSIDE, "other.example")
     service.register("one", moved.registration())
     becomes(service.statuses, {"one": "warning"}, "the status of a redirect to another host")
     return destination

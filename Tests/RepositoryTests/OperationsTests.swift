@@ -185,7 +185,7 @@ enum LoggedEvents {
         found += text.matches(of: /level: \.(warning|error),\s*event: "(\w+)"/).map {
             LoggedEvent(name: String($0.output.2), level: String($0.output.1))
         }
-        found += text.matches(of: /\bwarnSparingly\(\s*"(\w+)"/).map {
+        found += text.matches(of: /warnSparingly\(\s*"(\w+)"/).map {
             LoggedEvent(name: String($0.output.1), level: "warning")
         }
         if let logWrapper = logWrapper(text) {

@@ -103,7 +103,8 @@ final class MachineKeeper: Sendable {
             request(.put, query: query), isRepeatable: true, patience: AgentLimits.callMilliseconds / 2)
         guard response.status == 200, let view = try? MachineView(decoding: response.body) else {
             let isOld = response.status == 404
-            warnSparingly("machine_refused", isOld ? "the members know no agents: upgrade them first" : response.complaint)
+            warnSparingly(
+                "machine_refused", isOld ? "the members know no agents: upgrade them first" : response.complaint)
             return nil
         }
         link.follow(view.members.compactMap(MemberURL.init))

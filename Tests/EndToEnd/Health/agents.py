@@ -85,7 +85,8 @@ def files(machine: Machine, member: Member) -> None:
     script = {"args": ["test", "-e", str(flag)], "interval": "1s"}
     (machine.folder / "consul.json").write_text(json.dumps({"service": {"name": "db", "port": 1, "check": script}}))
     hanging = {"name": "hangs", "command": "sleep 1000", "interval": "1s", "timeout": "200ms"}
-    (machine.folder / "own.JSON").write_text(json.dumps({"service": "cron", "port": 2, "checks": [hanging]}), "utf-8-sig")
+    own = {"service": "cron", "port": 2, "checks": [hanging]}
+    (machine.folder / "own.JSON").write_text(json.dumps(own), "utf-8-sig")
     (machine.folder / "bad.json").write_text('{\r\n  "service": {\r\n    "name": "bad",,\r\n}')
     machine.process.signal(signal.SIGHUP)
     db, cron = Service(member, "db"), Service(member, "cron")
@@ -123,7 +124,8 @@ def streams(machine: Machine) -> None:
     until(lambda: '"instances":[]' in watch.out, "the watch has its first list")
     machine.register({"Name": "late", "Port": 1})
     until(lambda: "late@one" in watch.out, "the watch has the new instance")
-    equal(run(*machine.wrapper, "concord", "--token-file", "admin.token", "lock", "/job", "--", "echo", "held"), "held\n", "a lock")
+    said = run(*machine.wrapper, "concord", "--token-file", "admin.token", "lock", "/job", "--", "echo", "held")
+    equal(said, "held\n", "a lock")
     check(token("app") not in machine.process.err, "the log has a token")
     print("watches and the command line work through the agent")
 

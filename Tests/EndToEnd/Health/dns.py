@@ -101,6 +101,6 @@ def main(_: Namespace) -> None:
     print(f"a killed instance was out of both after {seconds:.1f} s, with a TTL of {TTL} s")
 
     members[1].stop(signal.SIGKILL)
-    until(lambda: "EDE: 3" in run("dig", "-p", 8600, f"@{LOOPBACK}", "web.concord"), "a stale answer without a quorum", 10)
+    until(lambda: "EDE: 3" in run("dig", "-p", 8600, f"@{LOOPBACK}", "web.concord"), "a stale answer", 10)
     stays(lambda: fetch(haproxy.url).strip(), KEPT, "the page through HAProxy", 6)
     print("a member without a quorum gives its last answer, and HAProxy keeps its server")

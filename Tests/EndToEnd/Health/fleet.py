@@ -42,7 +42,8 @@ class SimulatedAgent:
         secret, self.lease = (f"{int.from_bytes(view[at:at + 8], 'little'):016x}" for at in (16, 25))
         for number in range(SERVICES):
             probe = {"HTTP": f"http://127.0.0.1:{8000 + number}/health", "Interval": "10s", "Status": "passing"}
-            service = {"Name": f"service-{random.randrange(200)}", "ID": f"s{number}", "Port": 8000 + number, "Check": probe}
+            service = {"Name": f"service-{random.randrange(200)}", "ID": f"s{number}", "Port": 8000 + number,
+                       "Check": probe}
             await self.ask("PUT", "/v1/consul/v1/agent/service/register", json.dumps(service),
                            f"Concord-Machine: {self.name};{self.address};{secret}\r\n")
 
@@ -93,7 +94,8 @@ def main(options: Namespace) -> None:
     real = Machine("real", 10, members).start()
     real.serve(8000)
     for number in range(SERVICES):
-        real.register({"Name": f"real-{number}", "Port": 8000, "Check": {"HTTP": "http://127.0.0.1:8000/", "Interval": "10s"}})
+        real.register({"Name": f"real-{number}", "Port": 8000,
+                       "Check": {"HTTP": "http://127.0.0.1:8000/", "Interval": "10s"}})
     asyncio.run(measure(members, options.agents))
     resident = int(Path(f"/proc/{real.process.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
     print(f"a real agent with {SERVICES} services has {resident / 1e6:.1f} MB")

@@ -1,4 +1,4 @@
-"""Members and agents in network namespaces of their own, with TLS and tokens. The part's namespace routes between them."""
+"""Members and agents in network namespaces of their own, with TLS and tokens. The part's own routes between them."""
 import contextlib
 import json
 import signal
@@ -90,7 +90,8 @@ class Machine:
                       "--services", str(self.folder), *flags]
 
     def launch(self, *flags: str) -> Self:
-        self.process = Process(f"agent-{self.name}", [*self.wrapper, PROGRAMS / "concordd", "agent", *self.flags, *flags])
+        words = [*self.wrapper, PROGRAMS / "concordd", "agent", *self.flags, *flags]
+        self.process = Process(f"agent-{self.name}", words)
         return self
 
     def start(self, *flags: str) -> Self:

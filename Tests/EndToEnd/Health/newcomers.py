@@ -66,10 +66,12 @@ def nomad(machine: Machine) -> None:
     """The agent of Nomad is given only a token, and is kept from looking for a cloud and for updates."""
     clouds = "env_aws,env_gce,env_azure,env_digitalocean"
     Path("nomad.json").write_text(json.dumps({
-        "disable_update_check": True, "client": {"cpu_total_compute": 2000, "options": {"fingerprint.denylist": clouds}}}))
+        "disable_update_check": True,
+        "client": {"cpu_total_compute": 2000, "options": {"fingerprint.denylist": clouds}}}))
     Path("hello.nomad").write_text(JOB)
     # As root, Nomad wants control groups, which a machine here does not have.
-    words = [*machine.wrapper, *AS_NOBODY, nomad_program(), "agent", "-dev", "-bind", "0.0.0.0", "-config", "nomad.json"]
+    words = [*machine.wrapper, *AS_NOBODY, nomad_program(), "agent", "-dev", "-bind", "0.0.0.0",
+             "-config", "nomad.json"]
     agent = Process("nomad", words, env={**ENVIRONMENT, "CONSUL_HTTP_TOKEN": token("app")})
     until(lambda: "node registration complete" in agent.out, lambda: agent.out[-3000:], 60)
     run(*machine.wrapper, nomad_program(), "job", "run", "-detach", "hello.nomad")
@@ -100,14 +102,15 @@ def rabbitmq(machines: list[Machine]) -> None:
         brokers[machine.name] = {
             **ENVIRONMENT, "HOME": str(folder), "PATH": f"{erlang}/bin:{os.environ['PATH']}",
             "LD_LIBRARY_PATH": ":".join(map(str, RABBITMQ.glob("usr/lib/*-linux-gnu"))), "LANG": "C.UTF-8",
-            "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"), "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "plugins"),
+            "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"),
+            "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "plugins"),
             "RABBITMQ_MNESIA_BASE": str(folder / "data"), "RABBITMQ_LOG_BASE": str(folder), "RABBITMQ_LOGS": "-"}
         Process("epmd", [*machine.wrapper, erlang / "bin/epmd"], env=brokers[machine.name])
         broker = Process("rabbitmq", [*machine.wrapper, home / "sbin/rabbitmq-server"], env=brokers[machine.name])
         until(lambda: "Server startup complete" in broker.out or not broker.is_running(), "a broker", 180)  # noqa: B023
         check(broker.is_running(), broker.out[-3000:] + broker.err)
-    control = Process("rabbitmqctl", [*machines[0].wrapper, home / "sbin/rabbitmqctl", "cluster_status", "--formatter=json"],
-                      env=brokers[machines[0].name])
+    words = [*machines[0].wrapper, home / "sbin/rabbitmqctl", "cluster_status", "--formatter=json"]
+    control = Process("rabbitmqctl", words, env=brokers[machines[0].name])
     check(control.wait(90) == 0, control.err)
     running = sorted(json.loads(control.out)["running_nodes"])
     check(running == [f"rabbit@{machine.name}" for machine in machines], f"the brokers are {running}")

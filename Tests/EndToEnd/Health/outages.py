@@ -58,7 +58,8 @@ def one_machine(machines: Sequence[Machine], member: Member) -> None:
         holder.wait()
         told = time.monotonic() - began
         equal(Answer.parse(holder.out).status, 500, "the holder's blocked query")
-        equal(other.ask("GET", f"{CONSUL}/v1/kv/lock").json[0].get("Session"), session, "the lock when its holder is told")
+        entry = other.ask("GET", f"{CONSUL}/v1/kv/lock").json[0]
+        equal(entry.get("Session"), session, "the lock when its holder is told")
 
         def remains() -> list[object]:
             return [other.passing("web"), other.addresses("web.concord"), Service(member, "only-m0").listed(),

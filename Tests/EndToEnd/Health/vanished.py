@@ -61,12 +61,13 @@ def vanishing(member: Member) -> None:
     print("an instance whose address has vanished is unlisted or removed, and does not return")
 
 
-class Redirecting(Backend):
-    locations = {"/health": "/health/", "/relative/a": "b", "/relative/b": "//10.2.0.3:8000/well", "/loop": "/loop",
-                 "/away": "http://10.2.0.9:8000/", "/port": "http://10.2.0.3:8001/"}
+LOCATIONS = {"/health": "/health/", "/relative/a": "b", "/relative/b": "//10.2.0.3:8000/well", "/loop": "/loop",
+             "/away": "http://10.2.0.9:8000/", "/port": "http://10.2.0.3:8001/"}
 
+
+class Redirecting(Backend):
     def answer(self, request: Handler) -> None:
-        location = self.locations.get(request.path)
+        location = LOCATIONS.get(request.path)
         request.send_response(302 if location else 200 if request.path == "/well" else 503)
         if location:
             request.send_header("location", location)

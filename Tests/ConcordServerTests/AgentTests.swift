@@ -158,7 +158,10 @@ import Testing
     @Test(arguments: [
         ("{\n\"service\": {\n\"name\": web}}", 3, "expected"), ("{\n\n\"datacenter\": \"dc1\"}", 3, "flags"),
         ("{\"services\": [\n{\"name\": \"a\"},\n{\"port\": 1}]}", 3, "Missing service name"),
-        ("{\"service\": \"a\", \"prot\": 1}", 1, "prot"), ("{}\n{}", 2, "follows"),
+        ("{\"service\": \"a\",\n\"port\": 1\n\"tags\": []}", 3, "expected"),
+        ("{\"service\": {\"name\": \"a\",\n\"chek\": {}}}", 2, "chek"),
+        ("{\"service\": {\"name\": \"a\", \"check\": {\n\"tcp\": \"a:1\",\n\"intervall\": \"1s\"}}}", 3, "intervall"),
+        ("{\"service\": \"a\",\n\"prot\": 1}", 2, "prot"), ("{}\n{}", 2, "follows"),
         ("{\n\"check\": {\"name\": \"a\", \"ttl\": \"1s\"}}", 2, "service_id"), ("{\0}\0", 1, "UTF-16"),
     ])
     func `a bad file is named with its line and its cause`(text: String, line: Int, cause: String) {

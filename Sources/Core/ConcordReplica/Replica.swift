@@ -315,8 +315,8 @@ package struct Replica: Sendable {
         raft?.persisted(sequence)
         var ready = 0
         while ready < messagesAwaitingDisk.count, messagesAwaitingDisk[ready].after <= durable {
-            let message = messagesAwaitingDisk[ready].message
-            send(.raft(message), to: message.to)
+            let receiver = messagesAwaitingDisk[ready].message.to
+            send(.raft(messagesAwaitingDisk[ready].message), to: receiver)
             ready += 1
         }
         messagesAwaitingDisk.discardFirst(ready)

@@ -145,7 +145,7 @@ final class CallerConnection {
 
 extension Problem {
     fileprivate static let detached = Problem(
-        .noLeader, "the agent cannot renew its machine's lease, so the machine's sessions are about to end")
+        .noLeader, "the agent cannot renew its machine's lease, so the machine's sessions may end at any moment")
 
     fileprivate static func noMember(_ failure: LinkFailure) -> Problem {
         Problem(

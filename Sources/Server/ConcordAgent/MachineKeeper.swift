@@ -59,6 +59,7 @@ final class MachineKeeper: Sendable {
     func run(pausingOn pause: Wakeup, tried: () -> Void) -> Never {
         let (interval, retry) = (configuration.ttlMilliseconds / 4, min(configuration.ttlMilliseconds / 20, 500))
         var lease: LeaseID?
+        var isCutOff = false
         while true {
             let began = SystemClock.boottimeMilliseconds()
             var isRenewed = false
@@ -71,7 +72,9 @@ final class MachineKeeper: Sendable {
                 }
             } catch {
                 warnSparingly("agent_cut_off", error.reason)
+                isCutOff = true
             }
+            if isRenewed, exchange(&isCutOff, with: false) { log.info("agent_reconnected") }
             tried()
             // The jitter spreads a fleet that a partition has brought into step.
             let wait = isRenewed ? interval : lease == nil && !link.isAway ? AgentLimits.retryMilliseconds : retry

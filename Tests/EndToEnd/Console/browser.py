@@ -14,7 +14,7 @@ from selenium.webdriver.chrome.service import Service
 from launcher import ROOT, Member, cluster, sandbox, start_all, until
 
 # The browser competes for the processor, which must not cause elections.
-FLAGS = ['--heartbeat', '200ms', '--election-timeout', '1s', '--probe-allow', '127.0.0.1']
+FLAGS = ['--heartbeat', '200ms', '--election-timeout', '1s', '--probe-allow', '127.0.0.1,127.0.0.2']
 
 
 @functools.cache

@@ -56,7 +56,8 @@ package struct ServiceFile: Equatable, Sendable {
                     try isNative ? Service(native: json, line, header) : Service(consul: json, line, &unclaimed, header)
                 )
             } catch {
-                throw Failure(line: line, reason: error.response.body.text)
+                let reason = error.response.body.text
+                throw Failure(line: outline.line(ofMemberIn: reason, from: line) ?? line, reason: reason)
             }
         }
         guard let stray = unclaimed.first else { return }
@@ -70,12 +71,13 @@ private struct FileOutline {
 
     var services: [Part] = []
     var checks: [Part] = []
+    private let lines: [ArraySlice<UInt8>]
 
     init(_ saved: [UInt8]) throws(ServiceFile.Failure) {
         let bytes = saved.starts(with: [0xEF, 0xBB, 0xBF]) ? Array(saved.dropFirst(3)) : saved
         guard bytes.count <= ServiceFile.bytesMax else { throw .init(line: 1, reason: "the file is larger than 1 MiB") }
         guard !bytes.prefix(4).contains(0) else { throw .init(line: 1, reason: "the file is UTF-16; save it as UTF-8") }
-        let lines = bytes.split(separator: 0x0A, omittingEmptySubsequences: false)
+        lines = bytes.split(separator: 0x0A, omittingEmptySubsequences: false)
         if let bad = lines.firstIndex(where: { !UTF8Text.isValid(Array($0)) }) {
             throw .init(line: bad + 1, reason: "the text is not valid UTF-8; save it as UTF-8")
         }
@@ -86,6 +88,13 @@ private struct FileOutline {
         } catch {
             throw .init(line: lines.count { $0.startIndex <= cursor.position }, reason: error.detail)
         }
+    }
+
+    /// Finds the member whose name a complaint quotes first.
+    func line(ofMemberIn reason: String, from first: Int) -> Int? {
+        let pieces = reason.split(omittingEmptySubsequences: false) { $0 == "\"" || $0 == "'" }
+        guard pieces.count > 2 else { return nil }
+        return lines[(first - 1)...].firstIndex { $0.contains("\"\(pieces[1])\":".utf8) }.map { $0 + 1 }
     }
 
     private mutating func read(_ cursor: inout JSONCursor, lineStarts: [Int]) throws(Problem) {
@@ -102,11 +111,12 @@ private struct FileOutline {
             return found
         }
         var whole = cursor
-        if cursor.peek() == UInt8(ascii: "[") || (try? part(&whole))?.json["service"].string != nil {
-            line = 0
-            return services = try parts(&cursor)
+        let isNative: Bool
+        do { isNative = try JSON(&whole, depthMax: CallLimits.jsonDepthMax)["service"].string != nil } catch {
+            cursor = whole
+            throw error
         }
-        line = 0
+        if isNative || cursor.peek() == UInt8(ascii: "[") { return services = try parts(&cursor) }
         try cursor.members { name, cursor throws(Problem) in
             switch name.folded.text {
             case "service", "services": services += try parts(&cursor)
@@ -119,6 +129,18 @@ private struct FileOutline {
 }
 
 extension ServiceFile.Service {
+    // Like Consul, a file takes no other members, although a request may have them. A typo would drop a check.
+    private static let consulMembers = """
+        ID Name Tags Address TaggedAddresses Meta Port Ports SocketPath Check Checks Token Weights EnableTagOverride \
+        Kind Proxy Connect Namespace Partition Locality
+        """
+    private static let consulCheckMembers = """
+        ID CheckID Name Notes ServiceID Token Status Args ScriptArgs Script HTTP Header Method Body DisableRedirects \
+        OutputMaxSize TCP TCPUseTLS UDP Interval DockerContainerID Shell GRPC GRPCUseTLS TLSServerName TLSSkipVerify \
+        AliasNode AliasService Timeout TTL H2PING H2PingUseTLS OSService SuccessBeforePassing FailuresBeforeWarning \
+        FailuresBeforeCritical DeregisterCriticalServiceAfter Namespace Partition
+        """
+
     /// Reads the body of `PUT /v1/agent/service/register`, and takes the file's separate checks of this service.
     fileprivate init(consul json: JSON, _ line: Int, _ unclaimed: inout [FileOutline.Part], _ header: MachineHeader)
         throws(Reply)
@@ -133,6 +155,10 @@ extension ServiceFile.Service {
         }
         unclaimed.removeAll(where: isOwn)
         let body = json.without("checks", "token").adding(["Checks": .array(checks)])
+        try Fields.refuseMembers(of: json, beyond: Self.consulMembers)
+        for check in checks + [given["Check"]] {
+            try Fields.refuseMembers(of: check, beyond: Self.consulCheckMembers)
+        }
         let reader = RegistrationReader(header)
         guard let key = try reader.agentService(Fields(body)).instance?.name else { throw Reply(400, "no service") }
         var commands: [ServiceFile.Command] = []

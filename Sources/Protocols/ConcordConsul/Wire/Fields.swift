@@ -31,6 +31,13 @@ struct Fields: Sendable {
 
     var isEmpty: Bool { members.values.allSatisfy(\.isDefault) }
 
+    /// - Parameter known: names with spaces between them.
+    static func refuseMembers(of json: JSON, beyond known: String) throws(Reply) {
+        let keys = Set(known.split(separator: " ").map { key(String($0)) })
+        guard let unknown = json.members.first(where: { !keys.contains(key($0.name)) }) else { return }
+        throw Reply(400, "\(Array(unknown.name.utf8).quoted) is unknown here")
+    }
+
     func refuseOtherScopes() throws(Reply) {
         guard !isSet("Namespace") else { throw .unsupported("namespaces") }
         guard !isSet("Partition") || self["Partition"].string?.text == "default" else {

@@ -20,6 +20,15 @@ import Testing
         (try? JSONSerialization.jsonObject(with: Data(text.utf8))) as? [String: Any] ?? [:]
     }
 
+    @Test func `verify tells of a directory that was rolled back`() throws {
+        let scratch = try ScratchDirectory()
+        let server = try StandaloneServer("a", in: scratch)
+        try server.start([])
+        try server.stop()
+        try Data().write(to: URL(fileURLWithPath: "\(server.data)/rolled-back"))
+        #expect(try verify(server.data, in: scratch).errorOutput.contains("was rolled back"))
+    }
+
     @Test func `verify rejects a running member's directory and reads a stopped one's without changing it`() throws {
         let scratch = try ScratchDirectory()
         let server = try StandaloneServer("a", in: scratch)

@@ -32,6 +32,10 @@ enum VerifyCommand {
             let check = try DirectoryCheck(disk)
             if options.dumpsLog { LogDump.print(check) }
             report(check, options)
+            if RollbackMark.exists(in: options.directory) {
+                StandardStream.error.write(
+                    "concordd verify: this directory was rolled back: it lacks writes, and its member will not start\n")
+            }
             return check.isDamaged ? .damaged : .success
         } catch {
             StandardStream.error.write("concordd verify: \(error)\n")

@@ -59,6 +59,7 @@ final class MachineKeeper: Sendable {
     func run(pausingOn pause: Wakeup, tried: () -> Void) -> Never {
         let (interval, retry) = (configuration.ttlMilliseconds / 4, min(configuration.ttlMilliseconds / 20, 500))
         var lease: LeaseID?
+        var isCutOff = false
         while true {
             let began = SystemClock.boottimeMilliseconds()
             var isRenewed = false
@@ -71,7 +72,9 @@ final class MachineKeeper: Sendable {
                 }
             } catch {
                 warnSparingly("agent_cut_off", error.reason)
+                isCutOff = true
             }
+            if isRenewed, exchange(&isCutOff, with: false) { log.info("agent_reconnected") }
             tried()
             // The jitter spreads a fleet that a partition has brought into step.
             let wait = isRenewed ? interval : lease == nil && !link.isAway ? AgentLimits.retryMilliseconds : retry
@@ -103,7 +106,8 @@ final class MachineKeeper: Sendable {
             request(.put, query: query), isRepeatable: true, patience: AgentLimits.callMilliseconds / 2)
         guard response.status == 200, let view = try? MachineView(decoding: response.body) else {
             let isOld = response.status == 404
-            warnSparingly("machine_refused", isOld ? "the members know no agents: upgrade them first" : response.complaint)
+            warnSparingly(
+                "machine_refused", isOld ? "the members know no agents: upgrade them first" : response.complaint)
             return nil
         }
         link.follow(view.members.compactMap(MemberURL.init))

@@ -27,7 +27,8 @@ import Testing
             default: Issue.record("\(operation) was drawn")
             }
             var lines: [String] = []
-            state.forEachConsulEntry(startingWith: []) { entry in
+            var budget = StepBudget()
+            try state.forEachConsulEntry(startingWith: [], &budget) { entry, _ in
                 requests.indexes[String(decoding: entry.key, as: UTF8.self)] = entry.modifyIndex
                 lines.append(entry.line)
                 return true

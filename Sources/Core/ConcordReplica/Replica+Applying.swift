@@ -72,10 +72,7 @@ extension Replica {
             if tracksChanges, state.revision > polls.notifiedRevision, decoded.hasBulk { return dropDecoded() }
             if let threshold = start.jobThreshold {
                 estimate = estimatedWork(of: entry, limit: threshold)
-                guard estimate <= threshold else {
-                    startJob(applying: entry, decoded.commands, threshold: threshold)
-                    return dropDecoded()
-                }
+                guard estimate <= threshold else { return applyOnCopy(entry, estimate: &estimate, limit: threshold) }
             }
         }
         state.beginEntry(epoch: Epoch(entry.term.rawValue), clock: entry.clock)
@@ -97,7 +94,8 @@ extension Replica {
         }
     }
 
-    /// Leaves the entry's commands in `decoded.commands` if the estimate exceeds the limit.
+    /// Leaves the entry's commands in `decoded.commands` if the estimate exceeds the limit, as it does for any entry
+    /// that searches.
     @inline(never) private mutating func estimatedWork(of entry: Entry, limit: Int) -> Int {
         let count = decoded.count
         if let bytes = decoded.writtenBytes, let work = state.estimatedWork(ofWrites: count, bytes: bytes, limit: limit)
@@ -107,7 +105,27 @@ extension Replica {
         if !decoded.puts.isEmpty, (try? decoded.decodeCommands(entry.payload)) == nil {
             preconditionFailure("plain writes cannot be decoded as commands")
         }
+        for position in decoded.commands.indices where decoded.commands[position].operation.searches { return .max }
         return state.estimatedWork(of: decoded.commands, limit: limit)
+    }
+
+    /// Tries the entry within a turn's budget if it writes little, and otherwise leaves it to a job.
+    /// - Returns: as `apply`.
+    @inline(never) private mutating func applyOnCopy(_ entry: Entry, estimate: inout Int, limit: Int) -> Int? {
+        defer { decoded.commands = [] }
+        if estimate == .max { estimate = state.estimatedWork(of: decoded.commands, limit: limit) }
+        let (work, steps) = (work(of: entry, decoded.commands, threshold: limit), limit * StateLimits.stepsPerNode)
+        guard estimate <= limit, let applied = work.run(turnSteps: steps) else {
+            startJob(work)
+            return nil
+        }
+        let revisionsCount = Int(applied.state.revision.rawValue - state.revision.rawValue)
+        state = applied.state
+        report(applied, of: entry)
+        settleClaims()
+        let searched = applied.stepsTaken / StateLimits.stepsPerNode
+        let copied = applied.outcomes.reduce(0) { $0 + $1.outcome.readWork }
+        return max(applied.changesCount, revisionsCount, decoded.count + decoded.extraWork + searched + copied)
     }
 
     @inline(__always) private mutating func apply(_ put: PlainPut, in payload: [UInt8]) {

@@ -46,16 +46,30 @@ package enum StateLimits {
     package static let stepsPerNode = 10
     /// The cost of visiting one of etcd's keys, which is not copied, and the keys that one step counts.
     package static let stepsPerEtcdKey = 3
-    /// The bytes that a read compares in one step.
+    /// The bytes that one step compares or copies, looks at one by one, and parses as JSON with many short strings.
     package static let comparedBytesPerStep = 256
+    package static let scannedBytesPerStep = 8
+    package static let parsedBytesPerStep = 2
+    /// An instance, a lease, a lock or a topic takes this many more steps than a node, because its answer has more parts.
+    static let extraStepsPerView = 30
+    /// A key or a document of this size takes as long to remove or rewrite as one more record.
+    static let rewrittenBytesPerChange = 1024
+    /// A role with more rights has an index, and a request with more checks gets one for all roles of its caller.
+    static let unindexedRightsMax = 4
+    static let unindexedChecksMax = 128
+    /// An etcd transaction with more reads and comparisons of single keys is applied within a budget, like a range.
+    static let unbudgetedLookupsMax = 16
     package static let countedKeysPerStep: UInt64 = 8
     /// What the reads of an etcd transaction may return beyond all keys once. Each takes 56 bytes until it is sent.
     package static let etcdReturnedKeysMax = 200_000
     /// The work of an etcd transaction, as passes over all keys plus steps. Writes wait while a transaction runs.
     package static let etcdPassesMax = 2
     package static let etcdExtraStepsMax = 3_000_000
-    /// What an instance adds to the size of a read through Consul's API, which parses and rewrites its document.
-    package static let consulInstanceBytes = 4096
+    /// A read through Consul's API may take this much for each record and byte of the tree, which is a few passes.
+    static let consulStepsPerRecord = 100
+    static let consulStepsPerByte = 2
+    /// What the change of an instance on one of Consul's nodes is assumed to add to the history.
+    static let consulInstanceBytes = 4096
 
     /// The largest subtree a count query handles. Counting takes one operation per index leaf.
     package static let countedNodesMax: UInt64 = 2_000_000

@@ -154,3 +154,16 @@ extension StateMachine {
         return next == .max ? nil : next
     }
 }
+
+extension StateMachine {
+    /// Returns about how many events `hasChanged` looks at.
+    package func scannedEventsCount(of subject: WatchSubject, since past: Revision) -> Int {
+        switch subject {
+        case .children, .subtree:
+            guard past < revision else { return 0 }
+            let count = Int(tree.history.next - tree.history.firstNumber(after: past.rawValue))
+            return min(count, StateMachine.scannedEventsMax)
+        case .node, .lock, .topic: return 0
+        }
+    }
+}

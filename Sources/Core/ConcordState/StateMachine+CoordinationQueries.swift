@@ -14,6 +14,9 @@ extension StateMachine {
             guard !lease.isHidden, !lease.isEtcd, let view = leaseView(lease, withOwned: true) else {
                 return lease.rawValue <= revision.rawValue ? .leaseExpired : .leaseNotFound
             }
+            let paths = view.nodes + view.locks
+            try budget.spendFromTurn((paths.count + view.instances.count) * StateLimits.stepsPerNode)
+            try budget.spendFromTurn(bytes: paths.reduce(0) { $0 + $1.count })
             return .lease(view)
         case .leases(let after, let limit):
             let from = after.map { $0.recordKey + [0] } ?? []
@@ -21,14 +24,15 @@ extension StateMachine {
                 $0.id.isEtcd ? nil : true
             }
             return .leases(records.map { leaseView($0) }, hasMore: hasMore)
-        case .lock(let lock): return .lock(lockView(lock))
+        case .lock(let lock): return .lock(try lockView(lock, &budget))
         case .locks(let path, let after, let limit):
             let from = after.map { $0.bytes + [0] } ?? path.bytes
             let (records, hasMore) = try locks.locks.page(from: from, limit: limit, &budget) { record in
                 guard record.key.starts(with: path.bytes) else { return nil }
                 return path.isRoot || Key(record.key) == path || Key(record.key).isBelow(path)
             }
-            return .locks(records.map { lockView(Key($0.key)) }, hasMore: hasMore)
+            let views = try records.map { record throws(StepBudgetExceeded) in try lockView(Key(record.key), &budget) }
+            return .locks(views, hasMore: hasMore)
         case .pathGuard(let path): return .pathGuard(lock: guards.lock(guarding: path))
         case .instances(let service):
             let prefix = ServiceInstanceKey.prefix(of: service)
@@ -97,6 +101,13 @@ extension StateMachine {
             waitersCount: record.waitersCount, changeRevision: Revision(record.changeRevision))
     }
 
+    private func lockView(_ lock: Key, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> LockView {
+        let view = lockView(lock)
+        try budget.spendFromTurn(view.queue.count * StateLimits.stepsPerNode)
+        try budget.spendFromTurn(bytes: lock.count * (1 + view.queue.count))
+        return view
+    }
+
     private func holder(_ record: LockRecord) -> LockHolder {
         var holder = LockHolder(lease: record.lease, token: Revision(record.token), value: record.value)
         holder.grantedAt = record.grantedAt
@@ -153,6 +164,8 @@ extension OrderedIndex {
         while let record = record(at: cursor), let isListed = belongs(record) {
             if isListed, found.count == limit { return (found, true) }
             try budget.spend(StateLimits.stepsPerNode)
+            try budget.spendFromTurn(StateLimits.extraStepsPerView)
+            try budget.spendFromTurn(bytes: record.keyCount)
             if isListed { found.append(record) }
             advance(&cursor)
         }

@@ -22,6 +22,8 @@ package struct StateMachine: Sendable {
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     package internal(set) var membership = Membership()
+    /// What the searches of commands may still spend from the turn. Once it is negative, this copy is void.
+    package var turnStepsLeft = StepBudget.unlimited
 
     /// Creates an empty state with the default settings.
     package init() {}
@@ -304,14 +306,12 @@ extension StateMachine {
 
 extension StateMachine {
     package func answer(_ query: Query) -> QueryResult {
-        var stepsTaken = 0
-        return answer(query, stepsTaken: &stepsTaken)
+        var budget = StepBudget()
+        return answer(query, &budget)
     }
 
-    /// - Parameter stepsTaken: incremented by the query's cost. A plain node lookup is free.
-    package func answer(_ query: Query, stepsTaken: inout Int) -> QueryResult {
-        var budget = StepBudget()
-        defer { stepsTaken += budget.stepsTaken }
+    /// The result is void if the budget's turn is over. A plain node lookup is free.
+    package func answer(_ query: Query, _ budget: inout StepBudget) -> QueryResult {
         do throws(StepBudgetExceeded) {
             switch query {
             case .node(let query): return try answer(query, &budget)

@@ -178,13 +178,15 @@ final class ConsulCall {
     }
 
     /// Answers from the state, without an index and without blocking.
-    func respond(from state: StateMachine, bytes: Int, _ render: @escaping @Sendable (StateMachine) -> Reply)
-        throws(Reply)
-    {
-        guard bytes > settings.inlineBytes else { return respond(read: render(state)) }
+    /// - Parameter isRead: whether the reply has the headers of a read.
+    func respond(from state: StateMachine, isRead: Bool = true, _ render: @escaping Rendering) throws(Reply) {
+        let finish = { [self] (reply: Reply) in isRead ? respond(read: reply) : respond(reply) }
+        if let reply = settings.attempt({ try render(state, &$0) }) { return finish(reply) }
         guard !frontEnd.jobs.isFull else { throw .overloaded }
-        frontEnd.jobs.append(while: { [self] in isOpen }, { state in { render(state) } }) { [self] in respond(read: $0)
+        let prepare: (StateMachine) -> @Sendable () -> Reply = { [settings] state in
+            { settings.run(on: state) { try render(state, &$0) } ?? .tooMuchWork }
         }
+        frontEnd.jobs.append(while: { [self] in isOpen }, prepare, then: finish)
     }
 
     /// Parses the body, and goes on with what `read` makes of it.

@@ -1,4 +1,5 @@
 package import ConcordAPI
+package import ConcordState
 
 /// The settings of Consul's API that are fixed at startup.
 package struct ConsulSettings: Sendable {
@@ -7,12 +8,29 @@ package struct ConsulSettings: Sendable {
     /// The node of a caller on the member's own machine.
     package var ownHost = "127.0.0.1"
     package var probeAllowList = ProbeAllowList.none
-    /// A read of more bytes runs on the worker thread. These take about a millisecond. The simulator lowers both.
+    /// A read starts again on the worker thread once it has done the work of encoding this many bytes, which takes about
+    /// a millisecond. The simulator lowers this and `scanStride`.
     package var inlineBytes = 128 << 10
+    /// What a read may take there beyond a few passes over the state: a few seconds.
+    package var extraSteps = 60_000_000
     /// The events that are read between two looks at the clock.
     package var scanStride = 1000
 
     package init() {}
+
+    /// Runs a read on the event loop.
+    /// - Returns: `nil` if it has outgrown the turn.
+    package func attempt<Value>(_ read: (inout StepBudget) throws -> Value) -> Value? {
+        var budget = StepBudget(steps: StepBudget.unlimited, turnSteps: inlineBytes / StateLimits.scannedBytesPerStep)
+        return try? read(&budget)
+    }
+
+    /// Runs a read beside the event loop.
+    /// - Returns: `nil` if it has exceeded its limit.
+    package func run<Value>(on state: StateMachine, _ read: (inout StepBudget) throws -> Value) -> Value? {
+        var budget = StepBudget(steps: state.consulStepsMax(extra: extraSteps))
+        return try? read(&budget)
+    }
 
     /// The release of Consul that programs are told of. Whatever its clients send works, or is refused by name.
     static let version = "1.21.0"
@@ -31,11 +49,10 @@ enum CallLimits {
     static let inlineBodyBytes = 32 << 10
     /// A longer list of tags or metadata stays encoded until it is used.
     static let parsedElementsMax = 16
-    /// A read passes over its subject once more for each such part of its filter, tags and other selections.
-    static let selectionBytesPerPass = 32
-    /// A read with more passes is refused if they would handle more bytes, which take a few seconds.
-    static let unlimitedPassesMax = 32
-    static let selectedBytesMax = 1 << 30
+    /// What a service, a node or a check costs besides its bytes, to be built and shown.
+    static let stepsPerRecord = 200
+    /// The overhead of a key in a reply.
+    static let entryBytes = 256
     static let jsonDepthMax = 16
     static let filterDepthMax = 32
     /// Consul has no pages, so a reply is built whole.

@@ -8,9 +8,11 @@ struct IndexedRead: Sendable {
     let right: Right
     /// Whether the reply is one for the node that it describes, and not for others with the same request.
     var isOfCaller = false
-    var passesCount = 1
-    let render: @Sendable (StateMachine) -> Reply
+    let render: Rendering
 }
+
+/// Makes the reply of a read. It throws only if the budget is used up.
+typealias Rendering = @Sendable (StateMachine, inout StepBudget) throws -> Reply
 
 /// Answers the reads that have an index. Equal reads share one `View`, which keeps their reply until its subject
 /// changes, and holds those that are blocked.
@@ -21,10 +23,11 @@ final class QueryHub {
         /// The services that the reply shows, which may be spelled differently from the request.
         let services: [[UInt8]]
 
-        init(_ read: IndexedRead, _ state: StateMachine) {
+        /// - Parameter refusal: takes the place of the read's own reply.
+        init(_ read: IndexedRead, _ state: StateMachine, refusal: Reply? = nil, _ budget: inout StepBudget) throws {
             services = if case .service(let name) = read.subject { state.consulServices(named: name) } else { [] }
-            change = state.lastChange(of: read.subject)
-            reply = read.render(state)
+            change = try state.lastChange(of: read.subject, &budget)
+            reply = try refusal ?? read.render(state, &budget)
         }
     }
 
@@ -171,6 +174,8 @@ final class QueryHub {
         guard views[view.identity] === view else { return }
         views[view.identity] = nil
         index.remove(view)
+        // The queue's storage may keep the view for long.
+        view.answer = nil
     }
 
     private func dropUnused() {
@@ -202,12 +207,11 @@ final class QueryHub {
             return true
         }
         if view.answer == nil {
-            let limit = settings.inlineBytes / view.read.passesCount
-            guard state.size(of: view.read.subject, limit: limit) <= limit else {
+            guard let answer = settings.attempt({ try Answer(view.read, state, &$0) }) else {
                 renderOnWorker(view)
                 return false
             }
-            keep(Answer(view.read, state), in: view)
+            keep(answer, in: view)
         }
         let call = view.pending.removeFirst()
         if view.pending.isEmpty { view.pending = [] }
@@ -224,10 +228,14 @@ final class QueryHub {
         view.isRendering = true
         // The job's state suffices for the calls that are there when it starts.
         var started = (version: UInt64(0), callsCount: 0)
-        let prepare: (StateMachine) -> @Sendable () -> Answer? = { state in
+        let prepare: (StateMachine) -> @Sendable () -> Answer? = { [settings] state in
             view.pending.removeAll { !$0.isOpen }
             started = (view.version, view.pending.count)
-            return { [read = view.read, isWanted = !view.pending.isEmpty] in isWanted ? Answer(read, state) : nil }
+            return { [read = view.read, isWanted = !view.pending.isEmpty] in
+                guard isWanted else { return nil }
+                return settings.run(on: state) { try Answer(read, state, &$0) }
+                    ?? StepBudget.without { try Answer(read, state, refusal: .tooMuchWork, &$0) }
+            }
         }
         jobs.append(while: { true }, prepare) { [self] answer in
             view.isRendering = false

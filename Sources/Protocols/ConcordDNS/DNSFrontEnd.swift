@@ -162,14 +162,19 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
         guard state.denial(ofConsul: query.right(in: state), to: caller, clock: clock) == nil else {
             return finish(.failure(.refused), 0)
         }
-        let read: @Sendable () -> DNSService = {
-            var service = DNSService(query.addresses(in: state))
+        @Sendable func read(_ budget: inout StepBudget) throws -> DNSService {
+            var service = DNSService(try query.addresses(in: state, &budget))
             service.isStale = isStale
             return service
         }
-        let bytes = query.size(in: state)
-        guard bytes > OverloadLimits.inlineBytesMax / 4 else { return finish(.success(read()), 0) }
-        gateway.offload(read) { finish(.success($0), bytes / StateLimits.consulInstanceBytes) }
+        if let service = ConsulSettings().attempt(read) { return finish(.success(service), 0) }
+        gateway.offload {
+            // A name selects by one tag at most, so this work grows only with the service.
+            var budget = StepBudget(steps: StepBudget.unlimited)
+            return (service: try? read(&budget), steps: StepBudget.unlimited - budget.stepsLeft)
+        } then: {
+            finish($0.service.map { .success($0) } ?? .failure(.serverFailure), $0.steps / DNSLimits.stepsPerInstance)
+        }
     }
 
     // MARK: Responses

@@ -22,6 +22,8 @@ package enum DNSLimits {
     package static let staleMilliseconds: UInt64 = 3_600_000
     /// Paces the reads of a large service, so that a stream of queries for it cannot occupy the event loop.
     package static let instancesPerMillisecond = 40
+    /// In a read of Consul's catalog, this much work counts as an instance.
+    static let stepsPerInstance = 500
     /// How long a connection may go without a complete query.
     package static let idleMilliseconds: UInt64 = 10_000
 }

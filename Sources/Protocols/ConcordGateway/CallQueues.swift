@@ -107,7 +107,10 @@ package final class JobQueue {
     }
 
     package func serve(_ state: StateMachine) {
-        while !isRunning, let job = waiting.popFirst() {
+        while !isRunning, let job = waiting.first {
+            // A slice keeps what it has dropped, and a job may come to hold a large reply.
+            waiting[waiting.startIndex] = ({ false }, { _ in })
+            waiting.removeFirst()
             if waiting.isEmpty { waiting = [] }
             guard job.isWanted() else { continue }
             isRunning = true

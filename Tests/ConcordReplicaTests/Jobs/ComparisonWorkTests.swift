@@ -1,3 +1,4 @@
+import ConcordConsul
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
@@ -32,9 +33,9 @@ import Testing
 
     @Test func `sorting by value costs the bytes that it compares`() {
         func steps() -> Int {
-            var left = Int.max
-            _ = etcd.cluster.state.answer(EtcdTransaction(then: [.read(sortedRead)]), stepsLeft: &left)
-            return Int.max - left
+            var budget = StepBudget()
+            _ = etcd.cluster.state.answer(EtcdTransaction(then: [.read(sortedRead)]), &budget)
+            return StateLimits.stepsPerAnswerMax - budget.stepsLeft
         }
         let filler = [UInt8](repeating: 0, count: 100_000)
         for key in 1...5 as ClosedRange<UInt8> { put(key, [key] + filler) }
@@ -47,11 +48,11 @@ import Testing
         let long = [UInt8](repeating: 7, count: 16)
         let values: [[UInt8]] = [[], [0], [0, 0], [0, 1], [7], long, long + [0], long + [0], long + [1], [255]]
         for (position, value) in values.enumerated().reversed() { put(UInt8(100 - position), value) }
-        var (read, left) = (sortedRead, Int.max)
+        var (read, budget) = (sortedRead, StepBudget())
         read.isKeysOnly = false
         guard
             case .success(.transaction(_, let steps)) = etcd.cluster.state.answer(
-                EtcdTransaction(then: [.read(read)]), stepsLeft: &left),
+                EtcdTransaction(then: [.read(read)]), &budget),
             case .read(_, let entries, _, _) = steps[0]
         else { return _ = Issue.record("the read has failed") }
         #expect(entries.map { Array($0.value) } == values)
@@ -82,13 +83,38 @@ import Testing
         #expect(etcd.fetch("GET /v1/" + target + selection(100), from: consul).body.contains("T999"))
     }
 
-    @Test func `a selection that would pass over too much is refused`() {
+    @Test(arguments: ["health/service/web?filter=T1+not+in+Service.Tags", "agent/services?filter=T1+not+in+Tags"])
+    func `a read is refused once it has used up its budget, and not for the length of its request`(target: String) {
+        var settings = ConsulSettings()
+        settings.extraSteps = 50_000
+        let consul = etcd.serveConsul(settings)
+        register(tagsCount: 1000, at: consul)
+        let field = target.hasPrefix("health") ? "Service.Tags" : "Tags"
+        func status(seeking tag: String) -> Int {
+            let terms = String(repeating: "+or+\(tag)+not+in+\(field)", count: 200)
+            return etcd.fetch("GET /v1/" + target + terms, from: consul).status
+        }
+        #expect([status(seeking: "T1"), status(seeking: "T999")] == [200, 413])
+    }
+
+    /// No estimate had foreseen that a reply repeats these.
+    @Test(arguments: ["health/service/web", "catalog/service/web", "health/service/web?node-meta=k0:v"])
+    func `the metadata of a node counts for each of its instances`(target: String) {
         let consul = etcd.serveConsul()
-        let value = String(repeating: "v", count: 500_000)
-        for key in 0..<5 { etcd.fetch("PUT /v1/kv/\(key)", value, from: consul) }
-        let separator = String(repeating: "s", count: 15_000)
-        #expect(etcd.fetch("GET /v1/kv/?keys&separator=" + separator, from: consul).status == 413)
-        #expect(etcd.fetch("GET /v1/kv/?keys&separator=" + separator.prefix(1000), from: consul).status == 200)
+        let meta = (0..<1000).map { #""k\#($0)":"v""# }.joined(separator: ",")
+        func register(_ id: Int) {
+            let service = #""Service":{"Service":"web","ID":"\#(id)"}"#
+            let body = #"{"Node":"n","Address":"10.9.0.1","NodeMeta":{\#(meta)},\#(service)}"#
+            #expect(etcd.fetch("PUT /v1/catalog/register", body, from: consul).status == 200)
+        }
+        register(0)
+        holdJobs(true)
+        #expect(etcd.fetch("GET /v1/" + target, from: consul).body.contains("k999"))
+        for id in 1..<12 { register(id) }
+        #expect(etcd.fetch("GET /v1/" + target, from: consul).status == 0)
+        holdJobs(false)
+        etcd.pass(10)
+        #expect(etcd.fetch("GET /v1/" + target, from: consul).body.contains("k999"))
     }
 
     /// Long lists stay encoded while a read holds many instances.

@@ -33,9 +33,9 @@ extension EtcdHarness {
     }
 
     /// Returns the front end that keeps the connections of Consul's clients.
-    func serveConsul() -> any FrontEnd {
+    func serveConsul(_ settings: ConsulSettings = ConsulSettings()) -> any FrontEnd {
         let port = ports[follower]
-        port.serveConsul(ConsulSettings())
+        port.serveConsul(settings)
         return port.frontEnds[port.frontEnds.count - 2]
     }
 

@@ -45,10 +45,10 @@ import Testing
         var machine = StateMachine.withLeases
         for number in 0..<100 { machine.put("/n\(number)", nil) }
         let count = ListQuery(key: .root, scope: .children, detail: .count, after: nil, nodesMax: 1, bytesMax: .max)
-        var (before, after) = (0, 0)
-        _ = machine.answer(.list(count), stepsTaken: &before)
+        var (before, after) = (StepBudget(), StepBudget())
+        _ = machine.answer(.list(count), &before)
         #expect(register(0, machine.grant(), in: &machine) == nil)
-        _ = machine.answer(.list(count), stepsTaken: &after)
-        #expect(after == before)
+        _ = machine.answer(.list(count), &after)
+        #expect(after.turnStepsLeft == before.turnStepsLeft)
     }
 }

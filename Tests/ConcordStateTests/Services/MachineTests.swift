@@ -108,7 +108,9 @@ import Testing
         #expect(pending.mayChange(bound.lease, in: state) && !pending.mayChange(free.lease, in: state))
         state = try state.reloaded()
         expire()
-        #expect(state.consulSessions.map(\.id) == [free] && state.takeChangedHiddenLeases() == [bound.lease])
+        #expect(
+            StepBudget.without(state.consulSessions).map(\.id) == [free]
+                && state.takeChangedHiddenLeases() == [bound.lease])
         _ = state.perform(.consul(.transaction([ConsulStep(.lock, [0x61], session: free)])))
         #expect(state.consulEntry([0x61])?.session == nil)
         #expect(createSession(isBound: true).outcome.rule == .machineIsSilent)
@@ -118,7 +120,7 @@ import Testing
     @Test mutating func `a session may expire in the same entry as its machine`() throws {
         let session = createSession(isBound: true).id
         _ = state.perform(.lease(.expire([session.lease, try #require(lease)])))
-        #expect(state.consulSessions.isEmpty && lease == nil)
+        #expect(StepBudget.without(state.consulSessions).isEmpty && lease == nil)
         expectConsistent(state)
     }
 

@@ -6,7 +6,7 @@ import ConcordState
 extension Replica {
     /// Answers a long poll if there is a message or an error to report, and parks it otherwise.
     mutating func answerPoll(_ read: PendingRead, _ poll: Poll, for messages: TopicRead, stepsTaken: inout Int) {
-        let answer = state.answer(poll.query, stepsTaken: &stepsTaken)
+        let answer = answer(poll.query, stepsTaken: &stepsTaken)
         guard now < poll.until, !endsWaits, case .topic(.page(let page)) = answer, page.messages.isEmpty else {
             return reply(read.request, .answer(answer))
         }

@@ -51,22 +51,30 @@ extension Replica {
 
     // MARK: Entries
 
-    mutating func startJob(applying entry: Entry, _ commands: [Command], threshold: Int) {
-        let id = nextJobID()
-        entryJob = EntryJob(id: id)
-        let work = EntryWork(
+    func work(of entry: Entry, _ commands: [Command], threshold: Int) -> EntryWork {
+        EntryWork(
             state: state, epoch: Epoch(entry.term.rawValue), clock: entry.clock, commands: commands,
             own: (record.id, record.boot), listedChangesMax: threshold)
+    }
+
+    mutating func startJob(_ work: EntryWork) {
+        let id = nextJobID()
+        entryJob = EntryJob(id: id)
         effects.jobs.append(ReplicaJob(.entry(id: id, work)))
+    }
+
+    /// Tells of an entry whose state has become the replica's.
+    mutating func report(_ applied: AppliedEntry, of entry: Entry) {
+        advanceAppliedIndex(to: entry)
+        for (command, outcome) in applied.outcomes {
+            report(outcome, of: command, isOwn: command.isFrom(record.id, boot: record.boot))
+        }
     }
 
     /// As after a snapshot, lock waiters see only the state after the whole entry.
     private mutating func install(_ applied: AppliedEntry, of entry: Entry) {
         replaceState(with: applied.state)
-        advanceAppliedIndex(to: entry)
-        for (command, outcome) in applied.outcomes {
-            report(outcome, of: command, isOwn: command.isFrom(record.id, boot: record.boot))
-        }
+        report(applied, of: entry)
         if applied.listsChanges {
             settleClaims()
         } else {
@@ -102,20 +110,32 @@ extension Replica {
 
     // MARK: Reads
 
-    /// Answers a query from the applied state, now or through a job.
+    /// Answers a query here, whatever it takes.
+    func answer(_ query: Query, stepsTaken: inout Int) -> QueryResult {
+        var budget = StepBudget()
+        defer { stepsTaken += StepBudget.unlimited - budget.turnStepsLeft }
+        return state.answer(query, &budget)
+    }
+
+    /// Answers a query from the applied state, now or, if it outgrows the turn, through a job.
     mutating func answer(_ query: Query, for read: PendingRead, stepsTaken: inout Int) {
         guard let threshold = start.jobThreshold else {
-            return reply(read.request, .answer(state.answer(query, stepsTaken: &stepsTaken)))
+            return reply(read.request, .answer(answer(query, stepsTaken: &stepsTaken)))
         }
-        let work = state.estimatedWork(of: query, limit: threshold)
-        guard work > threshold else {
-            let answer = state.answer(query, stepsTaken: &stepsTaken)
-            stepsTaken += work + answer.valueBytes / ReplicaLimits.answerBytesPerStep
-            return reply(read.request, .answer(answer))
+        if !read.needsJob, !reads.hasJob(for: query, at: appliedIndex) {
+            let steps = threshold * StateLimits.stepsPerNode
+            var budget = StepBudget(turnSteps: steps)
+            let answer = state.answer(query, &budget)
+            stepsTaken += steps - max(budget.turnStepsLeft, 0)
+            guard budget.isTurnOver else {
+                stepsTaken += answer.valueBytes / ReplicaLimits.answerBytesPerStep
+                return reply(read.request, .answer(answer))
+            }
         }
         stepsTaken += threshold / StateLimits.stepsPerNode
         var read = read
         read.question = .query(query)
+        read.needsJob = true
         let id = nextJobID()
         if reads.assign(read, query, at: appliedIndex, orStartJob: id) {
             effects.jobs.append(ReplicaJob(.read(id: id, query, state)))
@@ -130,8 +150,6 @@ extension QueryResult {
         case .node(let node): node.valueCount
         case .page(let page): page.nodes.reduce(0) { $0 + $1.valueCount }
         case .history(let page): page.events.reduce(0) { $0 + ($1.value?.count ?? 0) }
-        case .coordination(.instances(let instances)): instances.reduce(0) { $0 + $1.bytesCount }
-        case .coordination(.registry(let registry)): registry.reduce(0) { $0 + $1.instance.bytesCount }
         default: 0
         }
     }

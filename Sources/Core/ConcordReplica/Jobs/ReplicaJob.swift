@@ -36,7 +36,7 @@ package struct ReplicaJob: Sendable {
 
     @inline(never) private func perform(leaving pieces: inout [any Sendable]) -> ReplicaJobResult? {
         switch work.take() {
-        case .entry(let id, let work): return ReplicaJobResult(id: id, .applied(work.run()))
+        case .entry(let id, let work): return ReplicaJobResult(id: id, .applied(work.runAsJob()))
         case .read(let id, let query, let state):
             return ReplicaJobResult(id: id, .answer(state.answer(query), state.revision, state.epoch))
         case .releaseState(let state): pieces = state.pieces
@@ -72,12 +72,30 @@ struct EntryWork: Sendable {
     /// The most changes to locks and topics that the replica will handle one by one.
     var listedChangesMax: Int
 
-    fileprivate func run() -> AppliedEntry {
+    /// Returns `nil` if the entry's searches take more steps.
+    func run(turnSteps: Int) -> AppliedEntry? {
+        var applied = AppliedEntry(state: state)
+        applied.state.turnStepsLeft = turnSteps
+        run(&applied)
+        guard applied.state.turnStepsLeft >= 0 else { return nil }
+        applied.stepsTaken = turnSteps - applied.state.turnStepsLeft
+        applied.state.turnStepsLeft = StepBudget.unlimited
+        return applied
+    }
+
+    fileprivate func runAsJob() -> AppliedEntry {
         var applied = AppliedEntry(state: state)
         // The replica has reported these from its own state.
         applied.state.dropUnreportedChanges()
+        run(&applied)
+        applied.listsChanges = applied.state.unreportedChangesCount <= listedChangesMax
+        if !applied.listsChanges { applied.state.dropUnreportedChanges() }
+        return applied
+    }
+
+    private func run(_ applied: inout AppliedEntry) {
         applied.state.beginEntry(epoch: epoch, clock: clock)
-        for command in commands {
+        for command in commands where applied.state.turnStepsLeft >= 0 {
             let isOwn = command.isFrom(own.member, boot: own.boot)
             guard let outcome = isOwn ? applied.state.apply(command) : applied.state.applyUnanswered(command) else {
                 continue
@@ -86,9 +104,6 @@ struct EntryWork: Sendable {
         }
         applied.state.endEntry()
         applied.changesCount = max(commands.count, Int(applied.state.eventsMade - state.eventsMade))
-        applied.listsChanges = applied.state.unreportedChangesCount <= listedChangesMax
-        if !applied.listsChanges { applied.state.dropUnreportedChanges() }
-        return applied
     }
 }
 
@@ -97,6 +112,7 @@ struct AppliedEntry: Sendable {
     /// In log order, and without the plain writes of other members.
     var outcomes: [(command: Command, outcome: Outcome)] = []
     var changesCount = 0
+    var stepsTaken = 0
     /// False if the changed locks and topics were too many to list, so that any of them may have changed.
     var listsChanges = true
 }

@@ -30,6 +30,8 @@ struct PendingRead {
     var deferredMinimum = Revision.zero
     /// Whether this is a renewal that must wait for its barrier's index, because an entry before that may affect it.
     var isAffected = false
+    /// Whether the read has outgrown a turn, so that it is not tried again.
+    var needsJob = false
 
     var keepAlive: KeepAlive? { if case .keepAlive(_, let keepAlive, _) = question { keepAlive } else { nil } }
 
@@ -235,6 +237,10 @@ struct ReadTable {
     mutating func askForTurn() { hasDeferred = true }
 
     // MARK: Reads that jobs answer
+
+    func hasJob(for query: Query, at index: LogIndex) -> Bool {
+        jobs.contains { $0.index == index && $0.query == query }
+    }
 
     /// Holds a ready read for a job. It shares a running job only if that has the same query and the same state: an
     /// older state may lack writes that the read's barrier covers.

@@ -40,10 +40,9 @@ extension Replica {
             case .poll(let poll): answerPoll(read, poll, stepsTaken: &stepsTaken)
             case .watch(let watches): answerWatches(watches, of: read.request)
             case .lease(let lease, let remaining):
-                var answer = state.answer(.coordination(.lease(lease)), stepsTaken: &stepsTaken)
+                var answer = answer(.coordination(.lease(lease)), stepsTaken: &stepsTaken)
                 if case .coordination(.lease(var view)) = answer {
                     view.remainingMilliseconds = remaining
-                    stepsTaken += (view.nodes.count + view.locks.count) * stepsPerLookup
                     answer = .coordination(.lease(view))
                 }
                 reply(read.request, .answer(answer))

@@ -56,6 +56,28 @@ package struct AccessTable: Sendable {
         case .unrestricted: true
         case .anonymous: role(AccessRole.anonymous, grants: right)
         case .token(let token): token.roles.contains { role($0, grants: right) }
+        case .indexed(_, let index): index.includes(right)
+        }
+    }
+
+    /// Returns the same caller in the form in which this many checks take least.
+    func prepare(_ identity: Identity, forChecks count: @autoclosure () -> Int) -> Identity {
+        guard case .token(let token) = identity, token.roles.count > 1, count() > StateLimits.unindexedChecksMax else {
+            return identity
+        }
+        return .indexed(token, RightIndex(rights(of: identity)))
+    }
+
+    func etcdRanges(of identity: Identity) -> [EtcdRanges] {
+        if case .unrestricted = identity { return [EtcdRanges(Right.all)] }
+        return (identity.token?.roles ?? [AccessRole.anonymous]).compactMap { roles.record($0)?.etcdRanges }
+    }
+
+    /// Returns whether any of the caller's rights satisfies the predicate.
+    func hasRight(_ identity: Identity, where predicate: (Right) -> Bool) -> Bool {
+        if case .unrestricted = identity { return Right.all.contains(where: predicate) }
+        return (identity.token?.roles ?? [AccessRole.anonymous]).contains {
+            roles.record($0)?.role.rights.contains(where: predicate) ?? false
         }
     }
 
@@ -65,7 +87,8 @@ package struct AccessTable: Sendable {
     }
 
     private func role(_ name: [UInt8], grants right: Right) -> Bool {
-        roles.record(name)?.role.rights.contains { $0.includes(right) } ?? false
+        guard let record = roles.record(name) else { return false }
+        return record.index?.includes(right) ?? record.role.rights.contains { $0.includes(right) }
     }
 
     package func denial(of right: Right, to principal: Principal, clock: UInt64) -> AccessDenial? {
@@ -131,18 +154,28 @@ package enum Identity: Equatable, Sendable {
     case unrestricted
     case anonymous
     case token(AccessToken)
+    /// A token with one index of all its rights.
+    indirect case indexed(AccessToken, RightIndex)
 
     package var token: AccessToken? {
-        if case .token(let token) = self { token } else { nil }
+        switch self {
+        case .token(let token), .indexed(let token, _): token
+        case .unrestricted, .anonymous: nil
+        }
     }
 }
 
 struct RoleRecord: AccessRecord {
     let role: AccessRole
+    /// These two are derived, so neither hashed nor serialized.
+    let index: RightIndex?
+    let etcdRanges: EtcdRanges
     private(set) var digest: UInt128 = 0
 
     init(_ role: AccessRole) {
         self.role = role
+        index = role.rights.count > StateLimits.unindexedRightsMax ? RightIndex(role.rights) : nil
+        etcdRanges = EtcdRanges(role.rights)
         digest = rehashed.digest
     }
 

@@ -13,6 +13,7 @@ extension StateMachine {
         if case .access(.initialize) = operation, principal.kind != .local { return .unauthenticated }
         guard isAccessEnabled else { return nil }
         return accessTable.denial(to: principal, clock: clock, asEtcd: operation.isEtcd || !isStrict) { caller in
+            let caller = accessTable.prepare(caller, forChecks: operation.checksCount)
             if let right = missing(for: operation, caller) ?? missing(for: tokens, caller) { return right }
             guard isStrict, case .etcd(let operation) = operation else { return nil }
             return missingIfStrict(for: operation, caller)
@@ -179,10 +180,8 @@ extension StateMachine {
     func missing(_ level: Right.Level, onContentsOf lease: LeaseID, _ caller: Identity) -> Right? {
         guard let record = tree.leases.record(lease), record.owner != caller.token?.id else { return nil }
         guard let right = missing(Right(.leases, .admin), caller) else { return nil }
-        let index = RightIndex(accessTable.rights(of: caller), level: level)
-        func allows(_ needed: Right) -> Bool {
-            needed.level == level && needed.scope != .consul ? index.covers(needed) : accessTable.allows(caller, needed)
-        }
+        let caller = accessTable.prepare(caller, forChecks: Int(record.ownedCount))
+        func allows(_ needed: Right) -> Bool { accessTable.allows(caller, needed) }
         let isAllowed =
             tree.leases.paths(of: lease, .node).allSatisfy { allows(Right(level, node: $0.path)) }
             && tree.leases.paths(of: lease, .claim).allSatisfy { allows(Right(.locks, level, $0.path)) }
@@ -220,6 +219,15 @@ extension StateMachine {
 
 extension Operation {
     fileprivate var isEtcd: Bool { if case .etcd = self { true } else { false } }
+
+    /// About how many rights the operation needs.
+    fileprivate var checksCount: Int {
+        if case .zooKeeper(.importNodes(let nodes, _)) = self { return nodes.count }
+        guard case .transaction(let transaction) = self else { return 1 }
+        return [transaction.success, transaction.failure].joined().reduce(transaction.comparisons.count) {
+            if case .write(_, let tokens) = $1 { $0 + 1 + tokens.count } else { $0 + 1 }
+        }
+    }
 }
 
 extension Right {

@@ -18,9 +18,12 @@ struct ConsulDraft {
     private let index: UInt64
     /// How many more keys `getTree` may visit. Once this is negative, it does nothing.
     private var keysLeft: Int
+    /// What `getTree` spends from. It also does nothing once this is used up.
+    private(set) var budget: StepBudget
 
     /// - Parameter listsKeys: false if nobody waits for the result.
-    init(_ steps: [ConsulStep], on tree: Tree, index: UInt64, listsKeys: Bool) {
+    init(_ steps: [ConsulStep], on tree: Tree, index: UInt64, listsKeys: Bool, _ budget: StepBudget) {
+        self.budget = budget
         self.index = index
         keysLeft = listsKeys ? StateLimits.etcdReturnedKeysMax + Int(tree.nodes.count) : -1
         // Consul looks at the lock delays first, and then reports nothing else.
@@ -63,7 +66,7 @@ struct ConsulDraft {
             changed = changed.filter { !$0.key.starts(with: step.key) }
             deletedPrefixes.append(step.key)
             effects.append(.deleteTree(step.key))
-        case .getTree: list(step.key, in: tree)
+        case .getTree: if (try? list(step.key, in: tree)) == nil { keysLeft = -1 }
         case .checkNotExists: guard old == nil else { throw .exists }
         case .get, .checkIndex, .checkSession:
             guard var found = old else { throw .missing }
@@ -98,12 +101,16 @@ struct ConsulDraft {
         entries.append(entry)
     }
 
-    private mutating func list(_ prefix: [UInt8], in tree: Tree) {
+    private mutating func list(_ prefix: [UInt8], in tree: Tree) throws(StepBudgetExceeded) {
         guard keysLeft >= 0, failures.isEmpty else { return }
+        var (left, budget) = (keysLeft, budget)
+        defer { self.budget = budget }
+        try budget.spend(scanning: changed.count * prefix.count)
         var found = changed.values.compactMap { $0 }.filter { $0.key.starts(with: prefix) }
         let needsSorting = !found.isEmpty
-        var left = keysLeft
-        tree.nodes.forEach(startingWith: ConsulSpace.key.stored(prefix)) { node in
+        let passesCount = deletedPrefixes.count + (changed.isEmpty ? 0 : 1)
+        try tree.nodes.forEach(startingWith: ConsulSpace.key.stored(prefix), &budget) { node, budget in
+            try budget.spend(scanning: passesCount * node.keyCount)
             if let entry = node.consulEntry, !isDeleted(entry.key), changed.isEmpty || changed[Array(entry.key)] == nil
             {
                 found.append(entry)
@@ -112,7 +119,6 @@ struct ConsulDraft {
             return left >= 0
         }
         keysLeft = left
-        if needsSorting { found.sort { $0.key.lexicographicallyPrecedes($1.key) } }
-        entries += found
+        entries += needsSorting ? try budget.sorted(found) { Array($0.key) } : found
     }
 }

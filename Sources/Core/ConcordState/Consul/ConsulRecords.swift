@@ -105,10 +105,42 @@ extension OrderedIndex {
         }
     }
 
+    /// The same, but pays for each record before it is visited.
+    func forEach(
+        startingWith prefix: [UInt8], _ budget: inout StepBudget, _ visit: (Record, inout StepBudget) throws -> Bool
+    ) throws(StepBudgetExceeded) {
+        var hasFailed = false
+        forEach(startingWith: prefix) { record in
+            do {
+                try budget.spend(StateLimits.stepsPerEtcdKey + record.keyCount / StateLimits.comparedBytesPerStep)
+                return try visit(record, &budget)
+            } catch {
+                hasFailed = true
+                return false
+            }
+        }
+        if hasFailed { throw StepBudgetExceeded() }
+    }
+
     func compactMap<Element>(startingWith prefix: [UInt8], _ transform: (Record) -> Element?) -> [Element] {
         var found: [Element] = []
         forEach(startingWith: prefix) { record in
             if let element = transform(record) { found.append(element) }
+            return true
+        }
+        return found
+    }
+}
+
+extension Tree {
+    /// Decodes the nodes whose keys start with `prefix`, and pays for the bytes that this copies.
+    func decodeNodes<Element>(
+        startingWith prefix: [UInt8], _ budget: inout StepBudget, _ decode: (NodeRecord) -> Element?
+    ) throws(StepBudgetExceeded) -> [Element] {
+        var found: [Element] = []
+        try nodes.forEach(startingWith: prefix, &budget) { record, budget in
+            try budget.spend(StateLimits.extraStepsPerView + record.body.bytes.count / StateLimits.comparedBytesPerStep)
+            if let element = decode(record) { found.append(element) }
             return true
         }
         return found

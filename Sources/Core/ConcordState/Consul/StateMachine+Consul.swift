@@ -13,7 +13,9 @@ extension StateMachine {
         var result: ConsulResult?
         switch operation {
         case .transaction(let steps):
-            let draft = ConsulDraft(steps, on: tree, index: revision.next.consulIndex, listsKeys: isAnswered)
+            let budget = StepBudget(steps: StepBudget.unlimited, turnSteps: turnStepsLeft)
+            let draft = ConsulDraft(steps, on: tree, index: revision.next.consulIndex, listsKeys: isAnswered, budget)
+            noteSpent(draft.budget)
             if draft.failures.isEmpty { try tree.commit(draft.effects, settings, change) }
             result = draft.result
         case .createSession(let session): try create(session, owner: tokenID(of: command), change)
@@ -36,8 +38,11 @@ extension StateMachine {
     }
 
     /// Answers a transaction without writes.
-    package func answer(_ steps: [ConsulStep]) -> ConsulResult {
-        ConsulDraft(steps, on: tree, index: 0, listsKeys: true).result
+    package func answer(_ steps: [ConsulStep], _ budget: inout StepBudget) throws(StepBudgetExceeded) -> ConsulResult {
+        let draft = ConsulDraft(steps, on: tree, index: 0, listsKeys: true, budget)
+        budget = draft.budget
+        try budget.spend(0)
+        return draft.result
     }
 
     private mutating func create(_ session: ConsulSession, owner: [UInt8], _ change: ChangeContext) throws(RefusalError)

@@ -47,6 +47,13 @@ package struct ConsulChange: Sendable {
 }
 
 extension StateMachine {
+    /// The limit of one read through Consul's API. Without a selection, any read needs less.
+    /// - Parameter extra: the steps beyond those that grow with the state.
+    package func consulStepsMax(extra: Int) -> Int {
+        let records = Int(tree.nodes.count + tree.tombstones.count) * StateLimits.consulStepsPerRecord
+        return extra + records + Int(tree.bytes) * StateLimits.consulStepsPerByte
+    }
+
     // MARK: Keys and sessions
 
     package func consulEntry(_ key: [UInt8]) -> ConsulEntry? {
@@ -54,14 +61,19 @@ extension StateMachine {
     }
 
     /// Visits keys in order until `visit` returns false.
-    package func forEachConsulEntry(startingWith prefix: [UInt8], _ visit: (ConsulEntry) -> Bool) {
-        tree.nodes.forEach(startingWith: ConsulSpace.key.stored(prefix)) { $0.consulEntry.map(visit) ?? true }
+    package func forEachConsulEntry(
+        startingWith prefix: [UInt8], _ budget: inout StepBudget,
+        _ visit: (ConsulEntry, inout StepBudget) throws -> Bool
+    ) throws(StepBudgetExceeded) {
+        try tree.nodes.forEach(startingWith: ConsulSpace.key.stored(prefix), &budget) { node, budget in
+            try node.consulEntry.map { try visit($0, &budget) } ?? true
+        }
     }
 
     package func consulSession(_ id: ConsulSessionID) -> StoredConsulSession? { tree.consulSession(id) }
 
-    package var consulSessions: [StoredConsulSession] {
-        tree.nodes.compactMap(startingWith: ConsulSpace.session.stored([]), \.consulSession)
+    package func consulSessions(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [StoredConsulSession] {
+        try tree.decodeNodes(startingWith: ConsulSpace.session.stored([]), &budget, \.consulSession)
     }
 
     // MARK: The catalog
@@ -70,8 +82,8 @@ extension StateMachine {
         tree.nodes.record(ConsulSpace.node.stored(name.folded))?.consulNode
     }
 
-    package var consulNodes: [ConsulNode] {
-        tree.nodes.compactMap(startingWith: ConsulSpace.node.stored([]), \.consulNode)
+    package func consulNodes(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [ConsulNode] {
+        try tree.decodeNodes(startingWith: ConsulSpace.node.stored([]), &budget, \.consulNode)
     }
 
     package func consulInstance(with part: ConsulPart, on node: [UInt8]) -> ServiceInstanceKey? {
@@ -79,71 +91,66 @@ extension StateMachine {
     }
 
     /// The instances that were registered on a node through Consul's API.
-    package func consulInstances(on node: [UInt8]) -> [RegisteredInstance] {
-        tree.services.instances(on: node).compactMap { tree.nodes.record($0.bytes).flatMap(registeredInstance) }
+    package func consulInstances(on node: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> [RegisteredInstance]
+    {
+        try budget.spend(consulInstancesCount(on: node) * (StateLimits.stepsPerNode + StateLimits.extraStepsPerView))
+        var found: [RegisteredInstance] = []
+        for key in tree.services.instances(on: node) {
+            guard let record = tree.nodes.record(key.bytes) else { continue }
+            try budget.spend(comparing: record.body.bytes.count)
+            if let instance = registeredInstance(record) { found.append(instance) }
+        }
+        return found
     }
 
     package func consulInstancesCount(on node: [UInt8]) -> Int { tree.services.instancesCount(on: node) }
 
     /// The instances of the services that a name stands for, or of all services.
-    package func consulInstances(of service: [UInt8]?) -> [RegisteredInstance] {
-        let services = service.map { consulServices(named: $0) }
-        return (services?.map { ServiceInstanceKey.prefix(of: $0) } ?? [ServiceInstanceKey.root]).flatMap {
-            tree.nodes.compactMap(startingWith: $0, registeredInstance)
+    package func consulInstances(of service: [UInt8]?, _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> [RegisteredInstance]
+    {
+        let prefixes = service.map { consulServices(named: $0).map { ServiceInstanceKey.prefix(of: $0) } }
+        var found: [RegisteredInstance] = []
+        for prefix in prefixes ?? [ServiceInstanceKey.root] {
+            found += try tree.decodeNodes(startingWith: prefix, &budget, registeredInstance)
         }
+        return found
     }
 
     // MARK: Changes
 
-    package func lastChange(of subject: ConsulSubject) -> ConsulChange {
+    package func lastChange(of subject: ConsulSubject, _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> ConsulChange
+    {
         var change = ConsulChange(newest: .zero, isExact: false, current: revision, floor: historyFloor)
-        visit(subject) { revision, body in
-            change.newest = max(change.newest, Revision(revision))
-            if case .key = subject { change.isExact = body != nil }
-            return true
-        }
-        if panicMayHaveChanged(subject) { change.newest = max(change.newest, tree.services.panicSettingRevision) }
-        return change
-    }
-
-    /// Returns about how many bytes a read of the subject handles. It stops counting beyond `limit`.
-    package func size(of subject: ConsulSubject, limit: Int) -> Int {
-        var size = 0
-        visit(subject) { _, body in
-            size += body.map { $0.bytes.count + ($0.isConsul ? 256 : StateLimits.consulInstanceBytes) } ?? 64
-            return size <= limit
-        }
-        return size
-    }
-
-    /// Returns the same for the instances that were registered on a node.
-    package func size(ofNode node: [UInt8], limit: Int) -> Int {
-        let least = consulInstancesCount(on: node) * StateLimits.consulInstanceBytes
-        guard least <= limit else { return least }
-        return tree.services.instances(on: node).reduce(least) {
-            $0 + (tree.nodes.record($1.bytes)?.body.bytes.count ?? 0)
-        }
-    }
-
-    /// Visits the subject's nodes, and its tombstones with `nil`, until `body` returns false.
-    private func visit(_ subject: ConsulSubject, _ body: (_ revision: UInt64, Body?) -> Bool) {
+        func note(_ revision: UInt64) { change.newest = max(change.newest, Revision(revision)) }
+        func note(deletion: TombstoneRecord) { note(tree.history.events.read(deletion.lastEvent) { $0.revision }) }
         var prefixes = [subject.range.lower]
-        var isSingle = false
         switch subject {
-        case .key, .session: isSingle = true
+        case .key, .session:
+            if let node = tree.nodes.record(prefixes[0]) {
+                note(node.modifyRevision)
+                if case .key = subject { change.isExact = true }
+            }
+            if let deletion = tree.tombstones.record(prefixes[0]) { note(deletion: deletion) }
+            return change
         case .service(let name): prefixes = spellings(of: name)
         case .catalog: prefixes += [ConsulSpace.node.stored([]), ConsulSpace.machine.stored([])]
         case .prefix, .sessions: break
         }
         for prefix in prefixes {
-            tree.nodes.forEach(startingWith: prefix) {
-                (!isSingle || $0.keyCount == prefix.count) && body($0.modifyRevision, $0.body)
+            try tree.nodes.forEach(startingWith: prefix, &budget) { node, _ in
+                note(node.modifyRevision)
+                return true
             }
-            tree.tombstones.forEach(startingWith: prefix) {
-                (!isSingle || $0.keyCount == prefix.count)
-                    && body(tree.history.events.read($0.lastEvent) { $0.revision }, nil)
+            try tree.tombstones.forEach(startingWith: prefix, &budget) { deletion, _ in
+                note(deletion: deletion)
+                return true
             }
         }
+        if panicMayHaveChanged(subject) { change.newest = max(change.newest, tree.services.panicSettingRevision) }
+        return change
     }
 
     private func panicMayHaveChanged(_ subject: ConsulSubject) -> Bool {

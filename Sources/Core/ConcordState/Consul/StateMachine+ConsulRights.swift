@@ -7,7 +7,7 @@ extension StateMachine {
     package func denial(ofConsul right: Right?, to principal: Principal, clock: UInt64) -> AccessDenial? {
         guard isAccessEnabled else { return nil }
         return accessTable.denial(to: principal, clock: clock) { caller in
-            guard let right else { return accessTable.rights(of: caller).isEmpty ? Right(.services, .read) : nil }
+            guard let right else { return accessTable.hasRight(caller) { _ in true } ? nil : Right(.services, .read) }
             return missing(right, caller)
         }
     }
@@ -46,7 +46,7 @@ extension StateMachine {
     ) -> Right? {
         let keys = parts.compactMap { tree.services.instance(with: $0, on: node) } + (named.map { [$0.key] } ?? [])
         guard keys.isEmpty else { return keys.lazy.compactMap { missing(Right(.write, node: $0), caller) }.first }
-        let mayWrite = accessTable.rights(of: caller).contains { $0.scope == .services && $0.level != .read }
+        let mayWrite = accessTable.hasRight(caller) { $0.scope == .services && $0.level != .read }
         return mayWrite ? nil : Right(.services, .write)
     }
 }

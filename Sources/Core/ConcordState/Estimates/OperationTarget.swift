@@ -26,10 +26,14 @@ enum OperationTarget {
     case dueNodes
     case tokens
     case etcd(EtcdOperation)
-    /// The nodes whose keys start with these bytes, which are deleted or only read.
-    case prefix([UInt8], isDeleted: Bool)
+    /// The nodes whose keys start with these bytes.
+    case deletedPrefix([UInt8])
+    /// This many lookups, each with a check of a right, which change nothing.
+    case checks(Int)
     /// Up to this many instances on one of Consul's nodes.
     case instances(node: [UInt8], countMax: Int)
+    /// The instance that has this part, which is among those, and is decoded and written again.
+    case owner(of: ConsulPart, node: [UInt8])
 }
 
 extension Operation {
@@ -63,9 +67,16 @@ extension Operation {
         case .pathGuard(let change): visit(.guards(change.path))
         case .service(let operation): operation.forEachTarget(visit)
         case .transaction(let transaction):
-            for case .write(let step, _) in [transaction.success, transaction.failure].joined() {
-                step.forEachTarget(visit)
+            var checksCount = transaction.comparisons.count
+            for step in [transaction.success, transaction.failure].joined() {
+                switch step {
+                case .write(let operation, let tokens):
+                    operation.forEachTarget(visit)
+                    checksCount += tokens.count
+                case .get, .list: checksCount += 1
+                }
             }
+            if checksCount > 0 { visit(.checks(checksCount)) }
         case .topic(let topic): visit(.topic(topic))
         case .access: visit(.tokens)
         case .expireNodes: visit(.dueNodes)
@@ -122,9 +133,9 @@ extension ConsulOperation {
         case .transaction(let steps):
             for step in steps {
                 let key = ConsulSpace.key.stored(step.key)
-                if step.verb == .deleteTree || step.verb == .getTree {
-                    visit(.prefix(key, isDeleted: step.verb.isWrite))
-                } else {
+                if step.verb == .deleteTree {
+                    visit(.deletedPrefix(key))
+                } else if step.verb != .getTree {
                     visit(.node(Key(key), valueBytes: step.value.count))
                 }
                 if step.verb == .lock { visit(.lease(step.session?.lease)) }
@@ -141,8 +152,14 @@ extension ConsulOperation {
             }
             let countMax = registration.nodeDocument == nil ? 1 + registration.checks.count : .max
             visit(.instances(node: registration.node, countMax: countMax))
+            if let id = registration.serviceID { visit(.owner(of: .service(id: id), node: registration.node)) }
         case .deregister(let node, nil), .maintain(let node, nil, _): visit(.instances(node: node, countMax: .max))
-        case .deregister(let node, _), .maintain(let node, _, _): visit(.instances(node: node, countMax: 1))
+        case .deregister(let node, let part?):
+            visit(.instances(node: node, countMax: 1))
+            visit(.owner(of: part, node: node))
+        case .maintain(let node, let id?, _):
+            visit(.instances(node: node, countMax: 1))
+            visit(.owner(of: .service(id: id), node: node))
         }
     }
 }

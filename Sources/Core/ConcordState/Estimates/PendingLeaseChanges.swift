@@ -25,7 +25,7 @@ package struct PendingLeaseChanges: Sendable {
             case .node(let key, _), .health(let key):
                 if let lease = state.tree.nodes.record(key.bytes)?.body.lease { leases.insert(lease) }
             case .descendants(let key, _): addDeletion(of: Tree.range(below: key).lower, in: state.tree)
-            case .prefix(let prefix, let isDeleted): if isDeleted { addDeletion(of: prefix, in: state.tree) }
+            case .deletedPrefix(let prefix): addDeletion(of: prefix, in: state.tree)
             case .lease(let lease?): leases.insert(lease)
             case .holder(let lease):
                 leases.insert(lease)
@@ -41,7 +41,8 @@ package struct PendingLeaseChanges: Sendable {
                 if !state.tree.leases.paths(of: lease, .claim, limit: 1).isEmpty { passesLocksOn = true }
             case .tokens: changesTokens = true
             case .etcd(.revoke(let id)): if let lease = state.etcdLease(id) { leases.insert(lease) }
-            case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd, .instances:
+            case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd, .instances,
+                .owner, .checks:
                 break
             }
         }

@@ -1,7 +1,7 @@
 package import ConcordModel
 
-// Estimates the work of an entry before it is applied. The result only decides where the entry is applied, so it may
-// be wrong, and may differ between builds.
+// Counts the records that an entry writes before it is applied, because a write cannot be taken back. The result only
+// decides where the entry is applied, so it may be wrong, and may differ between builds.
 
 extension StateMachine {
     /// Returns about how many records the commands change. The events that they evict from the history are added if
@@ -50,6 +50,7 @@ extension StateMachine {
         switch target {
         case .node(let key, let valueBytes):
             let bodyBytes = estimate.bodyBytes ?? tree.nodes.record(key.storage, key.count)?.body.bytes.count ?? 0
+            estimate.changes += key.count / StateLimits.rewrittenBytesPerChange
             // The new value counts too, because a later command of the entry may replace it.
             estimate.addEvents(1, bytes: valueBytes + Swift.max(bodyBytes, key.count))
         case .sequentialNode(let valueBytes): estimate.addEvents(1, bytes: valueBytes)
@@ -59,6 +60,7 @@ extension StateMachine {
             }
             let levels = key.bytes.count { $0 == Key.separator }
             estimate.addEvents(levels, bytes: levels * count)
+            estimate.changes += levels * count / StateLimits.rewrittenBytesPerChange
         case .descendants(let key, let batch):
             let (lower, upper) = Tree.range(below: key)
             addDeletions(from: lower, before: upper, batch: batch, to: &estimate)
@@ -70,6 +72,7 @@ extension StateMachine {
         case .health(let key):
             // Decoding the checks and updating the service's index cost about as much as the write.
             estimate.changes += 1
+            addRewriting(of: key, to: &estimate)
             add(.node(key, valueBytes: 0), to: &estimate)
         case .wholeLease(let lease):
             if let hidden = tree.services.hiddenLease(lease) { return add(.health(hidden.path), to: &estimate) }
@@ -81,26 +84,35 @@ extension StateMachine {
                 add(.node(owned.path, valueBytes: 0), to: &estimate)
                 guard ConsulSpace(of: owned.path.bytes) == .key else { continue }
                 // The key is copied and hashed when it is released, and gets a node for its lock delay.
-                estimate.changes += (tree.nodes.record(owned.path.bytes)?.body.bytes.count ?? 0) / 1024
+                addRewriting(of: owned.path, to: &estimate)
                 estimate.addEvents(1, bytes: owned.key.count)
             }
         case .topic(let operation): estimate.changes += 1 + topics.evictedMessages(operation, limit: estimate.left)
         case .settings(let values):
             for change in values { estimate.lower(change) }
         case .etcd(let operation): add(operation, to: &estimate)
-        case .prefix(let prefix, let isDeleted):
+        case .deletedPrefix(let prefix):
             let (lower, upper) = ConsulSubject.range(startingWith: prefix)
-            if isDeleted { return addDeletions(from: lower, before: upper, to: &estimate) }
-            estimate.changes +=
-                1 + Int(tree.nodes.count(from: lower, before: upper, limit: UInt64(estimate.left) * 4)) / 4
+            addDeletions(from: lower, before: upper, to: &estimate)
+        case .checks(let count): estimate.changes += count / (isAccessEnabled ? 1 : 4)
         case .instances(let node, let countMax):
             let count = Swift.min(countMax, tree.services.instancesCount(on: node))
             estimate.changes += 1 + count
             estimate.addEvents(count, bytes: count * StateLimits.consulInstanceBytes)
+            guard countMax == .max, estimate.left >= 0 else { return }
+            for key in tree.services.instances(on: node) { addRewriting(of: key, to: &estimate) }
+        case .owner(let part, let node):
+            if let key = tree.services.instance(with: part, on: node) { addRewriting(of: key, to: &estimate) }
         case .dueNodes:
             let count = Swift.min(StateLimits.nodesPerExpiryMax, tree.deadlines.records.count)
             estimate.addEvents(Int(count), bytes: Int(count * (tree.bytes / tree.nodes.count)))
         }
+    }
+
+    /// The node is copied and hashed, although the entry does not hold it.
+    private func addRewriting(of key: Key, to estimate: inout EntryEstimate) {
+        let bytes = tree.nodes.record(key.storage, key.count)?.body.bytes.count ?? 0
+        estimate.changes += bytes / StateLimits.rewrittenBytesPerChange
     }
 
     private func addSilence(of machine: [UInt8], ending lease: LeaseID, to estimate: inout EntryEstimate) {
@@ -119,7 +131,7 @@ extension StateMachine {
         for _ in 0..<count {
             guard let body = tree.nodes.record(at: cursor)?.body else { return }
             estimate.addEvents(0, bytes: body.bytes.count)
-            if body.hasLease { estimate.changes += 1 }
+            estimate.changes += (body.hasLease ? 1 : 0) + body.keyCount / StateLimits.rewrittenBytesPerChange
             tree.nodes.advance(&cursor)
         }
     }

@@ -4,7 +4,6 @@ extension StateMachine {
     func add(_ operation: EtcdOperation, to estimate: inout EntryEstimate) {
         switch operation {
         case .transaction(let transaction):
-            transaction.forEachComparison { addScan(of: $0.range, bytesEach: $0.value.count, to: &estimate) }
             transaction.forEachStep { if estimate.left >= 0 { add($0, to: &estimate) } }
         case .revoke(let id): if let lease = etcdLease(id) { add(.wholeLease(lease), to: &estimate) }
         case .importing(let step):
@@ -22,22 +21,7 @@ extension StateMachine {
             // A value that is kept is copied and hashed, although the entry does not hold it.
             if put.keepsValue { estimate.changes += bodyBytes / 1024 }
         case .delete(let range, _): addDeletions(from: range.lower, before: range.upper, to: &estimate)
-        case .read(let read):
-            let compared = read.target == .value ? tree.bodyBytesMax : 0
-            addScan(of: read.range, bytesEach: compared + read.range.end.count, to: &estimate)
-            guard read.revision > 0, read.revision < revision.rawValue else { return }
-            let since = tree.history.next - tree.history.firstNumber(after: UInt64(read.revision))
-            estimate.changes +=
-                Int(since + (read.range.isSingle ? 0 : tree.tombstones.count)) / StateLimits.stepsPerNode
-        case .nested: break
+        case .read, .nested: break
         }
-    }
-
-    /// Visiting a key takes about a quarter of the time of writing it, and comparing a kilobyte the same.
-    private func addScan(of range: EtcdRange, bytesEach: Int, to estimate: inout EntryEstimate) {
-        guard estimate.left >= 0 else { return }
-        let limit = UInt64(estimate.left + 1) * 4
-        let count = range.isSingle ? 1 : Int(tree.nodes.count(from: range.lower, before: range.upper, limit: limit))
-        estimate.changes += (count * (1 + bytesEach / 1024) + 3) / 4
     }
 }

@@ -42,11 +42,8 @@ private struct ChosenPath {
 
 extension StateMachine {
     /// Answers a transaction without writes.
-    /// - Parameter stepsLeft: is reduced by the work.
-    /// - Returns: `nil` if the steps did not suffice.
-    package func answer(_ transaction: EtcdTransaction, stepsLeft: inout Int) -> Result<EtcdResponse, EtcdRule>? {
-        var budget = StepBudget(stepsLeft: stepsLeft)
-        defer { stepsLeft = budget.stepsLeft }
+    /// - Returns: `nil` if the budget did not suffice.
+    package func answer(_ transaction: EtcdTransaction, _ budget: inout StepBudget) -> Result<EtcdResponse, EtcdRule>? {
         var path = ChosenPath()
         guard (try? path.add(transaction, in: tree, &budget)) != nil else { return nil }
         if let rule = brokenRule(ofReadsIn: path) { return .failure(rule) }
@@ -66,9 +63,11 @@ extension StateMachine {
         -> Outcome
     {
         // Every member must refuse alike, so this budget depends on the keys alone.
-        var (path, budget) = (ChosenPath(), StepBudget(stepsLeft: StateMachine.stepsMax(keys: tree.etcdKeysCount)))
+        var budget = StepBudget(steps: StateMachine.stepsMax(keys: tree.etcdKeysCount), turnSteps: turnStepsLeft)
+        defer { noteSpent(budget) }
+        var path = ChosenPath()
         guard (try? path.add(transaction, in: tree, &budget)) != nil else { throw RefusalError(.tooLarge) }
-        budget = StepBudget(stepsLeft: etcdStepsMax)
+        budget = StepBudget(steps: etcdStepsMax, turnSteps: budget.turnStepsLeft)
         // For a plain Put, etcd looks for the lease before the key.
         if let put = transaction.plainPut, put.lease != 0, tree.leases.etcdLease(put.lease) == nil {
             throw RefusalError(EtcdRule.leaseNotFound)

@@ -38,7 +38,8 @@ extension Tree {
     func holds(_ comparison: EtcdComparison, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> Bool {
         var isEmpty = true
         var comparedBytes = 0
-        let holdsForAll = try forEach(in: comparison.range, at: nil, &budget) { entry in
+        let holdsForAll = try forEach(in: comparison.range, at: nil, comparing: comparison.value.count, &budget) {
+            entry in
             isEmpty = false
             comparedBytes += min(comparison.value.count, entry.valueRange.count)
             return comparison.holds(for: entry)
@@ -48,8 +49,10 @@ extension Tree {
     }
 
     /// Visits keys in order until `visit` returns false, and returns whether it never did.
+    /// - Parameter valueBytes: how much of each value `visit` compares.
     private func forEach(
-        in range: EtcdRange, at past: UInt64?, _ budget: inout StepBudget, _ visit: (EtcdKeyValue) -> Bool
+        in range: EtcdRange, at past: UInt64?, comparing valueBytes: Int = 0, _ budget: inout StepBudget,
+        _ visit: (EtcdKeyValue) -> Bool
     ) throws(StepBudgetExceeded) -> Bool {
         let lower = range.lower
         if range.isSingle {
@@ -74,6 +77,8 @@ extension Tree {
                 nodes.advance(&living)
                 entry = try rewind(node.keyValue, from: node.lastEvent, to: past ?? .max, &budget)
             }
+            let keyBytes = past == nil ? min(nodeKey.count, upper.count) : nodeKey.count
+            try budget.spendFromTurn(bytes: keyBytes + min(valueBytes, entry?.valueRange.count ?? 0))
             if let entry, !visit(entry) { return false }
         }
     }
@@ -98,11 +103,13 @@ extension Tree {
     {
         let (lower, upper) = (range.lower, range.upper)
         let keysPerStep = StateLimits.countedKeysPerStep
-        var count = Int(nodes.count(from: lower, before: upper, limit: UInt64(budget.stepsLeft + 1) * keysPerStep))
+        let affordable = UInt64(max(min(budget.stepsLeft, budget.turnStepsLeft), 0) + 1) * keysPerStep
+        var count = Int(nodes.count(from: lower, before: upper, limit: affordable))
         try budget.spend(count / Int(keysPerStep))
         guard let past else { return UInt64(count) }
         let since = history.firstNumber(after: past)..<history.next
         try budget.spend(since.count)
+        try budget.spendFromTurn(bytes: since.count * (lower.count + upper.count))
         let bounds = Key(lower)..<max(Key(lower), Key(upper))
         for number in since {
             count += history.events.read(number) { event in
@@ -132,7 +139,8 @@ extension EtcdRead {
         -> [EtcdKeyValue]
     {
         func precedes(_ left: EtcdKeyValue, _ right: EtcdKeyValue) throws -> Bool {
-            switch target {
+            try budget.spendFromTurn(1)
+            return switch target {
             case .key: left.stored < right.stored
             case .version: left.version < right.version
             case .create: left.created < right.created

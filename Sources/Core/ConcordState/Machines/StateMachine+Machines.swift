@@ -42,6 +42,10 @@ extension StateMachine {
         tree.nodes.compactMap(startingWith: ConsulSpace.machine.stored([]), \.machine)
     }
 
+    package func machines(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [StoredMachine] {
+        try tree.decodeNodes(startingWith: ConsulSpace.machine.stored([]), &budget, \.machine)
+    }
+
     package var machinesCount: UInt64 { count(startingWith: ConsulSpace.machine.stored([])) }
 
     private func count(startingWith prefix: [UInt8]) -> UInt64 {

@@ -12,6 +12,8 @@ extension StateMachine {
         var cursor = tree.nodes.seek(prefix)
         while let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: prefix) {
             try budget.spend(StateLimits.stepsPerNode)
+            try budget.spendFromTurn(StateLimits.extraStepsPerView)
+            try budget.spendFromTurn(bytes: record.body.bytes.count)
             tree.nodes.advance(&cursor)
             if let instance = registeredInstance(record) { found.append(instance) }
         }
@@ -35,6 +37,7 @@ extension StateMachine {
 
     func services(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [ServiceView] {
         try budget.spend(Int(tree.services.tallies.count) * StateLimits.stepsPerNode)
+        try budget.spendFromTurn(Int(tree.services.tallies.count) * StateLimits.extraStepsPerView)
         return tree.services.tallies.all.map { tally in
             let isInPanic = tally.isInPanic(settings)
             return ServiceView(
@@ -92,6 +95,9 @@ extension StateMachine {
             guard found.count < limit, let number = heads.popLast(), events.contains(number) else { break }
             try budget.spend(StateLimits.stepsPerNode)
             let event = events[number]
+            // Both versions are decoded with their checks, and compared.
+            try budget.spendFromTurn(StateLimits.extraStepsPerView)
+            try budget.spendFromTurn(bytes: 4 * event.body.bytes.count)
             found += event.instanceChanges
             guard !event.isCreation else { continue }
             heads.insert(event.previousOfKey, at: heads.insertionIndex(of: event.previousOfKey))

@@ -52,6 +52,7 @@ extension TopicTable {
                 guard let retention = topic.retention, key == prefix || key.isBelow(prefix) else { continue }
                 guard views.count < limit else { return .topics(views, hasMore: true) }
                 try budget.spend(StateLimits.stepsPerNode)
+                try budget.spendFromTurn(StateLimits.extraStepsPerView)
                 views.append(
                     TopicView(
                         topic: key, firstOffset: message(of: topic)?.offset ?? topic.nextOffset,

@@ -28,7 +28,9 @@ extension StateMachine {
                 tree.coalesceChanges(since: original, change(.client, wallMilliseconds: command.wallMilliseconds))
                 revision = revision.next
             }
-            var reader = TransactionReader(tree: tree, revision: revision.rawValue, isPast: false)
+            var reader = TransactionReader(
+                tree: tree, revision: revision.rawValue, isPast: false, turnSteps: turnStepsLeft)
+            defer { noteSpent(reader.budget) }
             for (index, step) in steps.enumerated() {
                 current = index
                 if let result = try reader.read(step) { results[1 + index] = result }

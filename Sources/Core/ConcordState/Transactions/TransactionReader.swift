@@ -5,12 +5,13 @@ struct TransactionReader {
     private let tree: Tree
     private let revision: UInt64
     private let isPast: Bool
-    private var budget = StepBudget()
+    private(set) var budget: StepBudget
     private var nodesCount = 0
     private var bytes = 0
 
-    init(tree: Tree, revision: UInt64, isPast: Bool) {
+    init(tree: Tree, revision: UInt64, isPast: Bool, turnSteps: Int = StepBudget.unlimited) {
         (self.tree, self.revision, self.isPast) = (tree, revision, isPast)
+        budget = StepBudget(turnSteps: turnSteps)
     }
 
     /// Returns the result of a read, or `nil` if the step is a write.

@@ -15,13 +15,18 @@ extension Tree {
         var page = ListPage(
             revision: Revision(revision), childRevision: Revision(listed.children.childRevision), nodes: [], count: 0,
             hasMore: false)
-        if query.detail == .count, query.after == nil, let count = try quickCount(query, listed, isPast: isPast) {
+        if query.detail == .count, query.after == nil,
+            let count = try quickCount(query, listed, isPast: isPast, &budget)
+        {
             page.count = count
             return page
         }
         var scan = try ListingScan(self, query, at: revision, isPast: isPast, &budget)
         if query.detail == .count {
-            while try scan.next(&budget) != nil { page.count += 1 }
+            while let version = try scan.next(&budget) {
+                try budget.spendFromTurn(bytes: version.body.keyCount)
+                page.count += 1
+            }
             return page
         }
         do throws(StepBudgetExceeded) {
@@ -38,6 +43,7 @@ extension Tree {
     ) throws(StepBudgetExceeded) {
         var bytes = 0
         while let version = try scan.next(&budget) {
+            try budget.spendFromTurn(bytes: version.body.keyCount)
             bytes += query.detail == .values ? version.body.bytes.count : version.body.keyCount
             if !page.nodes.isEmpty, page.nodes.count >= query.nodesMax || bytes > query.bytesMax {
                 page.hasMore = true
@@ -50,7 +56,7 @@ extension Tree {
 
     /// Returns the size of a listing if it can be computed without visiting each node.
     private func quickCount(
-        _ query: ListQuery, _ listed: NodeVersion, isPast: Bool
+        _ query: ListQuery, _ listed: NodeVersion, isPast: Bool, _ budget: inout StepBudget
     ) throws(StepBudgetExceeded) -> UInt64? {
         switch query.scope {
         case .children:
@@ -61,7 +67,9 @@ extension Tree {
         case .subtree:
             guard !isPast else { return nil }
             let (lower, upper) = Tree.range(below: query.key)
-            let count = nodes.count(from: lower, before: upper, limit: StateLimits.countedNodesMax + 1)
+            let affordable = UInt64(max(budget.turnStepsLeft, 0) + 1) * StateLimits.countedKeysPerStep
+            let count = nodes.count(from: lower, before: upper, limit: min(affordable, StateLimits.countedNodesMax + 1))
+            try budget.spendFromTurn(Int(count / StateLimits.countedKeysPerStep))
             if count > StateLimits.countedNodesMax { throw StepBudgetExceeded() }
             return count
         }

@@ -17,6 +17,7 @@ extension Tree {
                 break
             }
             try budget.spend(StateLimits.stepsPerNode)
+            try budget.spendFromTurn(bytes: key.count)
             if !query.withValues { event.after = event.after.map { Body(key: key, value: nil, lease: $0.lease) } }
             page.events.append(Tree.event(event))
             bytes += key.count + (event.after?.valueCount ?? 0)

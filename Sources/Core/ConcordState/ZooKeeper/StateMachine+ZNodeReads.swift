@@ -37,6 +37,12 @@ extension StateMachine {
             identities: identities)
     }
 
+    /// Returns the same caller in the form in which this many checks take least.
+    package func prepare(_ caller: ZNodeCaller, forChecks count: Int) -> ZNodeCaller {
+        ZNodeCaller(
+            identity: caller.identity.map { accessTable.prepare($0, forChecks: count) }, identities: caller.identities)
+    }
+
     package func allows(_ caller: ZNodeCaller, _ level: Right.Level, on key: Key) -> Bool {
         guard let identity = caller.identity else { return false }
         if case .unrestricted = identity { return true }
@@ -56,7 +62,7 @@ extension StateMachine {
     /// Returns whether the caller has a right somewhere below `key`, and so may learn whether that node exists.
     package func isOnPath(of caller: ZNodeCaller, _ key: Key) -> Bool {
         guard let identity = caller.identity else { return false }
-        return accessTable.rights(of: identity).contains { $0.scope == .kv && (key.isRoot || $0.path.isBelow(key)) }
+        return accessTable.hasRight(identity) { $0.scope == .kv && (key.isRoot || $0.path.isBelow(key)) }
     }
 
     /// A token with the admin right on the path takes the place of ZooKeeper's superuser.

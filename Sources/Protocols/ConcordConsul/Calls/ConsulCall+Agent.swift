@@ -42,7 +42,8 @@ extension ConsulCall {
             afterBarrier { [self] state throws(Reply) in
                 try require(nil, in: state)
                 let catalog = Catalog(state, datacenter: settings.datacenter)
-                try registerInCatalog(fields, name, keeping: catalog.hasNode(name) ? catalog.node(name) : nil)
+                let kept = catalog.hasNode(name) ? StepBudget.without { try catalog.node(name, &$0) } : nil
+                try registerInCatalog(fields, name, keeping: kept)
             }
         }
     }
@@ -121,10 +122,9 @@ extension ConsulCall {
         afterBarrier { [self] state throws(Reply) in
             let service = state.consulInstance(with: .service(id: id), on: node)?.service
             try require(list == .service ? service.map(Right.init(toRead:)) : Right(.services, .read), in: state)
-            try respond(fromNode: node, in: state) { state in
+            try respond(from: state) { state, budget in
                 var catalog = Catalog(state, datacenter: datacenter)
-                let services = catalog.services(state.consulInstances(on: node))
-                let members: JSON.Members
+                let services = try catalog.services(on: node, &budget)
                 switch list {
                 case .service:
                     guard let json = services.first(where: { $0.id == id })?.agentJSON else {
@@ -132,17 +132,11 @@ extension ConsulCall {
                     }
                     let hash = HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(json.encoded)))
                     return Reply(json.adding(["ContentHash": JSON(hash)]))
-                case .services:
-                    members = services.compactMap { service in
-                        filter.select(service.agentJSON).map { (service.id.text, $0) }
-                    }
+                case .services: return try filter.reply(services, as: \.agentJSON, named: { $0.id }, &budget)
                 case .checks:
-                    let checks =
-                        catalog.node(node).checks.filter { $0.id.text != CatalogCheck.serfID }
-                        + services.flatMap(\.checks)
-                    members = checks.compactMap { check in filter.select(check.json).map { (check.id.text, $0) } }
+                    let own = try catalog.node(node, &budget).checks.filter { $0.id.text != CatalogCheck.serfID }
+                    return try filter.reply(own + services.flatMap(\.checks), as: \.json, named: { $0.id }, &budget)
                 }
-                return Reply(.map(members))
             }
         }
     }
@@ -189,12 +183,11 @@ extension ConsulCall {
         let example = GossipMember(name: "", host: "", tags: [:])
         let filter = try Filter(target["filter"], example: example.json(in: datacenter))
         withOwnState { [self] state throws(Reply) in
-            let size = Int(state.machinesCount) * StateLimits.consulInstanceBytes
-            try compute(isLarge: size > settings.inlineBytes) {
-                let all = state.members.members.map(GossipMember.init) + state.machines.map(GossipMember.init)
-                return Reply(.array(all.map { $0.json(in: datacenter) }.filter(filter.holds)))
-            } then: { [self] in
-                respond($0)
+            try respond(from: state, isRead: false) { state, budget in
+                let machines = try state.machines(&budget)
+                try budget.spend(machines.count * CallLimits.stepsPerRecord)
+                let all = state.members.members.map(GossipMember.init) + machines.map(GossipMember.init)
+                return try filter.reply(all, as: { $0.json(in: datacenter) }, &budget)
             }
         }
     }

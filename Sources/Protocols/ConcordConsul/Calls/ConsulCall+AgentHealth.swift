@@ -15,9 +15,9 @@ extension ConsulCall {
         afterBarrier { [self] state throws(Reply) in
             let service = byID ? state.consulInstance(with: .service(id: name), on: node)?.service : name.escaping("/")
             try require(service.map(Right.init(toRead:)), in: state)
-            try respond(fromNode: node, in: state) { state in
+            try respond(from: state) { state, budget in
                 var catalog = Catalog(state, datacenter: datacenter)
-                let services = catalog.services(state.consulInstances(on: node)).filter {
+                let services = try catalog.services(on: node, &budget).filter {
                     (byID ? $0.id : $0.name) == name
                 }
                 guard let worst = services.map(\.status).max() else {
@@ -25,15 +25,15 @@ extension ConsulCall {
                     return wantsText || byID ? Reply(404, text) : Reply(.array([]), status: 404)
                 }
                 let code = worst == .passing ? 200 : worst == .warning ? 429 : 503
-                let documents = services.map { service -> JSON in
-                    let document: JSON = [
+                func document(_ service: CatalogService) -> JSON {
+                    [
                         "AggregatedStatus": JSON(service.status.consulName), "Service": service.agentJSON,
                         "Checks": .array(service.checks.map(\.json)),
                     ]
-                    return .packed(document.encoded)
                 }
-                return wantsText
-                    ? Reply(code, worst.consulName) : Reply(byID ? documents[0] : .array(documents), status: code)
+                if wantsText { return Reply(code, worst.consulName) }
+                if byID { return Reply(document(services[0]), status: code) }
+                return try Filter.none.reply(services, as: document, status: code, &budget)
             }
         }
     }

@@ -46,27 +46,7 @@ extension ConsulCall {
     func read(_ read: IndexedRead) {
         afterBarrier { [self] state throws(Reply) in
             try require(read.right, in: state)
-            var read = read
-            read.passesCount = target.passesCount
-            try checkWork(ofPasses: read.passesCount) { state.size(of: read.subject, limit: $0) }
             frontEnd.queries.add(self, read, state)
         }
-    }
-
-    /// Answers from the instances of a node, without an index and without blocking.
-    func respond(fromNode node: [UInt8], in state: StateMachine, _ render: @escaping @Sendable (StateMachine) -> Reply)
-        throws(Reply)
-    {
-        let count = target.passesCount
-        try checkWork(ofPasses: count) { state.size(ofNode: node, limit: $0) }
-        try respond(from: state, bytes: count * state.size(ofNode: node, limit: settings.inlineBytes), render)
-    }
-
-    /// Keeps one read from occupying the worker thread for long.
-    /// - Parameter size: returns the bytes of one pass, or any number above its argument if they exceed that.
-    private func checkWork(ofPasses count: Int, size: (_ limit: Int) -> Int) throws(Reply) {
-        let limit = CallLimits.selectedBytesMax / count
-        guard count > CallLimits.unlimitedPassesMax, size(limit) > limit else { return }
-        throw Reply(413, "the filter and the other selections are too long for this much data; shorten them")
     }
 }

@@ -13,15 +13,17 @@ extension ConsulCall {
         let right = Right(.consul, .read, Key(key))
         if target.has("keys") {
             let separator = target["separator"] ?? target["seperator"] ?? []
-            read(IndexedRead(subject: .prefix(key), right: right) { $0.listKeys(key, separator: separator) })
+            read(IndexedRead(subject: .prefix(key), right: right) { try $0.listKeys(key, separator: separator, &$1) })
         } else if target.has("recurse") {
-            read(IndexedRead(subject: .prefix(key), right: right) { $0.listEntries(key) })
+            read(IndexedRead(subject: .prefix(key), right: right) { try $0.listEntries(key, &$1) })
         } else {
             guard !key.isEmpty else { throw Reply(400, "Missing key name") }
             read(
-                IndexedRead(subject: .key(key), right: right) { state in
+                IndexedRead(subject: .key(key), right: right) { state, budget in
                     guard let entry = state.consulEntry(key) else { return Reply(404) }
-                    return isRaw ? Reply(raw: Array(entry.value)) : state.listEntries(key, countMax: 1)
+                    guard isRaw else { return try state.listEntries(key, countMax: 1, &budget) }
+                    try budget.spend(scanning: entry.replyBytes)
+                    return Reply(raw: Array(entry.value))
                 })
         }
     }
@@ -89,45 +91,51 @@ extension ConsulCall {
         try readWait()
         afterBarrier { [self] state throws(Reply) in
             try require(nil, in: state)
-            var bytes = 0
-            for step in transaction.steps {
-                try require(step.right, in: state)
-                let subject = step.verb == .getTree ? ConsulSubject.prefix(step.key) : .key(step.key)
-                if bytes <= settings.inlineBytes { bytes += state.size(of: subject, limit: settings.inlineBytes) }
+            for step in transaction.steps { try require(step.right, in: state) }
+            try respond(from: state) { state, budget in
+                let result = try state.answer(transaction.steps, &budget)
+                if result.bytes <= CallLimits.replyBytesMax { try budget.spend(scanning: result.bytes) }
+                return transaction.reply(result)
             }
-            try respond(from: state, bytes: bytes) { transaction.reply($0.answer(transaction.steps)) }
         }
     }
 }
 
+extension ConsulEntry {
+    fileprivate var replyBytes: Int { key.count + value.count + CallLimits.entryBytes }
+}
+
 extension StateMachine {
-    fileprivate func listEntries(_ prefix: [UInt8], countMax: Int = .max) -> Reply {
+    fileprivate func listEntries(_ prefix: [UInt8], countMax: Int = .max, _ budget: inout StepBudget) throws -> Reply {
         var (writer, count) = (ByteWriter(), 0)
-        forEachConsulEntry(startingWith: prefix) { entry in
+        try forEachConsulEntry(startingWith: prefix, &budget) { entry, budget in
+            try budget.spend(scanning: entry.replyBytes)
             writer.write(UInt8(ascii: count == 0 ? "[" : ","))
             entry.write(into: &writer)
             count += 1
             return count < countMax && writer.count <= CallLimits.replyBytesMax
         }
-        guard writer.count <= CallLimits.replyBytesMax else { return .replyTooLarge }
         writer.write(UInt8(ascii: "]"))
-        return count == 0 ? Reply(404) : Reply(json: writer.bytes)
+        return count == 0 ? Reply(404) : Reply(list: writer)
     }
 
     /// Keys are cut after the first separator that follows the prefix.
-    fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8]) -> Reply {
-        var (keys, bytes) = ([ArraySlice<UInt8>](), 0)
-        forEachConsulEntry(startingWith: prefix) { entry in
-            let end = separator.isEmpty ? nil : entry.key.dropFirst(prefix.count).firstRange(of: separator)?.upperBound
-            let key = entry.key[..<(end ?? entry.key.endIndex)]
-            guard key != keys.last else { return true }
-            keys.append(key)
-            bytes += key.count
-            return bytes <= CallLimits.replyBytesMax
+    fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8], _ budget: inout StepBudget) throws -> Reply {
+        var (writer, last) = (ByteWriter(), ArraySlice<UInt8>?.none)
+        writer.write(UInt8(ascii: "["))
+        try forEachConsulEntry(startingWith: prefix, &budget) { entry, budget in
+            let rest = entry.key.dropFirst(prefix.count)
+            let mayBeCut = !separator.isEmpty && separator.count <= rest.count
+            let start = mayBeCut ? try budget.firstIndex(of: separator, in: rest) : nil
+            let key = entry.key[..<(start.map { $0 + separator.count } ?? entry.key.endIndex)]
+            try budget.spend(scanning: key.count)
+            guard key != last else { return true }
+            if last != nil { writer.write(UInt8(ascii: ",")) }
+            last = key
+            writer.writeJSONStringLossy(Array(key))
+            return writer.count <= CallLimits.replyBytesMax
         }
-        guard bytes <= CallLimits.replyBytesMax else { return .replyTooLarge }
-        var writer = ByteWriter()
-        writer.writeList(keys) { $0.writeJSONStringLossy(Array($1)) }
-        return keys.isEmpty && !prefix.isEmpty ? Reply(404) : Reply(json: writer.bytes)
+        writer.write(UInt8(ascii: "]"))
+        return last == nil && !prefix.isEmpty ? Reply(404) : Reply(list: writer)
     }
 }

@@ -22,7 +22,7 @@ extension ConsulCall {
                 let catalog = Catalog(state, datacenter: settings.datacenter)
                 guard catalog.mayHaveNode(node) else { throw Reply(500, "Missing node registration") }
                 let isBound = !JSON(stored: session.document)["NodeChecks"].elements.isEmpty
-                guard catalog.node(node).hasAgent || !isBound else {
+                guard !isBound || StepBudget.without({ try catalog.node(node, &$0) }).hasAgent else {
                     throw Reply(500, "Missing check '\(CatalogCheck.serfID)' registration")
                 }
                 var session = session
@@ -53,7 +53,7 @@ extension ConsulCall {
             guard let stored = state.consulSession(id) else { throw gone }
             submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(Reply) in
                 guard case .leases(let renewals) = result, case .renewed = renewals.first?.status else { throw gone }
-                respond(Reply(.array([stored.json])))
+                respond(Reply(.array([StepBudget.without(stored.json)])))
             }
         }
     }
@@ -61,20 +61,19 @@ extension ConsulCall {
     func readSession() throws(Reply) {
         let id = try namedSession()
         read(
-            IndexedRead(subject: .session(id.lease), right: Right(.leases, .read)) { state in
-                Reply(.array(state.consulSession(id).map { [$0.json] } ?? []))
+            IndexedRead(subject: .session(id.lease), right: Right(.leases, .read)) { state, budget in
+                Reply(.array(try state.consulSession(id).map { [try $0.json(&budget)] } ?? []))
             })
     }
 
     func listSessions(on node: [UInt8]?) {
         read(
-            IndexedRead(subject: .sessions, right: Right(.leases, .read)) { state in
-                var writer = ByteWriter()
-                let listed = state.consulSessions.lazy.map(\.json).filter {
-                    node == nil || $0["Node"].string?.folded == node?.folded
+            IndexedRead(subject: .sessions, right: Right(.leases, .read)) { [node = node?.folded] state, budget in
+                let listed = try state.consulSessions(&budget).compactMap { session -> JSON? in
+                    let json = try session.json(&budget)
+                    return node == nil || json["Node"].string?.folded == node ? .packed(json.encoded) : nil
                 }
-                writer.writeList(listed) { $1.write(into: &$0) }
-                return Reply(json: writer.bytes)
+                return try Filter.none.reply(listed, as: \.self, &budget)
             })
     }
 }
@@ -122,9 +121,9 @@ private func nodeChecks(_ named: [[UInt8]], in fields: Fields) throws(Reply) -> 
 }
 
 extension StoredConsulSession {
-    fileprivate var json: JSON {
+    fileprivate func json(_ budget: inout StepBudget) throws -> JSON {
         let index = JSON(Revision(id.lease.rawValue).consulIndex)
-        return JSON.object([("ID", JSON(id.text))] + JSON(stored: session.document).members)
+        return JSON.object([("ID", JSON(id.text))] + (try JSON(stored: session.document, &budget)).members)
             .adding(["CreateIndex": index, "ModifyIndex": index])
     }
 }

@@ -35,12 +35,13 @@ package struct Catalog {
         state.members.members.first { Array($0.name.utf8).folded == name.folded }
     }
 
-    func node(_ name: [UInt8]) -> CatalogNode {
+    func node(_ name: [UInt8], _ budget: inout StepBudget) throws -> CatalogNode {
+        try budget.spend(CallLimits.stepsPerRecord + name.count)
         let (stored, member) = (state.consulNode(name), member(named: name))
         var node = member.map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
         let machine = state.machine(named: name)
         if let machine { node = CatalogNode(machine, datacenter: datacenter) }
-        if let stored { node.adopt(stored, hasAgent: member != nil || machine != nil) }
+        if let stored { try node.adopt(stored, hasAgent: member != nil || machine != nil, &budget) }
         return node
     }
 
@@ -52,38 +53,49 @@ package struct Catalog {
     }
 
     /// All nodes, in the order of their names.
-    func nodes(of services: [CatalogService]) -> [CatalogNode] {
-        let all = (state.consulNodes.map(\.name) + state.machines.map(\.machine.name)).map(node) + services.map(\.node)
-        return Dictionary(all.map { ($0.name.folded, $0) }) { first, _ in first }
-            .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.value)
+    func nodes(of services: [CatalogService], _ budget: inout StepBudget) throws -> [CatalogNode] {
+        let names = try state.consulNodes(&budget).map(\.name) + state.machines(&budget).map(\.machine.name)
+        let all = try names.map { try known[$0.folded] ?? node($0, &budget) } + services.map(\.node)
+        var seen: Set<[UInt8]> = []
+        return try budget.sorted(all.filter { seen.insert($0.name.folded).inserted }, by: \.name.folded)
     }
 
     // MARK: Services
 
     /// The instances of one service or of all, which include the members.
-    mutating func services(named name: [UInt8]?) -> [CatalogService] {
+    mutating func services(named name: [UInt8]?, _ budget: inout StepBudget) throws -> [CatalogService] {
         let name = name?.escaping("/")
         let listsMembers = name.map { state.consulServices(named: $0).contains(ConsulLimits.memberService) } ?? true
         let members = listsMembers ? state.members.members : []
         let own = members.map {
             CatalogService(named: ConsulLimits.memberService, port: $0.hostAndPort.port, on: node(of: $0))
         }
-        return (own + services(state.consulInstances(of: name))).sortedByNode(\.node.name, \.id)
+        let registered = try services(state.consulInstances(of: name, &budget), &budget)
+        return try (own + registered).sortedByNode(\.node.name, \.id, &budget)
     }
 
-    mutating func services(_ instances: [RegisteredInstance]) -> [CatalogService] {
-        instances.compactMap { registered in
+    /// The instances that were registered on a node through Consul's API.
+    mutating func services(on node: [UInt8], _ budget: inout StepBudget) throws -> [CatalogService] {
+        try services(state.consulInstances(on: node, &budget), &budget)
+    }
+
+    private mutating func services(_ instances: [RegisteredInstance], _ budget: inout StepBudget) throws
+        -> [CatalogService]
+    {
+        try instances.compactMap { registered in
             let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
-            let (document, health) = (JSON(stored: registered.instance.document), registered.instance.health)
+            let (document, health) = (
+                try JSON(stored: registered.instance.document, &budget), registered.instance.health
+            )
             guard let address = document["address"].string, let created = state.node(key)?.createRevision else {
                 return nil
             }
             var node = CatalogNode(agentAt: address, datacenter: datacenter)
             if let name = health?.origin?.node {
-                node = known[name.folded] ?? self.node(name)
+                node = try known[name.folded] ?? self.node(name, &budget)
                 known[name.folded] = node
             }
-            return CatalogService(registered, document, health, created: created, on: node)
+            return try CatalogService(registered, document, health, created: created, on: node, &budget)
         }
     }
 
@@ -93,25 +105,29 @@ package struct Catalog {
 
     /// Where to reach the instances that have no critical check, or that panic lists.
     /// - Parameter tag: empty for any.
-    package mutating func addresses(ofService name: [UInt8], tag: [UInt8]) -> [Address] {
-        services(named: name).compactMap { service in
+    package mutating func addresses(ofService name: [UInt8], tag: [UInt8], _ budget: inout StepBudget) throws
+        -> [Address]
+    {
+        let tags: Set<[UInt8]> = tag.isEmpty ? [] : [tag.folded]
+        return try services(named: name, &budget).compactMap { service in
             let status = service.status
-            guard status.isGood || service.isInPanic, tag.isEmpty || service.has(tags: [tag.folded]) else { return nil }
+            guard status.isGood || service.isInPanic, try service.has(tags: tags, &budget) else { return nil }
             let weight = status == .warning ? service.weights.warning : service.weights.passing
             return ((service.address.isEmpty ? service.node.address : service.address)[...], service.port, weight)
         }
     }
 
-    package func addresses(ofNode name: [UInt8]) -> [Address] {
-        mayHaveNode(name) ? [(node(name).address[...], 0, 1)] : []
+    package func addresses(ofNode name: [UInt8], _ budget: inout StepBudget) throws -> [Address] {
+        mayHaveNode(name) ? [(try node(name, &budget).address[...], 0, 1)] : []
     }
 }
 
 extension Array {
     /// Consul lists services and checks in this order.
-    func sortedByNode(_ node: (Element) -> [UInt8], _ id: (Element) -> [UInt8]) -> [Element] {
-        map { (key: node($0).folded + [0] + id($0).folded, element: $0) }
-            .sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.element)
+    func sortedByNode(_ node: (Element) -> [UInt8], _ id: (Element) -> [UInt8], _ budget: inout StepBudget) throws
+        -> [Element]
+    {
+        count < 2 ? self : try budget.sorted(self) { node($0).folded + [0] + id($0).folded }
     }
 }
 

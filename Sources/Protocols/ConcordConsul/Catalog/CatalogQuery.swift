@@ -65,54 +65,78 @@ struct CatalogQuery: Sendable {
             isOfCaller: ownNode != nil, render: render)
     }
 
-    private func render(_ state: StateMachine) -> Reply {
+    private func render(_ state: StateMachine, _ budget: inout StepBudget) throws -> Reply {
         var catalog = Catalog(state, datacenter: datacenter)
-        let services = catalog.services(named: list.isOfOneService ? name : nil).filter { selects($0.node) }
-        var tagged: [CatalogService] { services.filter { $0.has(tags: tags) } }
-        var nodes: [CatalogNode] { catalog.nodes(of: services).filter(selects) }
-        var named: CatalogNode? {
-            nodes.first { $0.name.folded == name.folded } ?? ownNode.map { catalog.node($0) }
-        }
-        var onNode: [CatalogService] { services.filter { $0.node.name.folded == name.folded } }
+        let all = try catalog.services(named: list.isOfOneService ? name : nil, &budget)
+        let services = try selected(all, by: \.node, &budget)
+        func nodes() throws -> [CatalogNode] { try selected(catalog.nodes(of: services, &budget), by: \.self, &budget) }
         switch list {
         case .health:
-            return reply(tagged.filter { !isPassingOnly || $0.status == .passing || $0.isInPanic }, \.healthJSON)
-        case .service: return reply(tagged, \.flatJSON)
-        case .checksOfService: return reply(checks: services.flatMap(\.checks))
-        case .nodes: return reply(nodes, \.json)
-        case .checksOfNode: return reply(checks: (named?.checks ?? []) + onNode.flatMap(\.checks))
+            let tagged = try services.filter { try $0.has(tags: tags, &budget) }
+            let listed = tagged.filter { !isPassingOnly || $0.status == .passing || $0.isInPanic }
+            return try filter.reply(listed, as: \.healthJSON, &budget)
+        case .service:
+            let tagged = try services.filter { try $0.has(tags: tags, &budget) }
+            return try filter.reply(tagged, as: \.flatJSON, &budget)
+        case .checksOfService: return try reply(checks: services.flatMap(\.checks), &budget)
+        case .nodes:
+            let listed = try nodes()
+            return try filter.reply(listed, as: \.json, &budget)
         case .checksInState:
-            let all = nodes.flatMap(\.checks) + services.flatMap(\.checks)
-            let state = name.text
-            return reply(checks: all.filter { state == "any" || state == $0.status.consulName })
-        case .node:
-            let listed = onNode.compactMap { service in
-                filter.select(service.json).map { (name: service.id.text, value: $0) }
-            }
-            return Reply(named.map { ["Node": $0.json, "Services": .map(listed)] } ?? .null)
-        case .servicesOfNode:
-            let listed = onNode.compactMap { filter.select($0.json) }
-            return Reply(["Node": named?.json ?? .null, "Services": named == nil ? .null : .array(listed)])
-        case .services:
-            let chosen = filter.isEmpty ? services : services.filter { filter.holds(for: $0.flatJSON) }
-            let names = Dictionary(grouping: chosen, by: \.name).sorted { $0.key.lexicographicallyPrecedes($1.key) }
-            let members = names.map { name, instances in
-                let tags = instances.reduce(into: Set<[UInt8]>()) { $0.formUnion($1.tags) }
-                return (name.text, JSON(strings: tags.sorted { $0.lexicographicallyPrecedes($1) }).compact)
-            }
-            return Reply(.map(members))
+            let (all, state) = (try nodes().flatMap(\.checks) + services.flatMap(\.checks), name.text)
+            return try reply(checks: all.filter { state == "any" || state == $0.status.consulName }, &budget)
+        case .checksOfNode, .node, .servicesOfNode:
+            let name = name.folded
+            let node = try nodes().first { $0.name.folded == name } ?? ownNode.map { try catalog.node($0, &budget) }
+            return try reply(about: node, services.filter { $0.node.name.folded == name }, &budget)
+        case .services: return try reply(namesOf: services, &budget)
         }
     }
 
-    private func selects(_ node: CatalogNode) -> Bool { nodeMeta.allSatisfy { node.meta[$0.name].string == $0.value } }
-
-    private func reply(checks: [CatalogCheck]) -> Reply { reply(checks.sortedByNode(\.node, \.id), \.json) }
-
-    private func reply<Element>(_ elements: [Element], _ json: @escaping (Element) -> JSON) -> Reply {
-        var writer = ByteWriter()
-        writer.writeList(elements.lazy.map(json).filter(filter.holds)) { writer, element in
-            if writer.count <= CallLimits.replyBytesMax { element.write(into: &writer) }
+    /// Keeps the elements whose node has the metadata that the query asks for.
+    private func selected<Element>(_ elements: [Element], by node: (Element) -> CatalogNode, _ budget: inout StepBudget)
+        throws -> [Element]
+    {
+        guard !nodeMeta.isEmpty else { return elements }
+        return try elements.filter { element in
+            let meta = try node(element).meta.unpacked(&budget)
+            return try nodeMeta.allSatisfy { try meta.member($0.name, &budget).string == $0.value }
         }
-        return writer.count <= CallLimits.replyBytesMax ? Reply(json: writer.bytes) : .replyTooLarge
+    }
+
+    private func reply(checks: [CatalogCheck], _ budget: inout StepBudget) throws -> Reply {
+        try filter.reply(checks.sortedByNode(\.node, \.id, &budget), as: \.json, &budget)
+    }
+
+    private func reply(about node: CatalogNode?, _ services: [CatalogService], _ budget: inout StepBudget) throws
+        -> Reply
+    {
+        if list == .checksOfNode {
+            return try reply(checks: (node?.checks ?? []) + services.flatMap(\.checks), &budget)
+        }
+        guard let node else { return Reply(list == .node ? .null : ["Node": .null, "Services": .null]) }
+        var writer = ByteWriter()
+        writer.writeRaw(#"{"Node":"#)
+        node.json.write(into: &writer)
+        writer.writeRaw(#","Services":"#)
+        try filter.write(services, as: \.json, named: list == .node ? { $0.id } : nil, into: &writer, &budget)
+        writer.writeRaw("}")
+        return Reply(list: writer)
+    }
+
+    /// Lists each name with the tags of all its instances.
+    private func reply(namesOf services: [CatalogService], _ budget: inout StepBudget) throws -> Reply {
+        var groups: [[CatalogService]] = []
+        let chosen = try services.filter { try filter.isEmpty || filter.selects($0.flatJSON, &budget) }
+        for service in try budget.sorted(chosen, by: \.name) {
+            if groups.last?.first?.name != service.name { groups.append([]) }
+            groups[groups.count - 1].append(service)
+        }
+        let members = try groups.map { instances in
+            var (tags, seen) = ([[UInt8]](), Set<[UInt8]>())
+            for instance in instances { tags += try instance.tags(&budget).filter { seen.insert($0).inserted } }
+            return (name: instances[0].name, tags: JSON(strings: try budget.sorted(tags, by: \.self)).compact)
+        }
+        return try Filter.none.reply(members, as: \.tags, named: { $0.name }, &budget)
     }
 }

@@ -37,16 +37,16 @@ struct CatalogNode: Sendable {
     }
 
     /// Takes over what was registered about the node.
-    mutating func adopt(_ stored: ConsulNode, hasAgent: Bool) {
+    mutating func adopt(_ stored: ConsulNode, hasAgent: Bool, _ budget: inout StepBudget) throws {
         indexes = Indexes(created: stored.created, modified: stored.modified)
         maintenance = stored.maintenance
-        guard let document = stored.document.map(JSON.init(stored:)) else { return }
+        guard let document = try stored.document.map({ try JSON(stored: $0, &budget) }) else { return }
         self.hasAgent = hasAgent || ProbeAllowList.addressBytes(name.text) != nil
         id = document["ID"].string ?? []
         name = document["Node"].string ?? name
         address = document["Address"].string ?? address
-        taggedAddresses = document["TaggedAddresses"].asMap
-        meta = document["Meta"].asMap
+        taggedAddresses = document["TaggedAddresses"].asMap.compact
+        meta = document["Meta"].asMap.compact
     }
 
     var checks: [CatalogCheck] {
@@ -95,8 +95,9 @@ struct CatalogService: Sendable {
     /// A native instance has the id `NAME:ID`.
     init(
         _ registered: RegisteredInstance, _ document: JSON, _ health: InstanceHealth?, created: Revision,
-        on node: CatalogNode
-    ) {
+        on node: CatalogNode, _ budget: inout StepBudget
+    ) throws {
+        try budget.spend(CallLimits.stepsPerRecord * (1 + (health?.checks.count ?? 0)))
         let (view, own) = (registered.instance, health?.origin == nil ? .null : document["consul"])
         self.node = node
         id = health?.origin?.serviceID ?? registered.service + ":".utf8 + view.id
@@ -112,8 +113,8 @@ struct CatalogService: Sendable {
         isInPanic = view.isInPanic
 
         let prefix = Array("service:".utf8) + id
-        var found = (health?.checks ?? []).map {
-            CatalogCheck($0, prefix: prefix, node: node.name, indexes)
+        var found = try (health?.checks ?? []).map {
+            try CatalogCheck($0, prefix: prefix, node: node.name, indexes, &budget)
         }
         // Fabio skips a service without a check.
         if found.isEmpty, own.isNull {
@@ -124,33 +125,43 @@ struct CatalogService: Sendable {
                 CatalogCheck(maintenanceOf: id, reason: health?.origin?.maintenance ?? [], node: node.name, indexes))
         }
         for position in found.indices { found[position].service = (id, name, tagList) }
-        checks = found.sortedByNode(\.node, \.id)
+        checks = try found.sortedByNode(\.node, \.id, &budget)
     }
 
     /// The worst status of its own checks and its node's.
     var status: CheckStatus { (node.checks + checks).reduce(.passing) { max($0, $1.status) } }
 
-    var tags: [[UInt8]] { tagList.unpacked.elements.compactMap(\.string) }
+    func tags(_ budget: inout StepBudget) throws -> [[UInt8]] {
+        let tags = try tagList.unpacked(&budget).elements.compactMap(\.string)
+        // The callers hash them.
+        for tag in tags { try budget.spend(scanning: 16 + tag.count) }
+        return tags
+    }
 
     /// - Parameter wanted: in lower case.
-    func has(tags wanted: Set<[UInt8]>) -> Bool { wanted.isEmpty || wanted.isSubset(of: Set(tags.map(\.folded))) }
+    func has(tags wanted: Set<[UInt8]>, _ budget: inout StepBudget) throws -> Bool {
+        guard !wanted.isEmpty else { return true }
+        return try Set(tags(&budget).map(\.folded).filter(wanted.contains)).count == wanted.count
+    }
+
+    private var metaMap: JSON { meta.isNull ? .map([]) : meta }
 
     private var weightsJSON: JSON { ["Passing": JSON(weights.passing), "Warning": JSON(weights.warning)] }
 
     private static let noProxy: JSON = ["MeshGateway": [:], "Expose": [:]]
 
     /// The service as `/v1/agent/services` has it.
-    var agentJSON: JSON { common(meta: .map(meta.unpacked.members)) }
+    var agentJSON: JSON { common(meta: metaMap) }
 
     /// The service as `/v1/catalog/node` has it.
     var json: JSON {
-        common(meta: meta.unpacked).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json)
+        common(meta: meta).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json)
     }
 
     private func common(meta: JSON) -> JSON {
         let all: JSON = [
-            "ID": JSON(id), "Service": JSON(name), "Tags": tagList.unpacked, "Address": JSON(address),
-            "TaggedAddresses": taggedAddresses.unpacked, "Meta": meta, "Port": JSON(port), "Weights": weightsJSON,
+            "ID": JSON(id), "Service": JSON(name), "Tags": tagList, "Address": JSON(address),
+            "TaggedAddresses": taggedAddresses, "Meta": meta, "Port": JSON(port), "Weights": weightsJSON,
             "EnableTagOverride": overridesTags,
         ]
         return all.omittingNull("TaggedAddresses")
@@ -161,10 +172,10 @@ struct CatalogService: Sendable {
     /// The service with its node, as `/v1/catalog/service` has it.
     var flatJSON: JSON {
         let own: JSON = [
-            "ServiceKind": "", "ServiceID": JSON(id), "ServiceName": JSON(name), "ServiceTags": tagList.unpacked,
-            "ServiceAddress": JSON(address), "ServiceTaggedAddresses": taggedAddresses.unpacked,
+            "ServiceKind": "", "ServiceID": JSON(id), "ServiceName": JSON(name), "ServiceTags": tagList,
+            "ServiceAddress": JSON(address), "ServiceTaggedAddresses": taggedAddresses,
             "ServiceWeights": weightsJSON,
-            "ServiceMeta": .map(meta.unpacked.members), "ServicePort": JSON(port),
+            "ServiceMeta": metaMap, "ServicePort": JSON(port),
             "ServiceEnableTagOverride": overridesTags,
             "ServiceProxy": CatalogService.noProxy, "ServiceConnect": [:],
         ]
@@ -204,9 +215,11 @@ struct CatalogCheck: Sendable {
     }
 
     /// - Parameter prefix: the start of a native check's id.
-    fileprivate init(_ check: HealthCheck, prefix: [UInt8], node: [UInt8], _ indexes: Indexes) {
+    fileprivate init(
+        _ check: HealthCheck, prefix: [UInt8], node: [UInt8], _ indexes: Indexes, _ budget: inout StepBudget
+    ) throws {
         let definition = check.definition
-        let label = JSON(stored: definition.label)
+        let label = try JSON(stored: definition.label, &budget)
         self.init(
             id: label["ID"].string ?? prefix + ":".utf8 + definition.name.utf8,
             title: label.isNull ? JSON(definition.name) : label["Name"], node: node, indexes)
@@ -233,7 +246,7 @@ struct CatalogCheck: Sendable {
         let own: JSON = [
             "Node": JSON(node), "CheckID": JSON(id), "Name": title, "Status": JSON(status.consulName), "Notes": notes,
             "Output": output, "ServiceID": JSON(service.id), "ServiceName": JSON(service.name),
-            "ServiceTags": service.tags.unpacked, "Type": type, "Definition": [:],
+            "ServiceTags": service.tags, "Type": type, "Definition": [:],
         ]
         return own.adding(indexes.json)
     }

@@ -48,22 +48,18 @@ package enum AddressQuery: Equatable, Sendable {
         service(in: state).map(Right.init(toRead:)) ?? Right(.services, .read)
     }
 
-    /// About how many bytes `addresses` handles.
-    package func size(in state: StateMachine) -> Int {
-        service(in: state).map { state.size(of: .service($0), limit: .max) } ?? 0
-    }
-
-    package func addresses(in state: StateMachine) -> [Catalog.Address] {
+    package func addresses(in state: StateMachine, _ budget: inout StepBudget) throws -> [Catalog.Address] {
         var catalog = Catalog(state, datacenter: "")
         switch self {
-        case .service(let name, let tag): return catalog.addresses(ofService: name, tag: tag)
-        case .node(let name): return catalog.addresses(ofNode: name)
+        case .service(let name, let tag): return try catalog.addresses(ofService: name, tag: tag, &budget)
+        case .node(let name): return try catalog.addresses(ofNode: name, &budget)
         case .label(let label):
-            let name = state.service(labelled: label)
-            guard case .coordination(.instances(let views)) = state.answer(.coordination(.instances(service: name)))
-            else { return [] }
-            return views.filter(\.isListed).compactMap { view in
-                let document = JSON(stored: view.document)
+            let query = Query.coordination(.instances(service: state.service(labelled: label)))
+            guard case .coordination(.instances(let views)) = state.answer(query, &budget) else {
+                throw StepBudgetExceeded()
+            }
+            return try views.filter(\.isListed).compactMap { view in
+                let document = try JSON(stored: view.document, &budget)
                 return document["address"].string.map {
                     ($0[...], document["port"].integer() ?? 0, document["weight"].integer() ?? 1)
                 }

@@ -31,13 +31,14 @@ extension ConsulCall {
             try require(Right(toRunMachine: name), in: state)
             guard let stored = state.machine(named: name) else { throw Reply(404, "no machine has this name") }
             let cluster = gateway.member.status.clusterNumber ?? 0
-            try respond(from: state, bytes: state.consulInstancesCount(on: name) * StateLimits.consulInstanceBytes) {
-                state in
+            try respond(from: state) { state, budget in
                 var view = MachineView(cluster: cluster, secret: stored.machine.secret, lease: stored.lease)
                 view.address = stored.machine.address.text
                 view.datacenter = datacenter
                 view.members = state.members.members.compactMap(\.info?.clientURL)
-                view.instances = state.consulInstances(on: name).compactMap(MachineView.Instance.init)
+                let instances = try state.consulInstances(on: name, &budget)
+                try budget.spend(instances.count * CallLimits.stepsPerRecord)
+                view.instances = instances.compactMap(MachineView.Instance.init)
                 return Reply(raw: view.encoded)
             }
         }
@@ -56,8 +57,9 @@ extension ConsulCall {
     func listMachines() {
         afterBarrier { [self] state throws(Reply) in
             try require(Right(.services, .read), in: state)
-            try respond(from: state, bytes: Int(state.machinesCount) * StateLimits.consulInstanceBytes) { state in
-                let machines = state.machines.map { stored -> JSON in
+            try respond(from: state) { state, budget in
+                try budget.spend(Int(state.machinesCount) * CallLimits.stepsPerRecord)
+                let machines = try state.machines(&budget).map { stored -> JSON in
                     [
                         "name": JSON(stored.machine.name), "address": JSON(stored.machine.address),
                         "status": stored.lease == nil ? "silent" : "alive",
@@ -75,9 +77,7 @@ extension ConsulCall {
         let query = try AddressQuery(target)
         afterBarrier { [self] state throws(Reply) in
             try require(query.right(in: state), in: state)
-            try respond(from: state, bytes: query.size(in: state)) {
-                Reply(raw: AddressQuery.text(of: query.addresses(in: $0)))
-            }
+            try respond(from: state) { Reply(raw: AddressQuery.text(of: try query.addresses(in: $0, &$1))) }
         }
     }
 }

@@ -121,7 +121,7 @@ extension JSON {
         case .bool(let flag): !flag
         case .number(let text): text == "0"
         case .string(let bytes): bytes.isEmpty
-        case .packed: unpacked.isDefault
+        case .packed(let bytes): JSON(stored: bytes).isDefault
         case .array(let elements): elements.isEmpty
         case .object(let members), .map(let members): members.allSatisfy(\.value.isDefault)
         }

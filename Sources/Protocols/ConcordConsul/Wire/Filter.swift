@@ -1,4 +1,6 @@
+import ConcordAPI
 import ConcordBytes
+import ConcordState
 
 /// The expression of `?filter`, which selects among the elements of a reply.
 indirect enum Filter: Sendable {
@@ -25,51 +27,103 @@ indirect enum Filter: Sendable {
 
     var isEmpty: Bool { if case .all(let parts) = self { parts.isEmpty } else { false } }
 
-    /// Returns an element in its packed form, if the filter holds for it.
-    func select(_ element: JSON) -> JSON? { holds(for: element) ? .packed(element.encoded) : nil }
+    /// The filter that selects everything.
+    static let none = Filter.all([])
 
-    func holds(for element: JSON) -> Bool {
-        switch self {
-        case .all(let parts): parts.allSatisfy { $0.holds(for: element) }
-        case .any(let parts): parts.contains { $0.holds(for: element) }
-        case .not(let inner): !inner.holds(for: element)
+    func selects(_ element: JSON, _ budget: inout StepBudget) throws -> Bool {
+        try isEmpty || holds(for: element.unpacked(&budget), &budget)
+    }
+
+    /// Writes the selected elements one by one, so that a long list never exists as a `JSON`. It stops beyond the limit
+    /// of a reply.
+    /// - Parameter name: makes the list an object.
+    func write<Element>(
+        _ elements: [Element], as json: (Element) throws -> JSON?, named name: ((Element) -> [UInt8])? = nil,
+        into writer: inout ByteWriter, _ budget: inout StepBudget
+    ) throws {
+        writer.write(UInt8(ascii: name == nil ? "[" : "{"))
+        let start = writer.count
+        for element in elements where writer.count <= CallLimits.replyBytesMax {
+            try budget.spend(CallLimits.stepsPerRecord)
+            guard let shown = try json(element), try selects(shown, &budget) else { continue }
+            let before = writer.count
+            if before > start { writer.write(UInt8(ascii: ",")) }
+            if let name {
+                writer.writeJSONStringLossy(name(element))
+                writer.write(UInt8(ascii: ":"))
+            }
+            shown.write(into: &writer)
+            try budget.spend(scanning: writer.count - before)
+        }
+        writer.write(UInt8(ascii: name == nil ? "]" : "}"))
+    }
+
+    /// Returns the reply that consists of such a list.
+    func reply<Element>(
+        _ elements: [Element], as json: (Element) throws -> JSON?, named name: ((Element) -> [UInt8])? = nil,
+        status: Int = 200, _ budget: inout StepBudget
+    ) throws -> Reply {
+        var writer = ByteWriter()
+        try write(elements, as: json, named: name, into: &writer, &budget)
+        return Reply(list: writer, status: status)
+    }
+
+    private func holds(for element: JSON, _ budget: inout StepBudget) throws -> Bool {
+        try budget.spend(1)
+        return switch self {
+        case .all(let parts): try parts.allSatisfy { try $0.holds(for: element, &budget) }
+        case .any(let parts): try parts.contains { try $0.holds(for: element, &budget) }
+        case .not(let inner): try !inner.holds(for: element, &budget)
         case .match(let selector, let test, let isNegated):
-            test.holds(at: selector[...], in: element, isNegated: isNegated)
+            try test.holds(at: selector[...], in: element, isNegated: isNegated, &budget)
         }
     }
 }
 
 extension Filter.Test {
-    fileprivate func holds(at selector: ArraySlice<String>, in value: JSON, isNegated: Bool) -> Bool {
-        guard let name = selector.first else { return (holds(for: value) ?? false) != isNegated }
+    fileprivate func holds(at selector: ArraySlice<String>, in value: JSON, isNegated: Bool, _ budget: inout StepBudget)
+        throws -> Bool
+    {
+        guard let name = selector.first else { return try (holds(for: value, &budget) ?? false) != isNegated }
         // Only the services of a mesh have a kind, and Go leaves out an empty one.
-        if selector == ["Kind"], case .object = value { return (holds(for: "") ?? false) != isNegated }
+        if selector == ["Kind"], case .object = value { return try (holds(for: "", &budget) ?? false) != isNegated }
         guard case .array(let elements) = value else {
-            return holds(at: selector.dropFirst(), in: value[name], isNegated: isNegated)
+            return try holds(at: selector.dropFirst(), in: value.member(name, &budget), isNegated: isNegated, &budget)
         }
-        return elements.contains { holds(at: selector, in: $0, isNegated: isNegated) }
+        return try elements.contains { try holds(at: selector, in: $0, isNegated: isNegated, &budget) }
     }
 
     /// Returns `nil` if the test does not apply to this type of value.
-    private func holds(for value: JSON) -> Bool? {
+    private func holds(for value: JSON, _ budget: inout StepBudget) throws -> Bool? {
+        func isEqual(_ bytes: [UInt8]?, _ wanted: [UInt8]) throws -> Bool {
+            try budget.spend(comparing: bytes?.count == wanted.count ? wanted.count : 0)
+            return bytes == wanted
+        }
         switch (self, value) {
-        case (.equals(let wanted), .string(let bytes)): bytes == wanted
-        case (.equals(let wanted), .number(let text)): Int64(wanted.text).map { $0 == Int64(text) }
-        case (.equals(let wanted), .bool(let flag)): Target.flag(wanted).map { $0 == flag }
-        case (.contains(let part), .string(let bytes)): part.isEmpty || bytes.firstRange(of: part) != nil
+        case (.equals(let wanted), .string(let bytes)): return try isEqual(bytes, wanted)
+        case (.equals(let wanted), .number(let text)):
+            try budget.spend(scanning: wanted.count)
+            return Int64(wanted.text).map { $0 == Int64(text) }
+        case (.equals(let wanted), .bool(let flag)): return Target.flag(wanted).map { $0 == flag }
+        case (.contains(let part), .string(let bytes)): return try budget.firstIndex(of: part, in: bytes[...]) != nil
         case (.contains(let wanted), .array(let elements)) where elements.first?.members.isEmpty ?? true:
-            elements.contains { $0.string == wanted }
-        case (.contains(let name), .map(let members)): members.contains { $0.name.utf8.elementsEqual(name) }
-        case (.isEmpty, .array(let elements)): elements.isEmpty
-        case (.isEmpty, .map(let members)): members.isEmpty
-        case (.isEmpty, .null): true
-        default: nil
+            return try elements.contains { try isEqual($0.string, wanted) }
+        case (.contains(let name), .map(let members)):
+            return try members.contains { try isEqual(Array($0.name.utf8), name) }
+        case (.isEmpty, .array(let elements)): return elements.isEmpty
+        case (.isEmpty, .map(let members)): return members.isEmpty
+        case (.isEmpty, .null): return true
+        default: return nil
         }
     }
 
+    private func applies(to example: JSON) -> Bool {
+        StepBudget.without { try holds(for: example, &$0) != nil }
+    }
+
     fileprivate func applies(at selector: ArraySlice<String>, in example: JSON) -> Bool {
-        guard let name = selector.first else { return !example.isNull && holds(for: example) != nil }
-        if selector == ["Kind"], !example["EnableTagOverride"].isNull { return holds(for: "") != nil }
+        guard let name = selector.first else { return !example.isNull && applies(to: example) }
+        if selector == ["Kind"], !example["EnableTagOverride"].isNull { return applies(to: "") }
         return switch example {
         case .array(let elements): elements.contains { applies(at: selector, in: $0) }
         case .map(let members): members.contains { applies(at: selector.dropFirst(), in: $0.value) }

@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordState
 
 /// A JSON value. Strings are bytes, so that two spellings of one character stay different.
 enum JSON: Sendable {
@@ -52,11 +53,27 @@ enum JSON: Sendable {
     /// The value in the form to keep while a read holds many of its kind.
     var compact: JSON { elements.count + members.count > CallLimits.parsedElementsMax ? .packed(encoded) : self }
 
-    /// A packed object comes back as a map.
-    var unpacked: JSON {
-        guard case .packed(let bytes) = self else { return self }
-        let value = JSON(stored: bytes)
-        return if case .object(let members) = value { .map(members) } else { value }
+    /// Returns the value without packed parts. A packed object comes back as a map.
+    func unpacked(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> JSON {
+        func unpacked(_ members: Members) throws(StepBudgetExceeded) -> Members {
+            try members.map { member throws(StepBudgetExceeded) in (member.name, try member.value.unpacked(&budget)) }
+        }
+        switch self {
+        case .packed(let bytes):
+            let value = try JSON(stored: bytes, &budget)
+            return if case .object(let members) = value { .map(members) } else { value }
+        case .array(let elements):
+            return .array(try elements.map { element throws(StepBudgetExceeded) in try element.unpacked(&budget) })
+        case .object(let members): return .object(try unpacked(members))
+        case .map(let members): return .map(try unpacked(members))
+        case .null, .bool, .number, .string: return self
+        }
+    }
+
+    /// The same as the subscript, for an object of any size.
+    func member(_ name: String, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> JSON {
+        try budget.spend(1 + members.count * (1 + name.utf8.count / StateLimits.comparedBytesPerStep))
+        return self[name]
     }
 
     var encoded: [UInt8] {
@@ -90,6 +107,11 @@ enum JSON: Sendable {
 
     /// Reads a document that this module or the native API has written.
     init(stored bytes: [UInt8]) { self = (try? JSON(parsing: bytes)) ?? .null }
+
+    init(stored bytes: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded) {
+        try budget.spend(parsing: bytes.count)
+        self.init(stored: bytes)
+    }
 
     init(_ cursor: inout JSONCursor, depthMax: Int) throws(Problem) {
         guard depthMax > 0 else { throw Problem(.invalidRequest, "the JSON is nested too deeply") }

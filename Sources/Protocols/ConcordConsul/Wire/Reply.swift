@@ -27,6 +27,11 @@ struct Reply: Error, Sendable {
 
     init(_ json: JSON, status: Int = 200) { self.init(json: json.encoded, status: status) }
 
+    /// A list that has been cut off at the limit is refused.
+    init(list writer: ByteWriter, status: Int = 200) {
+        self = writer.count <= CallLimits.replyBytesMax ? Reply(json: writer.bytes, status: status) : .replyTooLarge
+    }
+
     /// A value is never given a type that a browser would run.
     init(raw body: [UInt8]) {
         let type = UTF8Text.isValid(body) ? "text/plain; charset=utf-8" : "application/octet-stream"
@@ -63,6 +68,8 @@ extension Reply {
     static let overloaded = Reply(429, "nothing happened: this member has too many requests; send it again later")
     static let tooManyChecks = Reply(400, "a service may have \(HealthLimits.checksPerInstanceMax) checks at most")
     static let replyTooLarge = Reply(413, "the reply would be too large; ask for less at once")
+    static let tooMuchWork = Reply(
+        413, "the filter and the other selections are too long for this much data; shorten them")
 
     static func bodyTooLarge(_ count: Int?) -> Reply {
         Reply(

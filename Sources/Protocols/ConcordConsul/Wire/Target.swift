@@ -69,12 +69,6 @@ struct Target: Sendable {
 
     func all(_ name: StaticString) -> [[UInt8]] { parameters.filter { $0.name.equals(name) }.map(\.value) }
 
-    /// About how often a read must pass over its subject to select from it.
-    var passesCount: Int {
-        let selections = parameters.filter { Target.selectingNames.contains(where: $0.name.equals) }
-        return 1 + selections.reduce(0) { $0 + $1.name.count + $1.value.count } / CallLimits.selectionBytesPerPass
-    }
-
     /// Consul answers 500 if the value is no number.
     func number(_ name: StaticString) throws(Reply) -> UInt64? {
         guard let text = self[name] else { return nil }
@@ -101,6 +95,5 @@ struct Target: Sendable {
         return writer.bytes
     }
 
-    private static let selectingNames: [StaticString] = ["filter", "tag", "node-meta", "separator", "seperator"]
     private static let waitingNames: [StaticString] = ["index", "wait", "token", "stale", "consistent", "cached", "dc"]
 }

@@ -80,9 +80,9 @@ extension EtcdCall {
         _ transaction: EtcdTransaction, in state: StateMachine,
         shape: @escaping @Sendable (EtcdResponse, UInt64) -> Shaped, then finish: @escaping (Shaped) -> Void
     ) {
-        @Sendable func attempt(_ state: StateMachine, steps: Int) -> Result<Shaped, GRPCStatus>? {
-            var stepsLeft = steps
-            switch state.answer(transaction, stepsLeft: &stepsLeft) {
+        @Sendable func attempt(_ state: StateMachine, turnSteps: Int) -> Result<Shaped, GRPCStatus>? {
+            var budget = StepBudget(steps: state.etcdStepsMax, turnSteps: turnSteps)
+            switch state.answer(transaction, &budget) {
             case .success(.tooLarge): return .failure(.responseTooLarge)
             case .success(let result): return .success(shape(result, state.etcdRevision))
             case .failure(let rule): return .failure(GRPCStatus(rule))
@@ -95,8 +95,8 @@ extension EtcdCall {
             case .failure(let status): end(status)
             }
         }
-        if let result = attempt(state, steps: frontEnd.settings.budgets.inlineSteps) { return settle(result) }
-        offload({ attempt($0, steps: $0.etcdStepsMax) }, then: settle)
+        if let result = attempt(state, turnSteps: frontEnd.settings.budgets.inlineSteps) { return settle(result) }
+        offload({ attempt($0, turnSteps: StepBudget.unlimited) }, then: settle)
     }
 
     // MARK: Writes

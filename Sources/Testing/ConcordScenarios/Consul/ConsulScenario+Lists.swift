@@ -154,9 +154,10 @@ extension ConsulScenario {
     private func checkAddresses(_ listings: [Listing], name: String, tag: String) throws {
         var catalog = Catalog(cluster.state, datacenter: settings.datacenter)
         let node = draw(drawNode(), "10.1.0.200")
-        let found =
-            catalog.addresses(ofService: Array(name.utf8), tag: Array(tag.utf8))
-            + catalog.addresses(ofNode: Array(node.utf8))
+        let found = StepBudget.without {
+            try catalog.addresses(ofService: Array(name.utf8), tag: Array(tag.utf8), &$0)
+                + catalog.addresses(ofNode: Array(node.utf8), &$0)
+        }
         var due = listings.filter { !$0.statuses.contains("critical") }.map { listing in
             let (service, position) = (listing.service, listing.statuses.contains("warning") ? 1 : 0)
             return

@@ -158,7 +158,9 @@ extension ConsulScenario {
             try renewSession(id)
         }
         let count = model.sessions.count
-        try tick(until: cluster.replicaTime + 2 * ttl, "a session") { $0.consulSessions.count < count }
+        try tick(until: cluster.replicaTime + 2 * ttl, "a session") {
+            StepBudget.without($0.consulSessions).count < count
+        }
         endSession(id)
         try checkSurroundings()
         try write(Step(verb: "lock", key: "b", session: drawSession()))

@@ -142,14 +142,13 @@ extension StateScenario {
             (.zooKeeper(.closeSession(session)), 1, [session.session]), (.access(.expire), 1, leases),
             (.zooKeeper(.importNodes(nodes, overwrites: false)), 0, []), (etcd(.put(keeping)), 1, []),
             (etcd(.put(EtcdPut(bytes("k10"), []))), 0, []), (etcd(.delete(range, returnsPrevious: false)), 0, []),
-            (etcd(.read(EtcdRead(range))), (count + 3) / 4, []), (.etcd(.importing(imported)), 3, []),
-            (etcd(.read(past)), 1 + Int(state.retainedEventsCount - 1) / 10, []),
-            (.etcd(.transaction(EtcdTransaction(if: [comparison]))), (count + 1) / 2, []),
-            (.etcd(.transaction(EtcdTransaction(if: [comparison, comparison]))), (count + 1) / 2 * 2, []),
+            (etcd(.read(EtcdRead(range))), 1, []), (.etcd(.importing(imported)), 3, []),
+            (etcd(.read(past)), 1, []),
+            (.etcd(.transaction(EtcdTransaction(if: [comparison]))), 1, []),
             (.etcd(.revoke(id: 7)), 2, [prepared.etcd]), (step(.set, "x"), 0, []),
             (step(.lock, "x"), 1, [consul.lease]),
             (step(.deleteTree, "k"), 0, []), (step(.deleteTree, "h"), 1, [consul.lease]),
-            (step(.getTree, ""), 1 + (count + 1) / 4, []), (.consul(.destroySession(consul)), 4, [consul.lease]),
+            (step(.getTree, ""), 1, []), (.consul(.destroySession(consul)), 4, [consul.lease]),
             (.consul(registerWithConsul("9")), 3, []), (.consul(.deregister(node: node, nil)), 4, []),
             (.consul(.deregister(node: node, .service(id: bytes("0")))), 2, []),
         ]
@@ -166,28 +165,29 @@ extension StateScenario {
             .list(ListQuery(key: path(key), scope: scope, detail: detail, at: at, nodesMax: 99, bytesMax: .max))
         }
         func history(at: Revision?) -> Query { .history(HistoryQuery(key: first, at: at, limit: 5, bytesMax: .max)) }
-        let cases: [(Query, estimate: Int, steps: Int)] = [
-            (.node(NodeQuery(key: first)), 0, 0), (.node(NodeQuery(key: first, at: past)), since / 10, writes + 1),
-            (.node(NodeQuery(key: path("/t"), at: past)), since / 10, 4), (list("/t", .subtree, .count), count / 16, 0),
-            (list("/t", .subtree, .names), count, 11 * count + 1), (list("/t", .children, .count), count, 0),
-            (list("/d", .children, .values), 7, 64), (history(at: nil), 5, 50),
-            (list("/t", .children, .names, at: past), since + count, 12 * count + writes + 30),
-            (history(at: past), since / 10 + 5, writes + 10), (history(at: past.next), (since - 1) / 10 + 5, 21),
-            (.coordination(.leases(after: nil, limit: 3)), 3, 30), (.coordination(.registry), 16, 40),
-            (.coordination(.lease(prepared.holder)), prepared.owned + 1, 0), (.coordination(.services), 16, 20),
-            (.coordination(.locks(.root, after: nil, limit: 9)), 5, 10), (.access(.roles(after: nil)), 0, 1000),
-            (.coordination(.instances(service: web)), 12, 30), (.topic(.list(.root, after: nil, limit: 9)), 4, 11),
-            (.coordination(.serviceChanges(service: web, limit: 5)), 92, 36),
-            (.topic(.messages(TopicRead(topic: path("/q"), from: .oldest, limit: 7))), 0, 70),
+        let cases: [(Query, steps: Int, ofTurnOnly: Int)] = [
+            (.node(NodeQuery(key: first)), 0, 0), (.node(NodeQuery(key: first, at: past)), writes + 1, 0),
+            (.node(NodeQuery(key: path("/t"), at: past)), 4, 0), (list("/t", .subtree, .count), 0, count / 8),
+            (list("/t", .subtree, .names), 11 * count + 1, 0), (list("/t", .children, .count), 0, 0),
+            (list("/d", .children, .values), 64, 0), (history(at: nil), 50, 0),
+            (list("/t", .children, .names, at: past), 12 * count + writes + 30, 0),
+            (history(at: past), writes + 10, 0), (history(at: past.next), 21, 0),
+            (.coordination(.leases(after: nil, limit: 3)), 30, 90), (.coordination(.registry), 40, 120),
+            (.coordination(.lease(prepared.holder)), 0, 10 * prepared.owned + 10), (.coordination(.services), 20, 60),
+            (.coordination(.locks(.root, after: nil, limit: 9)), 10, 40), (.access(.roles(after: nil)), 1000, 0),
+            (.coordination(.instances(service: web)), 30, 90), (.topic(.list(.root, after: nil, limit: 9)), 11, 30),
+            (.coordination(.serviceChanges(service: web, limit: 5)), 36, 90),
+            (.topic(.messages(TopicRead(topic: path("/q"), from: .oldest, limit: 7))), 70, 0),
         ]
-        for (query, estimate, steps) in cases {
-            var taken = 0
-            _ = state.answer(query, stepsTaken: &taken)
-            try expect(
-                [state.estimatedWork(of: query, limit: 5000), taken], [estimate, steps], "the work of \(query)")
-        }
-        for detail in [ListQuery.Detail.names, .count] {
-            try expect(state.estimatedWork(of: list("/t", .children, detail), limit: 4), 5, "an estimate above 4")
+        for (query, steps, ofTurnOnly) in cases {
+            var (enough, short) = (
+                StepBudget(turnSteps: steps + ofTurnOnly), StepBudget(turnSteps: steps + ofTurnOnly - 1)
+            )
+            try expect(state.answer(query, &enough), state.answer(query), "the answer to \(query) within a turn")
+            let taken = StateLimits.stepsPerAnswerMax - enough.stepsLeft
+            try expect([taken, enough.turnStepsLeft], [steps, 0], "the work of \(query)")
+            _ = state.answer(query, &short)
+            try require(short.isTurnOver, "\(query) fits in fewer steps")
         }
         try expect(state.scannedEventsCount(of: .subtree(first), since: past), since, "the events to scan")
         try checkEtcdSteps(count: count, past: past, since: since)
@@ -207,9 +207,9 @@ extension StateScenario {
             (EtcdTransaction(if: [comparison]), scan + count * 1100 / 64),
         ]
         for (transaction, steps) in cases {
-            var (enough, short) = (steps, steps - 1)
-            let answers = [state.answer(transaction, stepsLeft: &enough), state.answer(transaction, stepsLeft: &short)]
-            try require(answers[0] != nil && answers[1] == nil && enough == 0, "\(transaction) left \(enough) steps")
+            var (enough, short) = (StepBudget(steps: steps), StepBudget(steps: steps - 1))
+            let answers = [state.answer(transaction, &enough), state.answer(transaction, &short)]
+            try require(answers[0] != nil && answers[1] == nil && enough.stepsLeft == 0, "\(transaction): \(enough)")
         }
     }
 
@@ -246,19 +246,18 @@ extension StateScenario {
         try expect(state.estimatedWork(ofWrites: 3, bytes: 9, limit: 3), 3, "the quick estimate without evictions")
     }
 
-    /// A scan that stops early is neither estimated to fit nor answered with a part of its count.
+    /// A scan that stops early neither seems to fit nor is answered with a part of its count.
     func checkEstimatedScans() throws {
         for number in 1000..<1600 { try must(etcd(.put(EtcdPut(bytes("k\(number)"), [])))) }
         var read = EtcdRead(EtcdRange(prefix: bytes("k")))
         read.isCountOnly = true
-        let single = EtcdComparison(EtcdRange(bytes("k")), .version, .equal)
-        let comparisons = Command(operation: .etcd(.transaction(EtcdTransaction(if: [single, single]))))
-        try expect(state.estimatedWork(of: [comparisons], limit: 1), 2, "the estimate of two comparisons")
         for limit in 0...150 {
-            let estimate = state.estimatedWork(of: [Command(operation: etcd(.read(read)))], limit: limit)
-            try expect(estimate > limit, limit < 150, "whether 600 keys are estimated above \(limit)")
-            var steps = limit
-            let answer = state.answer(EtcdTransaction(then: [.read(read)]), stepsLeft: &steps)
+            var trial = state
+            trial.turnStepsLeft = limit
+            _ = trial.apply(Command(operation: etcd(.read(read))))
+            try expect(trial.turnStepsLeft < 0, limit < 75, "whether a count of 600 keys outgrows \(limit) steps")
+            var budget = chance(50) ? StepBudget(steps: limit) : StepBudget(turnSteps: limit)
+            let answer = state.answer(EtcdTransaction(then: [.read(read)]), &budget)
             let count = EtcdResponse.read(revision: state.etcdRevision, [], count: 600, hasMore: false)
             try expect(
                 answer, limit < 75 ? nil : .success(.transaction(succeeded: true, [count])), "a count in \(limit)")

@@ -82,7 +82,7 @@ extension StateScenario {
         try set(.historyRevisionsMax, 1)
         try checkReplay(of: deleteTree("/a"))
         try expect(state.historyFloor, before.next, "the floor")
-        let index = state.lastChange(of: .prefix(bytes("k"))).index(after: 0)
+        let index = StepBudget.without { try state.lastChange(of: .prefix(bytes("k")), &$0) }.index(after: 0)
         try expect(index, before.consulIndex, "the index of a change just below the floor")
         let subjects: [WatchSubject] = [.topic(path("/q")), .lock(path("/l")), .node(path("/a")), .subtree(.root)]
         try expect(subjects.filter { state.hasChanged($0, since: state.revision) }, [], "the changed subjects")

@@ -89,6 +89,8 @@ extension StateScenario {
         let value = state.node(name.key)?.value ?? []
         try must(putUncounted("services/web/", value))
         try must(putUncounted("services/web/2", value.prefix(1) + [8] + value.dropFirst(2)))
-        try expect(state.consulInstances(of: nil).count, 1, "the instances among malformed nodes")
+        try expect(
+            StepBudget.without { try state.consulInstances(of: nil, &$0) }.count, 1,
+            "the instances among malformed nodes")
     }
 }

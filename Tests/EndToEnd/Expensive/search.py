@@ -1,0 +1,210 @@
+"""Draws states and requests, and climbs towards those that cost most."""
+import contextlib
+import json
+import random
+import time
+from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple, Self
+
+from choices import MIB, Choices, Values, changed
+from launcher import sandbox
+from server import Cost, Overworked, Server
+from world import World
+from world_consul import Catalog, ConsulKeys
+from world_coordination import Access, Locks, Topics
+from world_etcd import Etcd
+from world_tree import Tree
+
+# Those with the larger grammars get more turns.
+ROTATION: list[type[World]] = [Catalog, Etcd, Tree, ConsulKeys, Catalog, Etcd, Locks, Catalog, Etcd, Tree, Topics,
+                               Catalog, Etcd, ConsulKeys, Access]
+WORLDS = {world.name: world for world in ROTATION}
+MEASURES = ("turn", "job", "memory")
+TURN_MS_MAX = 50
+# One request may take the budget of responses. Many may also take that of requests, and the margin for slow readers.
+MEMORY_MIB_MAX, SHARED_MEMORY_MIB_MAX = 256, 128 + 512
+CLIENTS_MAX, BURST_BYTES = 500, 32 * MIB
+# How long the reads of one state are searched at least, and how many writes follow them.
+READING_SECONDS, WRITES_COUNT = 2.0, 10
+
+
+class Step(NamedTuple):
+    rule: str
+    values: Values
+
+
+class Case(NamedTuple):
+    """The last step is the one that counts. Those before it have changed the state."""
+
+    world: str
+    state: Values
+    steps: list[Step]
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        world, state, steps = json.loads(text)
+        return cls(world, state, [Step(*step) for step in steps])
+
+    @property
+    def clients(self) -> int:
+        return int(self.steps[-1].values.get("clients", 1))
+
+    @property
+    def kind(self) -> str:
+        """Cases of different kinds do not compete, so that one expensive request does not hide the others."""
+        rule, values = self.steps[-1]
+        traits = ["by many"] * (self.clients > 1) + ["with a large token"] * (values.get("token") == "large")
+        return " ".join([f"{self.world}.{rule}", *traits])
+
+
+class Result(NamedTuple):
+    case: Case
+    cost: Cost
+
+    def amount(self, measure: str) -> float:
+        return self.cost[MEASURES.index(measure)]
+
+    def excess(self, measure: str) -> float:
+        """Returns the cost as a multiple of its limit. A job has none, and is compared with a second."""
+        memory = MEMORY_MIB_MAX if self.case.clients == 1 else SHARED_MEMORY_MIB_MAX
+        job = 1000 * self.case.clients
+        return self.amount(measure) / {"turn": TURN_MS_MAX, "job": job, "memory": memory}[measure]
+
+    def describe(self, measure: str) -> str:
+        amount = f"{self.amount(measure):.0f} {'MiB' if measure == 'memory' else 'ms'}"
+        return f"{measure} {amount}: {self.case.kind}\n    {json.dumps(self.case)}"
+
+
+class Trial:
+    """A member with one state, and the steps that have changed it."""
+
+    def __init__(self, world: type[World], state: Choices, server: Server) -> None:
+        self.world, self.server = world(state, server), server
+        server.begin()
+        server.settle()
+        self.state, self.changes = state.used, list[Step]()
+        self.building = Result(Case(world.name, self.state, [Step("build", {})]), server.cost())
+        self.is_over, self.has_succeeded = False, False
+
+    def run(self, rule: str, choices: Choices) -> Result:
+        make = getattr(self.world, rule)
+        requests = [make(choices, 0)]
+        if choices.pick("is sent by", *["one"] * 5, "many") == "many":
+            # A member takes 128 connections for DNS.
+            most = 100 if requests[0].protocol == "dns" else CLIENTS_MAX
+            count = choices.count("clients", most, BURST_BYTES, len(requests[0].body) + len(requests[0].head))
+            requests += [make(choices, number) for number in range(1, count)]
+        token = self.world.tokens[choices.pick("token", "plain", "plain", "large")]
+        step = Step(rule, choices.used)
+        case = Case(self.world.name, self.state, [*self.changes, step])
+        if make.kind == "write":
+            self.changes.append(step)
+        try:
+            self.has_succeeded = self.server.send(requests, token).is_success
+            self.server.settle()
+            return Result(case, self.server.cost())
+        except Overworked:
+            self.is_over = True
+            return Result(case, self.server.cost_so_far())
+
+
+@contextlib.contextmanager
+def trial_of(world: str, state: Choices) -> Iterator[Trial]:
+    with sandbox(), contextlib.closing(Server()) as server:
+        yield Trial(WORLDS[world], state, server)
+
+
+def replay(case: Case) -> Result:
+    source = random.Random(0)
+    with trial_of(case.world, Choices(source, case.state)) as trial:
+        result = trial.building
+        for rule, values in case.steps:
+            if rule != "build" and not trial.is_over:
+                result = trial.run(rule, Choices(source, values))
+        return result
+
+
+class Search:
+    def __init__(self, seed: int, worlds: list[str]) -> None:
+        self.source = random.Random(seed)
+        self.rotation = [world for world in ROTATION if world.name in worlds]
+        # By kind and measure: the dearest cases so far, and those that exceed a limit.
+        self.best: dict[tuple[str, str], Result] = {}
+        self.findings: dict[tuple[str, str], Result] = {}
+        self.suspects: dict[tuple[str, str], Result] = {}
+        self.states_count = 0
+        self.sent, self.succeeded = Counter[str](), Counter[str]()
+
+    def explore_next_state(self) -> None:
+        world = self.rotation[self.states_count % len(self.rotation)]
+        self.states_count += 1
+        parent = self.choose(self.best, world.name) if self.source.random() < 0.5 else None
+        state = Choices(self.source, changed(parent.case.state, self.source) if parent else {})
+        began = time.monotonic()
+        try:
+            with trial_of(world.name, state) as trial:
+                self.record(trial.building, {})
+                self.explore(trial, parent, max(READING_SECONDS, 1.5 * (time.monotonic() - began)))
+        except Exception:
+            print(f"the search has failed in this state: {json.dumps([world.name, state.used, []])}")
+            raise
+        self.confirm()
+
+    def explore(self, trial: Trial, parent: Result | None, seconds: float) -> None:
+        """Sends reads, which leave the state as it is, and then some writes."""
+        local: dict[tuple[str, str], Result] = {}
+        deadline = time.monotonic() + seconds
+        for kind in ("read", "write"):
+            rules = list(trial.world.rules(kind))
+            inherited = [parent.case.steps[-1]] if parent and parent.case.steps[-1].rule in rules else []
+            while not trial.is_over and (
+                    time.monotonic() < deadline if kind == "read" else len(trial.changes) < WRITES_COUNT):
+                rule, values = inherited.pop() if inherited else self.next_step(trial.world.name, rules, local)
+                self.record(trial.run(rule, Choices(self.source, values)), local)
+                self.sent[f"{trial.world.name}.{rule}"] += 1
+                self.succeeded[f"{trial.world.name}.{rule}"] += trial.has_succeeded
+
+    def next_step(self, world: str, rules: list[str], local: dict[tuple[str, str], Result]) -> Step:
+        """Returns a new request, or a change of one that was dear in this state or in another."""
+        rule = self.source.choice(rules)
+        pool = self.source.choice(({}, local, local, self.best))
+        parent = self.choose({key: it for key, it in pool.items() if it.case.steps[-1].rule == rule}, world)
+        return Step(rule, changed(parent.case.steps[-1].values, self.source) if parent else {})
+
+    def choose(self, pool: dict[tuple[str, str], Result], world: str) -> Result | None:
+        """Prefers the cases that are close to a limit, but leaves alone those that were found to exceed it."""
+        keys = [key for key, result in pool.items() if result.case.world == world and key not in self.findings]
+        # A long job breaks no limit, and takes much of the search's time.
+        weights = [0.01 + min(0.1 if key[1] == "job" else 1, max(0.0, pool[key].excess(key[1]))) for key in keys]
+        return pool[self.source.choices(keys, weights)[0]] if keys else None
+
+    def record(self, result: Result, local: dict[tuple[str, str], Result]) -> None:
+        for measure in MEASURES:
+            key = (result.case.kind, measure)
+            is_suspect = measure != "job" and result.excess(measure) > 1
+            for pool in (self.suspects if is_suspect else self.best, local):
+                if key not in pool or result.excess(measure) > pool[key].excess(measure):
+                    pool[key] = result
+
+    def confirm(self) -> None:
+        """Replays what has exceeded a limit on a new member, unless the measurement leaves no doubt."""
+        for key, result in self.suspects.items():
+            measure, known = key[1], self.findings.get(key)
+            if known and result.amount(measure) < 2 * known.amount(measure):
+                continue
+            if measure == "turn" and result.cost.turn_ms_min < 2 * TURN_MS_MAX:
+                result = min(result, replay(result.case), key=lambda it: it.cost.turn_ms)
+            if result.excess(measure) > 1:
+                self.findings[key] = result
+                print(f"found {result.describe(measure)}", flush=True)
+            if key not in self.best or result.excess(measure) > self.best[key].excess(measure):
+                self.best[key] = result
+        self.suspects = {}
+
+    def dearest(self, measure: str) -> list[Result]:
+        """The work of many clients on the worker is not one job."""
+        results = [result for (_, it), result in self.best.items()
+                   if it == measure and (measure != "job" or result.case.clients == 1)
+                   and (measure == "turn" or result.case.steps[-1].rule != "build")]
+        return sorted(results, key=lambda result: -result.amount(measure))

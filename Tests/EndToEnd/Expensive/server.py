@@ -1,0 +1,198 @@
+"""One member with every port and tokens, and what requests cost it. All times are processor time."""
+import contextlib
+import itertools
+import re
+import signal
+import socket
+import time
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from choices import MIB
+from launcher import Member, check, free_port
+from protocols import Answer, Connection, Request, connect, http, port_flags
+
+# The search gives up a member that has worked this long on one step.
+WORK_SECONDS_MAX = 6
+# Many clients leave once the member has worked this long for them, which ends their jobs.
+SHARED_SECONDS_MAX = 1
+PATIENCE = 60
+# Requests up to this size fit into the buffers of a stopped member's sockets.
+BUFFERED_BYTES = 32 << 10
+
+
+class Cost(NamedTuple):
+    turn_ms: float
+    # What the busier of the two worker threads has done. For a lone request, that is its job.
+    job_ms: float
+    # How far the peak of the resident memory lies above the level before.
+    memory_mib: float
+    # The member tells only its longest turn so far exactly. Of a shorter one, its histogram gives bounds.
+    turn_ms_min: float
+
+
+class Overworked(Exception):
+    """The member has not finished a step in `WORK_SECONDS_MAX`."""
+
+
+class Server:
+    def __init__(self) -> None:
+        self.member, self.dns_port = Member(), free_port()
+        self.member.flags += ["--admin-socket", self.member.admin_socket, *port_flags(self.member, self.dns_port)]
+        self.member.launch().ready(level=4).require_tokens()
+        self.admin = str(self.member.token)
+        self.proc = Path(f"/proc/{self.member.process.pid}")
+        names = {(task / "comm").read_text().strip(): task for task in (self.proc / "task").iterdir()}
+        self.threads = [self.proc / "task" / self.proc.name, names["state"], names["responses"]]
+        self.held: list[Connection] = []
+        self.observer = self.connect("http", self.admin)
+        self.turns = self.read_turns()
+        self.begin()
+
+    def connect(self, protocol: str, token: str) -> Connection:
+        return connect(protocol, self.member, self.dns_port, token, PATIENCE)
+
+    def close(self) -> None:
+        self.member.process.kill()
+        for connection in [self.observer, *self.held]:
+            connection.close()
+
+    def load(self, requests: Iterable[Request], width: int = 32) -> list[Answer]:
+        """Sends requests of one protocol as the administrator, `width` at a time. They must succeed."""
+        connections: list[Connection] = []
+        answers, rest = [], iter(requests)
+        while group := list(itertools.islice(rest, width)):
+            connections += [self.connect(group[0].protocol, self.admin) for _ in group[len(connections):]]
+            for connection, request in zip(connections, group):
+                connection.send(request)
+            for connection, request in zip(connections, group):
+                answers.append(connection.receive())
+                check(answers[-1].is_success, f"{request.head[:80]} has failed: {answers[-1].start[:300]!r}")
+        # A session would take its nodes with it.
+        self.held += connections
+        return answers
+
+    def send(self, requests: Sequence[Request], token: str) -> Answer:
+        """Sends each request on a connection of its own, so that they arrive together. Returns the last answer."""
+        connections = [self.connect(request.protocol, token) for request in requests]
+        is_stopped = len(requests) > 1 and max(len(request.body) for request in requests) < BUFFERED_BYTES
+        self.begin()
+        self.settle()
+        self.begin()
+        answer = Answer(True, b"")
+        try:
+            if is_stopped:
+                self.member.process.signal(signal.SIGSTOP)
+            for connection, request in zip(connections, requests):
+                with contextlib.suppress(ConnectionError):
+                    connection.send(request)
+            self.member.process.signal(signal.SIGCONT)
+            if requests[0].waits:
+                self.drain(connections)
+            else:
+                for connection in connections:
+                    answer = self.await_answer(connection)
+                    if self.has_worked(SHARED_SECONDS_MAX):
+                        break
+        finally:
+            for connection in connections:
+                connection.close()
+        return answer
+
+    def hold(self, requests: Iterable[Request], token: str) -> None:
+        """Leaves requests waiting for as long as the member lives."""
+        for request in requests:
+            self.held.append(self.connect(request.protocol, token))
+            self.held[-1].send(request)
+        self.begin()
+        self.settle()
+
+    def await_answer(self, connection: Connection) -> Answer:
+        connection.socket.settimeout(0.1)
+        deadline = time.monotonic() + PATIENCE
+        while time.monotonic() < deadline:
+            try:
+                connection.socket.recv(1, socket.MSG_PEEK)
+                connection.socket.settimeout(PATIENCE)
+                return connection.receive()
+            except TimeoutError:
+                self.check_work()
+            except ConnectionError:
+                return Answer(False, b"closed")
+        raise AssertionError("the member neither answers nor works")
+
+    def drain(self, connections: Sequence[Connection]) -> None:
+        """Reads until the member has nothing more to say."""
+        while True:
+            self.settle()
+            count = 0
+            for connection in connections:
+                connection.socket.setblocking(False)
+                with contextlib.suppress(BlockingIOError, ConnectionError):
+                    while data := connection.socket.recv(1 << 20):
+                        count += len(data)
+            if not count or self.has_worked(SHARED_SECONDS_MAX):
+                return
+
+    def settle(self) -> None:
+        """Waits until the loop and the workers sleep."""
+        while True:
+            before = self.work()
+            time.sleep(0.001)
+            states = [(thread / "stat").read_text().rsplit(") ", 1)[1][0] for thread in self.threads]
+            if "R" not in states and sum(self.work()) - sum(before) < 0.3:
+                return
+            self.check_work()
+
+    def work(self) -> list[float]:
+        """Returns the milliseconds that each thread has run."""
+        check(self.member.process.is_running(), f"the member has exited with {self.member.process.returncode}")
+        return [int((thread / "schedstat").read_text().split()[0]) / 1e6 for thread in self.threads]
+
+    def work_since_begin(self) -> list[float]:
+        return [now - before for now, before in zip(self.work(), self.work_before)]
+
+    def has_worked(self, seconds: float) -> bool:
+        return max(self.work_since_begin()) > 1000 * seconds
+
+    def check_work(self) -> None:
+        if self.has_worked(WORK_SECONDS_MAX):
+            raise Overworked
+
+    def memory(self, field: str) -> float:
+        return int(re.findall(rf"{field}:\s*(\d+)", (self.proc / "status").read_text())[0]) * 1024 / MIB
+
+    def read_turns(self) -> tuple[float, dict[float, int]]:
+        """Returns the longest turn, and how many were not longer than each bound, in milliseconds."""
+        self.observer.send(http("GET /metrics"))
+        page = self.observer.receive().start.decode()
+        buckets = re.findall(r'^concord_loop_turn_cpu_seconds_bucket\{le="(.*)"} (\d+)', page, re.MULTILINE)
+        [longest] = re.findall(r"^concord_loop_turn_cpu_max_seconds (.*)", page, re.MULTILINE)
+        return 1000 * float(longest), {1000 * float(bound): int(count) for bound, count in buckets}
+
+    def begin(self) -> None:
+        # This resets the peak.
+        (self.proc / "clear_refs").write_text("5")
+        self.work_before, self.memory_before = self.work(), self.memory("VmRSS")
+
+    def cost(self) -> Cost:
+        """Returns the cost of all work since `begin`."""
+        loop, *workers = self.work_since_begin()
+        memory = self.memory("VmHWM") - self.memory_before
+        (longest_before, before), self.turns = self.turns, self.read_turns()
+        longest, counts = self.turns
+        if longest > longest_before:
+            return Cost(longest, max(workers), memory, longest)
+        added = {bound: count - before[bound] for bound, count in counts.items()}
+        upper = min(bound for bound in added if added[bound] == added[float("inf")])
+        lower = max([0, *(bound for bound in added if bound < upper)])
+        return Cost(max(lower, min(upper, longest, loop)), max(workers), memory, lower)
+
+    def cost_so_far(self) -> Cost:
+        """Returns the cost of an overworked member. If its loop is stuck, all of the loop's work counts as one turn."""
+        self.observer.socket.settimeout(2)
+        with contextlib.suppress(TimeoutError):
+            return self.cost()
+        loop, *workers = self.work_since_begin()
+        return Cost(loop, max(workers), self.memory("VmHWM") - self.memory_before, 0)

@@ -68,3 +68,9 @@ import Testing
         }
     }
 }
+
+extension SeededRandom {
+    fileprivate mutating func draw<Element>(from elements: [Element]) -> Element {
+        elements[Int(below(UInt64(elements.count)))]
+    }
+}

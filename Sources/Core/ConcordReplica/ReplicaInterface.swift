@@ -337,7 +337,7 @@ package struct ReplicaStart: Sendable {
     package var raft: RaftSettings
     /// A turn stops applying entries after this many commands.
     package var appliedCommandsPerTurn: Int
-    /// An entry or read that is estimated to touch more records than this becomes a `ReplicaJob`. With `nil`, there are
+    /// An entry or read with more work than that on this many records becomes a `ReplicaJob`. With `nil`, there are
     /// no jobs, and a turn takes as long as its work does.
     package var jobThreshold: Int?
     /// The seed for election timeouts and for the number of this run. It must differ from start to start.

@@ -107,7 +107,16 @@ package final class Channel {
         refillOutput()
     }
 
-    func refillOutput() {
+    /// Adds output that many channels get at once. Behind much unsent output it is copied only after the next send,
+    /// because otherwise the buffers of all slow readers would have to grow in the same turn.
+    package func append(broadcast bytes: [UInt8]) {
+        guard unsentBytes > OverloadLimits.broadcastBytes else { return append(bytes) }
+        backlog.append(bytes[...])
+        backlogBytes += bytes.count
+    }
+
+    /// Moves waiting output into `output`, as far as that has room.
+    package func refillOutput() {
         while !backlog.isEmpty, output.count < OverloadLimits.outputBytesMax {
             let piece = backlog[backlog.startIndex].prefix(OverloadLimits.outputBytesMax)
             output.append(piece)

@@ -14,6 +14,8 @@ package struct OverloadLimits: Sendable {
     package static let turnNanoseconds: UInt64 = 2_000_000
     /// The limit on buffered output per connection. The next request waits until the buffer drains below it.
     package static let outputBytesMax = 1 << 20
+    /// Up to this size, the output buffers of thousands of watchers can all grow within a turn.
+    package static let broadcastBytes = 16 << 10
     /// The next chunk of a backup or watch is produced when the buffered output falls below this size.
     package static let streamOutputBytes = 256 << 10
     /// More than this is encoded on the worker thread, where it cannot delay a heartbeat. It takes about 2 ms.

@@ -110,7 +110,7 @@ final class ZooKeeperConnection {
     }
 
     func send(notification packet: [UInt8], of revision: Revision) {
-        guard queue.first?.revision != nil else { return channel.append(packet) }
+        guard queue.first?.revision != nil else { return channel.append(broadcast: packet) }
         held.append((revision, packet))
         channel.held.responses += packet.count
     }

@@ -93,6 +93,8 @@ extension ZooKeeperFrontEnd {
 
     /// A client takes any reply as proof that its session lives, so replies wait for a renewal if the last one is old.
     func mayReply(on connection: ZooKeeperConnection) -> Bool {
+        // A few notifications that wait to be copied must not count as a full channel.
+        connection.channel.refillOutput()
         // A client that keeps up gets its replies even while slow readers have used up the memory for responses.
         guard !connection.channel.isFull, connection.channel.output.isEmpty || !gateway.exceedsResponseBytes else {
             return false

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordScripted
 import ConcordState
 import ConcordZooKeeper
 import Testing
@@ -21,6 +22,23 @@ import Testing
         put("/a")
         #expect(client.takePackets().map(\.summary) == ["event 1 /a"])
         #expect(harness.frontEnds[harness.follower].watchesCount == 0)
+    }
+
+    @Test func `many notifications are copied into the buffer only after a send, and still precede the next reply`() {
+        let client = harness.connect(at: harness.leader)
+        _ = harness.call(client, .path(.addWatch, "/", 1))
+        let paths = (10..<60).map { "/" + String(repeating: "x", count: 1000) + "\($0)" }
+        let steps = paths.map { Transaction.Step.write(.put(PutOperation(key: Key(text: $0), value: []))) }
+        var offered: [Int] = []
+        harness.cluster.members[harness.leader].port.send = {
+            if !$0.output.isEmpty { offered.append($0.output.count) }
+        }
+        harness.apply(.transaction(Transaction(success: steps)))
+        #expect(client.channel.unsentBytes > 50_000 && offered.first ?? .max < OverloadLimits.broadcastBytes + 1100)
+        client.send(.read(.exists, "/"))
+        harness.pass(10)
+        let packets = client.takePackets()
+        #expect(packets.dropLast().map(\.summary) == paths.map { "event 1 \($0)" } && packets.last?.xid != -1)
     }
 
     @Test func `persistent and recursive watches stay until they are removed`() {

@@ -15,6 +15,10 @@ def code(number: int) -> str:
     return (code(number // 36) if number >= 36 else "") + DIGITS[number % 36]
 
 
+def number_in(amount: int | str) -> int:
+    return amount if isinstance(amount, int) else int(amount.split()[0])
+
+
 @dataclass(frozen=True)
 class Words:
     """Texts that differ only at their end, only at their start, or not at all."""
@@ -34,14 +38,19 @@ class Choices:
     def __init__(self, source: random.Random, given: Values | None = None) -> None:
         self.source, self.given = source, given or {}
         self.used: Values = {}
+        self.takes_only_limits = source.random() < 0.4
 
     def amount(self, name: str, most: int, least: int = 1) -> int:
         """Prefers the limits, and else gives each order of magnitude the same chance."""
         if name not in self.used:
-            position = min(1.0, max(0.0, self.source.uniform(-0.25, 1.4)))
-            drawn = least - 1 + round((max(most, least) - least + 1) ** position)
-            self.used[name] = max(least, min(most, int(self.given.get(name, drawn))))
-        return max(least, min(most, int(self.used[name])))
+            position = min(1.0, max(0.0, self.source.uniform(-0.25, 1.3)))
+            if self.takes_only_limits:
+                position = self.source.choice((0, 1, 1) if least else (0, 1))
+            value = self.given.get(name, least - 1 + round((max(most, least) - least + 1) ** position))
+            is_most = isinstance(value, str) or value >= most > least
+            # An amount at its limit stays there if another choice moves the limit.
+            self.used[name] = f"{max(least, most)} (most)" if is_most else max(least, min(most, int(value)))
+        return max(least, min(most, number_in(self.used[name])))
 
     def pick(self, name: str, *options: str) -> str:
         if self.used.get(name) not in options:
@@ -76,9 +85,9 @@ def changed(values: Values, source: random.Random) -> Values:
     """Returns similar values. One that is left out is drawn again, and one that is too large becomes the limit."""
     result = dict(values)
     for name in source.sample(sorted(values), min(len(values), source.choice((1, 1, 2, 3)))):
-        value, factor = values[name], source.choice((0, 0, 0.25, 0.7, 1.5, 4, 1e9))
-        if isinstance(value, int) and factor:
-            result[name] = round(max(value, 1) * factor)
+        value, factor = values[name], source.choice((None, None, 0, 0.25, 0.7, 1.5, 4, 1e9))
+        if factor is not None and str(value)[:1].isdigit():
+            result[name] = round(max(number_in(value), 1) * factor)
         else:
             del result[name]
     return result

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple, Self
 
-from choices import MIB, Choices, Values, changed
+from choices import MIB, Choices, Values, changed, number_in
 from launcher import sandbox
 from server import Cost, Overworked, Server
 from world import World
@@ -22,11 +22,11 @@ ROTATION: list[type[World]] = [Catalog, Etcd, Tree, ConsulKeys, Catalog, Etcd, L
 WORLDS = {world.name: world for world in ROTATION}
 MEASURES = ("turn", "job", "memory")
 TURN_MS_MAX = 50
-# One request may take the budget of responses. Many may also take that of requests, and the margin for slow readers.
+# One client may take the budget of responses. Many may also take that of requests, and the margin for slow readers.
 MEMORY_MIB_MAX, SHARED_MEMORY_MIB_MAX = 256, 128 + 512
 CLIENTS_MAX, BURST_BYTES = 500, 32 * MIB
-# How long the reads of one state are searched at least, and how many writes follow them.
-READING_SECONDS, WRITES_COUNT = 2.0, 10
+# How long the reads of one state are searched at least, and how many writes may follow them.
+READING_SECONDS, WRITES_MAX = 1.5, 12
 
 
 class Step(NamedTuple):
@@ -48,7 +48,7 @@ class Case(NamedTuple):
 
     @property
     def clients(self) -> int:
-        return int(self.steps[-1].values.get("clients", 1))
+        return number_in(self.steps[-1].values.get("clients", 1))
 
     @property
     def kind(self) -> str:
@@ -67,7 +67,7 @@ class Result(NamedTuple):
 
     def excess(self, measure: str) -> float:
         """Returns the cost as a multiple of its limit. A job has none, and is compared with a second."""
-        memory = MEMORY_MIB_MAX if self.case.clients == 1 else SHARED_MEMORY_MIB_MAX
+        memory = MEMORY_MIB_MAX if self.case.clients == 1 and "watchers" not in self.case.state else SHARED_MEMORY_MIB_MAX
         job = 1000 * self.case.clients
         return self.amount(measure) / {"turn": TURN_MS_MAX, "job": job, "memory": memory}[measure]
 
@@ -134,6 +134,7 @@ class Search:
         self.findings: dict[tuple[str, str], Result] = {}
         self.suspects: dict[tuple[str, str], Result] = {}
         self.states_count = 0
+        self.seconds_by_many = {False: 0.0, True: 0.0}
         self.sent, self.succeeded = Counter[str](), Counter[str]()
 
     def explore_next_state(self) -> None:
@@ -145,7 +146,7 @@ class Search:
         try:
             with trial_of(world.name, state) as trial:
                 self.record(trial.building, {})
-                self.explore(trial, parent, max(READING_SECONDS, 1.5 * (time.monotonic() - began)))
+                self.explore(trial, parent, max(READING_SECONDS, 0.7 * (time.monotonic() - began)))
         except Exception:
             print(f"the search has failed in this state: {json.dumps([world.name, state.used, []])}")
             raise
@@ -154,14 +155,19 @@ class Search:
     def explore(self, trial: Trial, parent: Result | None, seconds: float) -> None:
         """Sends reads, which leave the state as it is, and then some writes."""
         local: dict[tuple[str, str], Result] = {}
-        deadline = time.monotonic() + seconds
-        for kind in ("read", "write"):
+        for kind, share in (("read", 1.0), ("write", 0.5)):
             rules = list(trial.world.rules(kind))
             inherited = [parent.case.steps[-1]] if parent and parent.case.steps[-1].rule in rules else []
-            while not trial.is_over and (
-                    time.monotonic() < deadline if kind == "read" else len(trial.changes) < WRITES_COUNT):
+            deadline = time.monotonic() + share * seconds
+            while not trial.is_over and time.monotonic() < deadline and len(trial.changes) < WRITES_MAX:
                 rule, values = inherited.pop() if inherited else self.next_step(trial.world.name, rules, local)
-                self.record(trial.run(rule, Choices(self.source, values)), local)
+                # Many clients take so long that they would crowd out the rest.
+                if self.seconds_by_many[True] > self.seconds_by_many[False] / 2:
+                    values = values | {"is sent by": "one"}
+                began = time.monotonic()
+                result = trial.run(rule, Choices(self.source, values))
+                self.seconds_by_many[result.case.clients > 1] += time.monotonic() - began
+                self.record(result, local)
                 self.sent[f"{trial.world.name}.{rule}"] += 1
                 self.succeeded[f"{trial.world.name}.{rule}"] += trial.has_succeeded
 

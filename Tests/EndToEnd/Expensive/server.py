@@ -1,6 +1,7 @@
 """One member with every port and tokens, and what requests cost it. All times are processor time."""
 import contextlib
 import itertools
+import os
 import re
 import signal
 import socket
@@ -44,7 +45,8 @@ class Server:
         self.admin = str(self.member.token)
         self.proc = Path(f"/proc/{self.member.process.pid}")
         names = {(task / "comm").read_text().strip(): task for task in (self.proc / "task").iterdir()}
-        self.threads = [self.proc / "task" / self.proc.name, names["state"], names["responses"]]
+        threads = [self.proc / "task" / self.proc.name, names["state"], names["responses"]]
+        self.files = {name: [os.open(thread / name, os.O_RDONLY) for thread in threads] for name in ("stat", "schedstat")}
         self.held: list[Connection] = []
         self.observer = self.connect("http", self.admin)
         self.turns = self.read_turns()
@@ -57,6 +59,8 @@ class Server:
         self.member.process.kill()
         for connection in [self.observer, *self.held]:
             connection.close()
+        for file in itertools.chain(*self.files.values()):
+            os.close(file)
 
     def load(self, requests: Iterable[Request], width: int = 32) -> list[Answer]:
         """Sends requests of one protocol as the administrator, `width` at a time. They must succeed."""
@@ -77,8 +81,9 @@ class Server:
         """Sends each request on a connection of its own, so that they arrive together. Returns the last answer."""
         connections = [self.connect(request.protocol, token) for request in requests]
         is_stopped = len(requests) > 1 and max(len(request.body) for request in requests) < BUFFERED_BYTES
-        self.begin()
-        self.settle()
+        if len(requests) > 1:
+            self.begin()
+            self.settle()
         self.begin()
         answer = Answer(True, b"")
         try:
@@ -137,18 +142,20 @@ class Server:
 
     def settle(self) -> None:
         """Waits until the loop and the workers sleep."""
+        pause = 0.0005
         while True:
             before = self.work()
-            time.sleep(0.001)
-            states = [(thread / "stat").read_text().rsplit(") ", 1)[1][0] for thread in self.threads]
-            if "R" not in states and sum(self.work()) - sum(before) < 0.3:
+            time.sleep(pause)
+            pause = min(2 * pause, 0.01)
+            states = [os.pread(file, 512, 0).rsplit(b") ", 1)[1][:1] for file in self.files["stat"]]
+            if b"R" not in states and sum(self.work()) - sum(before) < 0.3:
                 return
             self.check_work()
 
     def work(self) -> list[float]:
         """Returns the milliseconds that each thread has run."""
         check(self.member.process.is_running(), f"the member has exited with {self.member.process.returncode}")
-        return [int((thread / "schedstat").read_text().split()[0]) / 1e6 for thread in self.threads]
+        return [int(os.pread(file, 128, 0).split()[0]) / 1e6 for file in self.files["schedstat"]]
 
     def work_since_begin(self) -> list[float]:
         return [now - before for now, before in zip(self.work(), self.work_before)]

@@ -42,7 +42,7 @@ class World:
         self.build()
         self.tokens = {"plain": server.admin, "large": self.large_token()}
         self.revision: int = server.member.get("/v1/status")["revision"]
-        if state.flag("is watched"):
+        if state.pick("is watched", "no", "no", "yes") == "yes":
             server.hold(self.watchers(state.amount("watchers", 500)), self.tokens["large"])
 
     @classmethod

@@ -232,4 +232,4 @@ class ConsulKeys(World):
         """The body has many parts that mean nothing."""
         path = choices.pick("path", "txn", "session/create", "catalog/register", "agent/service/register")
         parts = choices.many("parts", 100_000, BODY_BYTES - 100, lambda n: [choices.words("part", 1000)(n), 0])
-        return consul(f"PUT /v1/{path}", parts if choices.flag("is list") else {**dict(parts), "Name": 1, "Node": 1})
+        return consul(f"PUT /v1/{path}", [dict(parts)] if path == "txn" else {**dict(parts), "Name": 1, "Node": 1})

@@ -1,4 +1,5 @@
 """Leases, locks, guards, topics, tokens and roles, through Concord's API."""
+import json
 from collections.abc import Iterable
 
 from choices import KIB, MIB, Choices, code
@@ -16,7 +17,8 @@ class Locks(World):
         self.count = state.amount("locks", self.claims)
         # A lease claims each lock once, so it takes this many to make the rest wait.
         self.holders = self.leases(max(-(-self.claims // self.count), state.amount("leases", self.claims)))
-        self.server.load((self.claim(n % self.count, self.holder(n)) for n in range(self.count)), 128)
+        grants = self.server.load((self.claim(n, self.holder(n)) for n in range(self.count)), 128)
+        self.fencing_tokens = [json.loads(grant.start)["token"] for grant in grants]
         self.guards = state.count("guards", 10_000, STATE_BYTES // 4, 2 * len(self.names(0)))
         self.server.load((http(f"PUT /v1/guards/g/{self.names(n)}", {"lock": self.lock(n % self.count)})
                           for n in range(self.guards)), 128)
@@ -76,11 +78,13 @@ class Locks(World):
 
     @writes
     def guarded_write(self, choices: Choices, number: int) -> Request:
-        tokens = choices.many("tokens", 64, TARGET_BYTES - 500, lambda n: f"{self.lock(n)}=1")
+        guard = choices.among("guard", self.guards, number)
+        locks = choices.many("tokens", min(64, self.count), TARGET_BYTES - 1500, self.lock)
+        tokens = [f"{lock}={self.fencing_tokens[n]}" for n, lock in enumerate(locks)]
         headers = f"Concord-Fencing-Token: {','.join(tokens)}\r\n" * choices.flag("has tokens")
         if choices.flag("deletes"):
             return http("DELETE /v1/kv/g?recursive", headers=headers)
-        return http(f"PUT /v1/kv/g/{self.names(choices.among('guard', self.guards, number))}?parents", b"", headers)
+        return http(f"PUT /v1/kv/g/{self.names(guard)}?parents", b"", headers)
 
 
 class Topics(World):

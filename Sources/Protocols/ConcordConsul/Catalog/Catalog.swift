@@ -55,7 +55,7 @@ package struct Catalog {
     /// All nodes, in the order of their names.
     func nodes(of services: [CatalogService], _ budget: inout StepBudget) throws -> [CatalogNode] {
         let names = try state.consulNodes(&budget).map(\.name) + state.machines(&budget).map(\.machine.name)
-        let all = try names.map { try known[$0.folded] ?? node($0, &budget) } + services.map(\.node)
+        let all = try names.map { try node($0, &budget) } + services.map(\.node)
         var seen: Set<[UInt8]> = []
         return try budget.sorted(all.filter { seen.insert($0.name.folded).inserted }, by: \.name.folded)
     }

@@ -215,6 +215,7 @@ package struct Replica: Sendable {
         if tracksLeases { deadline = min(deadline, nextExpiryDeadline(clock: clock)) }
         if !snapshotTransfers.isIdle { deadline = min(deadline, snapshotTransfers.nextDeadline) }
         if transfers.count > 0 { deadline = min(deadline, transfers.nextAsk(after: now) ?? .max) }
+        if keepAlives.count > 0 { deadline = min(deadline, keepAlives.nextDeadline(after: now)) }
         if waitingCount > 0 || peers.hasNonMembers || logBackup.isSet { deadline = min(deadline, nextRequestCheck) }
         return deadline
     }

@@ -101,6 +101,8 @@ package enum ReplicaLimits {
     static let recollectionsFeatureLevel: UInt16 = 5
     /// The maximum number of leases in one keep-alive request.
     package static let leasesPerKeepAliveMax = 10_000
+    /// How long a member gathers the renewals of agents. A round costs the leader several times as much as a renewal.
+    package static let gatheringMilliseconds: UInt64 = 50
     /// The resolution of the event loop's timers.
     static let tickMilliseconds: UInt64 = 10
     /// The change budget of one expiry entry, small enough to apply in a turn. A lease is never split across entries.

@@ -147,13 +147,13 @@ final class ConsulCall {
     }
 
     /// Goes on with a state that includes every write that was complete before now.
-    func afterBarrier(_ body: @escaping (StateMachine) throws(Reply) -> Void) {
+    func afterBarrier(isPatient: Bool = false, _ body: @escaping (StateMachine) throws(Reply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         let isOptional = request.method == .get && allowsStale
         let step = { [self] (state: StateMachine) in attempt { () throws(Reply) in try body(state) } }
         if isOptional, !gateway.member.isReady { return frontEnd.barriers.appendReady(self, step) }
         if gateway.member.isInOutage { return respond(.noLeader) }
-        frontEnd.barriers.append(self, isOptional: isOptional, step)
+        frontEnd.barriers.append(self, isOptional: isOptional, isPatient: isPatient, step)
     }
 
     /// - Parameter right: `nil` if any right will do.

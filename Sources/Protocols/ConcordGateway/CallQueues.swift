@@ -35,13 +35,15 @@ package final class BarrierQueue {
         return first.barrier <= gateway.confirmedBarrier ? 0 : checkedAt + OverloadLimits.barrierRetryMilliseconds
     }
 
-    package func append(_ call: any QueuedCall, isOptional: Bool, _ body: @escaping (StateMachine) -> Void) {
+    /// - Parameter isPatient: whether the call starts no barrier at once, so that many share one.
+    package func append(
+        _ call: any QueuedCall, isOptional: Bool, isPatient: Bool = false, _ body: @escaping (StateMachine) -> Void
+    ) {
         if waiting.isEmpty { checkedAt = gateway.now }
-        let patience = isOptional ? OverloadLimits.optionalBarrierMilliseconds : OverloadLimits.callMilliseconds
+        let limit = isOptional ? OverloadLimits.optionalBarrierMilliseconds : OverloadLimits.callMilliseconds
+        let barrier = isPatient ? gateway.awaitBarrier() : gateway.requestBarrier()
         waiting.append(
-            Waiter(
-                call: call, barrier: gateway.requestBarrier(), deadline: gateway.now + patience, isOptional: isOptional,
-                body: body))
+            Waiter(call: call, barrier: barrier, deadline: gateway.now + limit, isOptional: isOptional, body: body))
     }
 
     package func appendReady(_ call: any QueuedCall, _ body: @escaping (StateMachine) -> Void) {
@@ -73,7 +75,7 @@ package final class BarrierQueue {
                 waiter.call.timeOut()
             }
         }
-        // A later barrier also serves those that waited for a failed one.
+        // A later barrier also serves those that waited for a failed one, and the patient ones.
         if !waiting.isEmpty, !gateway.isBarrierUnderWay { gateway.requestBarrier() }
     }
 }

@@ -21,6 +21,9 @@ enum AgentLimits {
     static let retryMilliseconds: UInt64 = 1000
     /// How often the agent reads its machine's checks and the list of members.
     static let refreshMilliseconds: UInt64 = 10_000
+    /// The time that it gives its first member to show that it is ready again, and the longest wait between tries.
+    static let homecomingMilliseconds: UInt64 = 1000
+    static let homecomingWaitMillisecondsMax: UInt64 = 300_000
     /// How often it offers a service file again that was refused, and repeats a warning.
     static let complaintMilliseconds: UInt64 = 60_000
 

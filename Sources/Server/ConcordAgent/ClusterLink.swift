@@ -15,9 +15,13 @@ final class ClusterLink: Sendable {
         var addresses: [MemberURL: [SocketAddress]] = [:]
         var failedAt: [MemberURL: UInt64] = [:]
         var isAway = false
+        /// When to try the home member again, and how long to wait after that.
+        var homecoming: (at: UInt64, wait: UInt64) = (0, AgentLimits.refreshMilliseconds)
     }
 
     private let configured: [MemberURL]
+    /// A random one of them.
+    private let home: MemberURL
     private let tls: TLSContextSource?
     private let state: Mutex<State>
 
@@ -25,7 +29,8 @@ final class ClusterLink: Sendable {
         precondition(!members.isEmpty, "an agent needs a member")
         configured = members
         tls = members.contains(where: \.usesTLS) ? try TLSContextSource(.client, files: files) : nil
-        state = Mutex(State(members: members, current: members[Int(SystemRandom.uint64() % UInt64(members.count))]))
+        home = members[Int(SystemRandom.uint64() % UInt64(members.count))]
+        state = Mutex(State(members: members, current: home))
     }
 
     /// Whether no member could serve the last request that was offered to all of them.
@@ -40,6 +45,24 @@ final class ClusterLink: Sendable {
             state.members = configured + usable
             state.addresses = state.addresses.filter { [members = state.members] in members.contains($0.key) }
             state.failedAt = state.failedAt.filter { [members = state.members] in members.contains($0.key) }
+        }
+    }
+
+    /// Goes back to the first member once it is ready. Otherwise a rolling restart would herd a fleet onto one member.
+    func returnHome() {
+        let now = SystemClock.monotonicMilliseconds()
+        guard state.withLock({ $0.current != home && now >= $0.homecoming.at }) else { return }
+        func isWanted() -> Bool { SystemClock.monotonicMilliseconds() < now + AgentLimits.homecomingMilliseconds }
+        let connection = try? connect(to: home, within: AgentLimits.homecomingMilliseconds)
+        let head = try? connection?.send(MemberRequest(method: .get, target: Array("/readyz".utf8)), while: isWanted)
+        state.withLock { state in
+            if head?.status == 200 {
+                state.current = home
+                state.homecoming.wait = AgentLimits.refreshMilliseconds
+            } else {
+                state.homecoming.at = now + state.homecoming.wait
+                state.homecoming.wait = min(2 * state.homecoming.wait, AgentLimits.homecomingWaitMillisecondsMax)
+            }
         }
     }
 

@@ -149,6 +149,7 @@ final class Steward {
         let view = try readView()
         refreshAt = now + AgentLimits.refreshMilliseconds
         link.follow(view.members.compactMap(MemberURL.init))
+        link.returnHome()
         // What was removed while the machine was silent is registered again, and must not be forgotten.
         if view.cluster == attachment.cluster, view.lease == attachment.lease { remembered.keep(those: view) }
         let filed = Dictionary(folder.services.map { ($0.service.key, $0.service.commands) }) { first, _ in first }

@@ -46,6 +46,7 @@ def tokens(machine: Machine) -> None:
         equal(machine.ask("GET", url, None, "app", "-H", "Host: evil.example").status, 403, "a foreign Host")
     equal(machine.ask("PUT", f"{CONSUL}/v1/agent/service/register", {"Name": "x"}, "reader").status, 403, "a reader")
     check(machine.events("registration_refused"), "the agent does not log a refused registration")
+    equal(machine.ask("GET", f"{NATIVE}/v1/machines/one").status, 403, "the machine's secret for a program")
     check("REFUSED" in machine.dig("plain.service.consul"), "DNS has a token")
     machine.stop()
     machine.flags += ["--anonymous-token-file", "reader.token"]
@@ -145,7 +146,9 @@ def other_members(machine: Machine, members: Sequence[Member]) -> None:
     members[0].process.signal(signal.SIGSTOP)
     stays_attached()
     members[0].process.signal(signal.SIGCONT)
+    until(lambda: machine.ask("GET", f"{NATIVE}/v1/status", caller="admin").json["name"] == members[0].name,
+          "the agent is back at its first member", 35)
     for member in members:
         run("ip", "-n", machine.name, "route", "add", "unreachable", member.host)
     stays_attached()
-    print("the agent passed over a frozen member, and then used one that had joined later")
+    print("the agent passed over a frozen member, came back to it, and then used one that had joined later")

@@ -15,7 +15,7 @@ from support import CALM
 AGENT_LEVEL = 5
 CONSUL, NATIVE = "http://127.0.0.1:8500", "http://127.0.0.1:7400"
 RIGHTS = {
-    "agent": "services:write:/,leases:write",
+    "agent": "services:admin:/@machines/,services:write:/,leases:write",
     "app": "services:write:/,leases:write,consul:write:,kv:write:/",
     "reader": "services:read:/",
 }

@@ -136,7 +136,7 @@ def resize_and_break(node):
 
 
 def agents():
-    run('concord', 'role', 'set', 'agent', '--allow', 'services:write:/@machines/,leases:write')
+    run('concord', 'role', 'set', 'agent', '--allow', 'services:admin:/@machines/,leases:write')
     Path('agent.token').write_text(run('concord', 'token', 'create', 'agent', '--role', 'agent'))
     kubectl('create', 'secret', 'generic', 'concord-agent', '--from-file=token=agent.token',
             '--from-file=private/pki/ca.crt')

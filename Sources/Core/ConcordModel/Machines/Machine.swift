@@ -91,8 +91,9 @@ package struct MachineReport: Equatable, Sendable {
 
 extension Right {
     /// The right to be the agent of a machine. No service has a slash in its name, so this covers none.
+    /// It is above `write`, which programs often have for all services.
     package init(toRunMachine name: [UInt8]) {
-        self.init(.services, .write, Key(Array("/@machines/".utf8) + name.map(\.asciiLowercased)))
+        self.init(.services, .admin, Key(Array("/@machines/".utf8) + name.map(\.asciiLowercased)))
     }
 }
 

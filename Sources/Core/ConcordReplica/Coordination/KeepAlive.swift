@@ -57,10 +57,14 @@ struct KeepAliveTable: Sendable {
         var report: ReplicaRequest?
         /// When the keep-alive was sent to the leader; `nil` while it waits to be sent.
         var askedAt: UInt64?
+        /// Whether it waits for others, so that they share a round.
+        var isPatient = false
     }
 
     private(set) var pending: [UInt64: Pending] = [:]
     private var lastID: UInt64
+    /// Until this time, a patient keep-alive leaves only together with another kind.
+    private var gathersUntil: UInt64 = 0
 
     /// - Parameter boot: prefixes the ids, so that a response from before a restart matches no new request.
     init(boot: UInt64) {
@@ -69,15 +73,25 @@ struct KeepAliveTable: Sendable {
 
     var count: Int { pending.count }
 
-    mutating func append(_ request: RequestID, _ keepAlive: KeepAlive, deadline: UInt64, report: ReplicaRequest? = nil)
-    {
+    mutating func append(
+        _ request: RequestID, _ keepAlive: KeepAlive, deadline: UInt64, report: ReplicaRequest? = nil,
+        isPatient: Bool = false
+    ) {
         lastID += 1
-        pending[lastID] = Pending(request: request, deadline: deadline, keepAlive: keepAlive, report: report)
+        pending[lastID] = Pending(
+            request: request, deadline: deadline, keepAlive: keepAlive, report: report, isPatient: isPatient)
+    }
+
+    /// When the patient keep-alives must be sent.
+    func nextDeadline(after now: UInt64) -> UInt64 {
+        now < gathersUntil && pending.values.contains { $0.askedAt == nil } ? gathersUntil : .max
     }
 
     /// Returns the unsent keep-alives in arrival order and marks them as sent.
     mutating func takeUnsent(now: UInt64) -> [(id: UInt64, keepAlive: KeepAlive)] {
-        guard pending.contains(where: { $0.value.askedAt == nil }) else { return [] }
+        let gathers = now < gathersUntil
+        guard pending.values.contains(where: { $0.askedAt == nil && !(gathers && $0.isPatient) }) else { return [] }
+        gathersUntil = now + ReplicaLimits.gatheringMilliseconds
         let unasked = pending.filter { $0.value.askedAt == nil }.sorted { $0.key < $1.key }
         for (id, _) in unasked { pending[id]?.askedAt = now }
         return unasked.map { ($0.key, $0.value.keepAlive) }

@@ -118,7 +118,9 @@ extension Replica {
         }
         var keepAlive = keepAlive
         keepAlive.principal = request.principal
-        keepAlives.append(request.id, keepAlive, deadline: deadline)
+        let isAgent =
+            keepAlive.renews && keepAlive.leases.count == 1 && state.machine(owning: keepAlive.leases[0]) != nil
+        keepAlives.append(request.id, keepAlive, deadline: deadline, isPatient: isAgent)
     }
 
     /// A transfer is not logged, so nothing checks it a second time. Neither is a report that repeats the status.

@@ -124,7 +124,7 @@ extension StateMachine {
     // MARK: Silence
 
     /// The name of the machine that has this lease, in lower case.
-    func machine(owning lease: LeaseID) -> [UInt8]? {
+    package func machine(owning lease: LeaseID) -> [UInt8]? {
         let prefix = lease.recordKey + [LeaseTable.Kind.node.rawValue] + ConsulSpace.machine.stored([])
         guard let key = tree.leases.owned.record(at: tree.leases.owned.seek(prefix))?.key, key.starts(with: prefix)
         else {

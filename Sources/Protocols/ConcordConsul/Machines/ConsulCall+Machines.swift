@@ -25,9 +25,10 @@ extension ConsulCall {
         submit(.write(.consul(.attach(machine)), .none)) { [self] _ throws(Reply) in try readMachine() }
     }
 
+    /// Every agent asks again and again, and none is in a hurry.
     func readMachine() throws(Reply) {
         let (name, datacenter) = (try machineName(), settings.datacenter)
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier(isPatient: request.method == .get) { [self] state throws(Reply) in
             try require(Right(toRunMachine: name), in: state)
             guard let stored = state.machine(named: name) else { throw Reply(404, "no machine has this name") }
             let cluster = gateway.member.status.clusterNumber ?? 0

@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordGateway
+import ConcordHTTP
 package import ConcordModel
 import ConcordReplica
 import ConcordState

@@ -122,7 +122,7 @@ import Testing
         #expect(isIntact == true && copy.recomputedHash() == machine.stateHash && copy.access.nextExpiry == 100)
         copy.resetForNewCluster(revision: Revision(1000), epoch: Epoch(9), members: [])
         let denials = [token("one"), Principal(certificate: [1]), .anonymous].map {
-            copy.denial(renewing: lease, to: $0, clock: 0)
+            copy.denials(renewing: [lease], to: $0, clock: 0)[0]
         }
         #expect(denials == [nil, .forbidden(Right(.leases, .admin)), .unauthenticated])
         #expect((try? StateMachine.read(machine.image(pieceBytes: 1).dropLast())) == nil)

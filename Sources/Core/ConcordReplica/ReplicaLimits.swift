@@ -24,6 +24,8 @@ package enum ReplicaLimits {
     package static let answerStepsPerTurn = 20_000
     /// Copying this many bytes of an answer takes as long as a step.
     static let answerBytesPerStep = 256
+    /// What a node, an event or an instance adds to a response, besides its key and value.
+    package static let itemBytes = 256
     /// The longest list of effects, commands or reads whose storage is kept for the next turn.
     static let keptEffectsMax = 4096
     /// The server's `ReplicaStart.jobThreshold`: five times `appliedCommandsPerTurn`.

@@ -1,3 +1,5 @@
+import ConcordReplica
+
 /// The limits that the clients of all ports share. Tests lower them.
 package struct OverloadLimits: Sendable {
     /// The requests that the replica works on at once. This fills its batches, and leaves space in its tables for
@@ -21,7 +23,7 @@ package struct OverloadLimits: Sendable {
     /// More than this is encoded on the worker thread, where it cannot delay a heartbeat. It takes about 2 ms.
     package static let inlineBytesMax = 512 << 10
     /// What a node, an event or an instance counts towards that, besides its key and value.
-    package static let itemBytes = 256
+    package static let itemBytes = ReplicaLimits.itemBytes
     /// The timeout of a shared read barrier, after which it must be requested again.
     static let barrierMilliseconds: UInt64 = 2000
     /// The locks whose age one request for the metrics looks at. They take about 2 ms.

@@ -86,6 +86,15 @@ import Testing
         #expect(instances.count == 11)
     }
 
+    @Test func `a turn answers a bounded number of reads of large messages`() {
+        var cluster = LeaseHarness.withJobs(members: 1)
+        let topic = Key(text: "/t")
+        cluster.write(.topic(.publish(topic, [UInt8](repeating: 1, count: 500_000))))
+        let query = Query.topic(.messages(TopicRead(topic: topic, from: .oldest, limit: 1)))
+        for _ in 0..<40 { _ = cluster.request(.read(query, .local, minimum: .zero), at: 0) }
+        #expect(cluster.members.replicas[0].takeEffects().replies.count == 11)
+    }
+
     @Test func `a turn copies a bounded number of large values`() {
         var cluster = LeaseHarness.withJobs(members: 1)
         cluster.write(.putting("/large", bytes: 1 << 20))

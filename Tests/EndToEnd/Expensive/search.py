@@ -67,7 +67,8 @@ class Result(NamedTuple):
 
     def excess(self, measure: str) -> float:
         """Returns the cost as a multiple of its limit. A job has none, and is compared with a second."""
-        memory = MEMORY_MIB_MAX if self.case.clients == 1 and "watchers" not in self.case.state else SHARED_MEMORY_MIB_MAX
+        is_alone = self.case.clients == 1 and "watchers" not in self.case.state
+        memory = MEMORY_MIB_MAX if is_alone else SHARED_MEMORY_MIB_MAX
         job = 1000 * self.case.clients
         return self.amount(measure) / {"turn": TURN_MS_MAX, "job": job, "memory": memory}[measure]
 

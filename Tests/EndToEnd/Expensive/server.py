@@ -46,7 +46,7 @@ class Server:
         self.proc = Path(f"/proc/{self.member.process.pid}")
         names = {(task / "comm").read_text().strip(): task for task in (self.proc / "task").iterdir()}
         threads = [self.proc / "task" / self.proc.name, names["state"], names["responses"]]
-        self.files = {name: [os.open(thread / name, os.O_RDONLY) for thread in threads] for name in ("stat", "schedstat")}
+        self.files = {name: [os.open(task / name, os.O_RDONLY) for task in threads] for name in ("stat", "schedstat")}
         self.held: list[Connection] = []
         self.observer = self.connect("http", self.admin)
         self.turns = self.read_turns()

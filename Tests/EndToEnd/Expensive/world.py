@@ -75,7 +75,7 @@ class World:
         needed += [{"scope": scope, "level": "write", "prefix": ""} for scope in ("etcd", "consul")]
         needed += [{"scope": scope, "level": "admin"} for scope in ("leases", "auth", "backups", "cluster")]
         each, names = self.state.amount("rights", 64), [f"r{code(n)}" for n in range(self.state.amount("roles", 15))]
-        roles = {name: [self.idle_right(n * len(names) + first) for n in range(each)] for first, name in enumerate(names)}
+        roles = {name: [self.idle_right(n * 16 + first) for n in range(each)] for first, name in enumerate(names)}
         # DNS has no tokens, and a ZooKeeper client gets its session before it shows one.
         anonymous = [{"scope": "services", "level": "read", "prefix": "/"}, {"scope": "leases", "level": "write"}]
         roles |= {"z": needed, "anonymous": anonymous}

@@ -171,8 +171,9 @@ class ConsulKeys(World):
         answers = self.server.load((consul("PUT /v1/session/create", body) for _ in range(count)), 64)
         self.sessions = [json.loads(answer.start)["ID"] for answer in answers]
         locked = 9000 if state.flag("is locked") else 0
-        self.server.load((consul("PUT /v1/txn", [self.step("lock" if n < locked else "set", self.key(n), n) for n in part])
-                          for part in batches(self.count, 128, BODY_BYTES, size)), 8)
+        parts = ([self.step("lock" if n < locked else "set", self.key(n), n) for n in part]
+                 for part in batches(self.count, 128, BODY_BYTES, size))
+        self.server.load((consul("PUT /v1/txn", steps) for steps in parts), 8)
         if state.flag("has deleted"):
             self.server.load([consul(f"DELETE /v1/kv/{self.key(1)}?recurse")])
 
@@ -231,5 +232,5 @@ class ConsulKeys(World):
     def odd_document(self, choices: Choices, number: int) -> Request:
         """The body has many parts that mean nothing."""
         path = choices.pick("path", "txn", "session/create", "catalog/register", "agent/service/register")
-        parts = choices.many("parts", 100_000, BODY_BYTES - 100, lambda n: [choices.words("part", 1000)(n), 0])
+        parts = choices.many("parts", 100_000, BODY_BYTES - 100, lambda n: (choices.words("part", 1000)(n), 0))
         return consul(f"PUT /v1/{path}", [dict(parts)] if path == "txn" else {**dict(parts), "Name": 1, "Node": 1})

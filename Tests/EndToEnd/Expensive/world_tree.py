@@ -47,7 +47,7 @@ class Tree(World):
 
     def some_path(self, choices: Choices, number: int) -> str:
         if choices.flag("of directory"):
-            return choices.pick("directory", "top", "parent") == "top" and "/t" or self.root
+            return "/t" if choices.pick("directory", "top", "parent") == "top" else self.root
         return self.path(choices.among("node", self.count, number))
 
     def watchers(self, count: int) -> Iterable[Request]:

@@ -131,14 +131,15 @@ extension Replica {
             return true
         }
         if leaseExpiry.awaitsEntry(forAnyOf: keepAlive.leases, committed: raftPosition.commitIndex) { return false }
-        let uncovered = keepAlive.renews ? keepAlive.leases.filter { needsProlonging($0, keepAlive) } : []
+        let checked = zip(keepAlive.leases, refusals(of: keepAlive))
+        let uncovered = keepAlive.renews ? checked.filter { $1 == nil && needsProlonging($0) }.map(\.0) : []
         guard uncovered.isEmpty else {
             leaseExpiry.prolong(uncovered)
             // This turn has made its proposals already, so another must follow at once.
             writes.retry(at: now)
             return false
         }
-        let renewals = keepAlive.leases.map { refusal(of: keepAlive, for: $0) ?? renew($0, keepAlive.renews) }
+        let renewals = checked.map { $1 ?? renew($0, keepAlive.renews) }
         if let member {
             send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
         } else {
@@ -148,11 +149,11 @@ extension Replica {
     }
 
     /// As a mutating method, this reads the state in place.
-    private mutating func needsProlonging(_ lease: LeaseID, _ keepAlive: KeepAlive) -> Bool {
+    private mutating func needsProlonging(_ lease: LeaseID) -> Bool {
         guard !lease.isHidden, let terms = state.leaseTerms(lease), terms.isRenewable else { return false }
         let clock = raftPosition.clusterClock
         return !terms.coversRenewal(at: clock, featureLevel: state.featureLevel)
-            && !leaseExpiry.isProlonged(lease, at: clock) && refusal(of: keepAlive, for: lease) == nil
+            && !leaseExpiry.isProlonged(lease, at: clock)
     }
 
     /// Logs that leases are renewed beyond their deadlines. Like an expiry, this needs no free disk space.

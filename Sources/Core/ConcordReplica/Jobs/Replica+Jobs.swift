@@ -113,8 +113,13 @@ extension Replica {
     /// Answers a query here, whatever it takes.
     func answer(_ query: Query, stepsTaken: inout Int) -> QueryResult {
         var budget = StepBudget()
-        defer { stepsTaken += StepBudget.unlimited - budget.turnStepsLeft }
-        return state.answer(query, &budget)
+        let answer = state.answer(query, &budget)
+        // Without jobs, only the steps that count towards a query's limit end a turn.
+        stepsTaken +=
+            start.jobThreshold == nil
+            ? StateLimits.stepsPerAnswerMax - budget.stepsLeft
+            : StepBudget.unlimited - budget.turnStepsLeft + answer.responseSteps
+        return answer
     }
 
     /// Answers a query from the applied state, now or, if it outgrows the turn, through a job.
@@ -128,7 +133,7 @@ extension Replica {
             let answer = state.answer(query, &budget)
             stepsTaken += steps - max(budget.turnStepsLeft, 0)
             guard budget.isTurnOver else {
-                stepsTaken += answer.valueBytes / ReplicaLimits.answerBytesPerStep
+                stepsTaken += answer.responseSteps
                 return reply(read.request, .answer(answer))
             }
         }
@@ -144,13 +149,9 @@ extension Replica {
 }
 
 extension QueryResult {
-    /// The bytes that the reply to this answer will copy, which the steps of a query do not reflect.
-    fileprivate var valueBytes: Int {
-        switch self {
-        case .node(let node): node.valueCount
-        case .page(let page): page.nodes.reduce(0) { $0 + $1.valueCount }
-        case .history(let page): page.events.reduce(0) { $0 + ($1.value?.count ?? 0) }
-        default: 0
-        }
+    /// The work of copying and encoding the answer, which follows in the same turn.
+    fileprivate var responseSteps: Int {
+        let limit = ReplicaLimits.answerStepsPerTurn * ReplicaLimits.answerBytesPerStep
+        return responseBytes(limit: limit) / ReplicaLimits.answerBytesPerStep
     }
 }

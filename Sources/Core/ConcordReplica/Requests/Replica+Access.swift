@@ -181,20 +181,25 @@ extension Replica {
 
     // MARK: Keep-alives
 
-    /// Checks one lease of a keep-alive on the leader.
-    func refusal(of keepAlive: KeepAlive, for lease: LeaseID) -> LeaseRenewal? {
-        guard lease.isHidden == keepAlive.isReport, lease.isEtcd == keepAlive.isEtcd else {
-            return LeaseRenewal(lease: lease, status: .notFound)
+    /// Checks the leases of a keep-alive on the leader.
+    func refusals(of keepAlive: KeepAlive) -> [LeaseRenewal?] {
+        var denials = [AccessDenial?](repeating: nil, count: keepAlive.leases.count)
+        if state.isAccessEnabled, !keepAlive.isReport {
+            if keepAlive.renews || keepAlive.isEtcd {
+                denials = state.denials(renewing: keepAlive.leases, to: keepAlive.principal, clock: accessClock)
+            } else if let denial = accessGate.denial(of: Right(.leases, .read), to: keepAlive.principal) {
+                denials = denials.map { _ in denial }
+            }
         }
-        guard state.isAccessEnabled, !keepAlive.isReport else { return nil }
-        let denial =
-            keepAlive.renews || keepAlive.isEtcd
-            ? state.denial(renewing: lease, to: keepAlive.principal, clock: accessClock)
-            : accessGate.denial(of: Right(.leases, .read), to: keepAlive.principal)
-        switch denial {
-        case nil: return nil
-        case .unauthenticated: return LeaseRenewal(lease: lease, status: .unauthenticated)
-        case .forbidden(let right): return LeaseRenewal(lease: lease, status: .forbidden(right.level))
+        return zip(keepAlive.leases, denials).map { lease, denial in
+            guard lease.isHidden == keepAlive.isReport, lease.isEtcd == keepAlive.isEtcd else {
+                return LeaseRenewal(lease: lease, status: .notFound)
+            }
+            switch denial {
+            case nil: return nil
+            case .unauthenticated: return LeaseRenewal(lease: lease, status: .unauthenticated)
+            case .forbidden(let right): return LeaseRenewal(lease: lease, status: .forbidden(right.level))
+            }
         }
     }
 }

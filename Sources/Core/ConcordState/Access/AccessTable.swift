@@ -99,7 +99,12 @@ package struct AccessTable: Sendable {
     func denial(
         to principal: Principal, clock: UInt64, asEtcd: Bool = false, missing: (Identity) -> Right?
     ) -> AccessDenial? {
-        guard let identity = identify(principal, clock: clock, asEtcd: asEtcd) else { return .unauthenticated }
+        denial(to: identify(principal, clock: clock, asEtcd: asEtcd), missing: missing)
+    }
+
+    /// - Parameter identity: `nil` if the caller's claim is false.
+    func denial(to identity: Identity?, missing: (Identity) -> Right?) -> AccessDenial? {
+        guard let identity else { return .unauthenticated }
         if case .unrestricted = identity { return nil }
         guard let right = missing(identity) else { return nil }
         return identity.token == nil ? .unauthenticated : .forbidden(right)

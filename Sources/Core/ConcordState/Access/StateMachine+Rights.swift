@@ -37,10 +37,16 @@ extension StateMachine {
         return accessTable.denial(of: right, to: principal, clock: clock)
     }
 
-    package func denial(renewing lease: LeaseID, to principal: Principal, clock: UInt64) -> AccessDenial? {
-        guard isAccessEnabled else { return nil }
-        if lease.isEtcd { return denial(of: .anyRight, to: principal, clock: clock) }
-        return accessTable.denial(to: principal, clock: clock) { missing(toUse: lease, $0) }
+    /// Verifies the caller once for all leases.
+    package func denials(renewing leases: [LeaseID], to principal: Principal, clock: UInt64) -> [AccessDenial?] {
+        guard isAccessEnabled else { return leases.map { _ in nil } }
+        let caller = accessTable.identify(principal, clock: clock).map {
+            accessTable.prepare($0, forChecks: leases.count)
+        }
+        let ofEtcd = leases.contains(where: \.isEtcd) ? denial(of: .anyRight, to: principal, clock: clock) : nil
+        return leases.map { lease in
+            lease.isEtcd ? ofEtcd : accessTable.denial(to: caller) { missing(toUse: lease, $0) }
+        }
     }
 
     /// A quick test that spares most commands of a cluster without tokens the call of `accessRefusal`.

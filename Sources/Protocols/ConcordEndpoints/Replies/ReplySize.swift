@@ -8,7 +8,7 @@ extension ReplicaReply.Result {
     /// Renewals count as nothing, because they must never wait for the worker thread.
     var estimatedBytes: Int {
         switch self {
-        case .answer(let answer): return answer.estimatedBytes
+        case .answer(let answer): return answer.responseBytes(limit: OverloadLimits.inlineBytesMax)
         case .outcome(let outcome):
             guard case .applied(let results) = outcome.verdict else { return 0 }
             // Only the steps of a transaction return lists.
@@ -19,46 +19,6 @@ extension ReplicaReply.Result {
     }
 }
 
-extension QueryResult {
-    fileprivate var estimatedBytes: Int {
-        switch self {
-        case .node(let node): node.bytesCount
-        case .page(let page): size(of: page.nodes) { $0.bytesCount }
-        case .history(let page): size(of: page.events) { $0.key.bytes.count + ($0.value?.count ?? 0) }
-        case .topic(.page(let page)): size(of: page.messages) { $0.value.count }
-        case .coordination(.instances(let views)): size(of: views) { $0.document.count + 2 * $0.encodedHealth.count }
-        case .coordination(.registry(let entries)): size(of: entries) { $0.instance.document.count }
-        case .coordination(.serviceChanges(let changes)):
-            size(of: changes) { $0.id.count + HealthLimits.reasonBytesMax }
-        // Foundation encodes the remaining lists, at several times the cost.
-        case .topic(.topics(let views, _)): 4 * size(of: views) { _ in 0 }
-        case .coordination(.services(let views)): 4 * size(of: views) { $0.name.count }
-        case .coordination(.lease(let view)):
-            size(of: view.nodes) { $0.bytes.count } + size(of: view.locks) { $0.bytes.count }
-        case .coordination(.leases(let views, _)): 4 * size(of: views) { $0.process.count }
-        case .coordination(.lock(let view)): view.bytesCount
-        case .coordination(.locks(let views, _)): 4 * size(of: views) { $0.bytesCount }
-        case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }
-        case .access(.roles(let roles, _)): size(of: roles) { size(of: $0.rights) { _ in 0 } }
-        case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0
-        }
-    }
-}
-
-extension Node {
-    fileprivate var bytesCount: Int { key.count + valueCount }
-}
-
-extension LockView {
-    fileprivate var bytesCount: Int { lock.bytes.count + (holder?.value?.count ?? 0) + 32 * queue.count }
-}
-
-/// Stops counting once the size is too large for a turn, because thousands of replies may carry the same long list.
 private func size<Item>(of items: [Item], _ bytes: (Item) -> Int) -> Int {
-    var total = 0
-    for item in items {
-        total += OverloadLimits.itemBytes + bytes(item)
-        if total > OverloadLimits.inlineBytesMax { break }
-    }
-    return total
+    items.responseBytes(limit: OverloadLimits.inlineBytesMax, bytes)
 }

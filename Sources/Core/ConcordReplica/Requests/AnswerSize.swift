@@ -1,0 +1,51 @@
+package import ConcordModel
+
+// Roughly the sizes of responses, and so the work of encoding them. Counting stops beyond `limit`, because thousands of
+// replies may carry the same long list.
+
+extension QueryResult {
+    package func responseBytes(limit: Int) -> Int {
+        func size<Item>(of items: [Item], _ bytes: (Item) -> Int) -> Int { items.responseBytes(limit: limit, bytes) }
+        return switch self {
+        case .node(let node): node.bytesCount
+        case .page(let page): size(of: page.nodes) { $0.bytesCount }
+        case .history(let page): size(of: page.events) { $0.key.count + ($0.value?.count ?? 0) }
+        case .topic(.page(let page)): size(of: page.messages) { $0.value.count }
+        case .coordination(.instances(let views)): size(of: views) { $0.document.count + 2 * $0.encodedHealth.count }
+        case .coordination(.registry(let entries)): size(of: entries) { $0.instance.document.count }
+        case .coordination(.serviceChanges(let changes)):
+            size(of: changes) { $0.id.count + HealthLimits.reasonBytesMax }
+        // Foundation encodes the remaining lists, at several times the cost.
+        case .topic(.topics(let views, _)): 4 * size(of: views) { $0.topic.count }
+        case .coordination(.services(let views)): 4 * size(of: views) { $0.name.count }
+        case .coordination(.lease(let view)):
+            size(of: view.nodes) { $0.count } + size(of: view.locks) { $0.count }
+        case .coordination(.leases(let views, _)): 4 * size(of: views) { $0.process.count }
+        case .coordination(.lock(let view)): view.bytesCount
+        case .coordination(.locks(let views, _)): 4 * size(of: views) { $0.bytesCount }
+        case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }
+        case .access(.roles(let roles, _)): size(of: roles) { size(of: $0.rights) { $0.path.count + $0.end.count } }
+        case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0
+        }
+    }
+}
+
+extension Array {
+    /// - Parameter bytes: returns the size of an item's key and value.
+    package func responseBytes(limit: Int, _ bytes: (Element) -> Int) -> Int {
+        var total = 0
+        for item in self {
+            total += ReplicaLimits.itemBytes + bytes(item)
+            if total > limit { break }
+        }
+        return total
+    }
+}
+
+extension Node {
+    package var bytesCount: Int { key.count + valueCount }
+}
+
+extension LockView {
+    fileprivate var bytesCount: Int { lock.count + (holder?.value?.count ?? 0) + 32 * queue.count }
+}

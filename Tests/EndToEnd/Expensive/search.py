@@ -3,8 +3,9 @@ import contextlib
 import json
 import random
 import time
+import traceback
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NamedTuple, Self
 
 from choices import MIB, Choices, Values, changed, number_in
@@ -82,11 +83,19 @@ class Trial:
 
     def __init__(self, world: type[World], state: Choices, server: Server) -> None:
         self.world, self.server = world(state, server), server
-        server.begin()
-        server.settle()
         self.state, self.changes = state.used, list[Step]()
-        self.building = Result(Case(world.name, self.state, [Step("build", {})]), server.cost())
         self.is_over, self.has_succeeded = False, False
+        server.begin()
+        self.building = Result(Case(world.name, self.state, [Step("build", {})]), self.measure(lambda: True))
+
+    def measure(self, send: Callable[[], bool]) -> Cost:
+        try:
+            self.has_succeeded = send()
+            self.server.settle()
+            return self.server.cost()
+        except Overworked:
+            self.is_over = True
+            return self.server.cost_so_far()
 
     def run(self, rule: str, choices: Choices) -> Result:
         make = getattr(self.world, rule)
@@ -101,13 +110,7 @@ class Trial:
         case = Case(self.world.name, self.state, [*self.changes, step])
         if make.kind == "write":
             self.changes.append(step)
-        try:
-            self.has_succeeded = self.server.send(requests, token).is_success
-            self.server.settle()
-            return Result(case, self.server.cost())
-        except Overworked:
-            self.is_over = True
-            return Result(case, self.server.cost_so_far())
+        return Result(case, self.measure(lambda: self.server.send(requests, token).is_success))
 
 
 @contextlib.contextmanager
@@ -135,6 +138,8 @@ class Search:
         self.findings: dict[tuple[str, str], Result] = {}
         self.suspects: dict[tuple[str, str], Result] = {}
         self.states_count = 0
+        # The states in which the member has died, or has refused to be built.
+        self.failures_count = 0
         self.seconds_by_many = {False: 0.0, True: 0.0}
         self.sent, self.succeeded = Counter[str](), Counter[str]()
 
@@ -148,10 +153,12 @@ class Search:
             with trial_of(world.name, state) as trial:
                 self.record(trial.building, {})
                 self.explore(trial, parent, max(READING_SECONDS, 0.7 * (time.monotonic() - began)))
-        except Exception:
-            print(f"the search has failed in this state: {json.dumps([world.name, state.used, []])}")
-            raise
-        self.confirm()
+            self.confirm()
+        except (AssertionError, OSError):
+            self.suspects = {}
+            self.failures_count += 1
+            print("failed in the state", json.dumps([world.name, state.used, []]))
+            print(traceback.format_exc(), flush=True)
 
     def explore(self, trial: Trial, parent: Result | None, seconds: float) -> None:
         """Sends reads, which leave the state as it is, and then some writes."""
@@ -187,7 +194,8 @@ class Search:
         return pool[self.source.choices(keys, weights)[0]] if keys else None
 
     def record(self, result: Result, local: dict[tuple[str, str], Result]) -> None:
-        for measure in MEASURES:
+        # The memory and the jobs of building are those of the whole state.
+        for measure in MEASURES[: 1 if result.case.steps[-1].rule == "build" else 3]:
             key = (result.case.kind, measure)
             is_suspect = measure != "job" and result.excess(measure) > 1
             for pool in (self.suspects if is_suspect else self.best, local):
@@ -212,6 +220,5 @@ class Search:
     def dearest(self, measure: str) -> list[Result]:
         """The work of many clients on the worker is not one job."""
         results = [result for (_, it), result in self.best.items()
-                   if it == measure and (measure != "job" or result.case.clients == 1)
-                   and (measure == "turn" or result.case.steps[-1].rule != "build")]
+                   if it == measure and (measure != "job" or result.case.clients == 1)]
         return sorted(results, key=lambda result: -result.amount(measure))

@@ -110,8 +110,6 @@ class Server:
         for request in requests:
             self.held.append(self.connect(request.protocol, token))
             self.held[-1].send(request)
-        self.begin()
-        self.settle()
 
     def await_answer(self, connection: Connection) -> Answer:
         connection.socket.settimeout(0.1)

@@ -131,7 +131,7 @@ extension Replica {
             return true
         }
         if leaseExpiry.awaitsEntry(forAnyOf: keepAlive.leases, committed: raftPosition.commitIndex) { return false }
-        let checked = zip(keepAlive.leases, refusals(of: keepAlive))
+        let checked = zip(keepAlive.leases, refusals(of: keepAlive, for: keepAlive.leases))
         let uncovered = keepAlive.renews ? checked.filter { $1 == nil && needsProlonging($0) }.map(\.0) : []
         guard uncovered.isEmpty else {
             leaseExpiry.prolong(uncovered)
@@ -212,7 +212,7 @@ extension Replica {
         guard leaseExpiry.untilNext == 0 else { return [] }
         let overdue = leaseExpiry.takeOverdue()
         guard !overdue.isEmpty else { return [] }
-        let renewed = reads.keptAliveLeases(among: Set(overdue)) { refusal(of: $0, for: $1) == nil }
+        let renewed = reads.keptAliveLeases(among: Set(overdue)) { refusals(of: $0, for: [$1])[0] == nil }
         let due = leaseExpiry.putBack(overdue) { [state] lease in
             // Keep-alives of an evicted or restored lease are refused, so they must not postpone its expiry.
             renewed.contains(lease) && state.leaseTerms(lease)?.isRenewable == true

@@ -181,17 +181,17 @@ extension Replica {
 
     // MARK: Keep-alives
 
-    /// Checks the leases of a keep-alive on the leader.
-    func refusals(of keepAlive: KeepAlive) -> [LeaseRenewal?] {
-        var denials = [AccessDenial?](repeating: nil, count: keepAlive.leases.count)
+    /// Checks leases of a keep-alive on the leader.
+    func refusals(of keepAlive: KeepAlive, for leases: [LeaseID]) -> [LeaseRenewal?] {
+        var denials = [AccessDenial?](repeating: nil, count: leases.count)
         if state.isAccessEnabled, !keepAlive.isReport {
             if keepAlive.renews || keepAlive.isEtcd {
-                denials = state.denials(renewing: keepAlive.leases, to: keepAlive.principal, clock: accessClock)
+                denials = state.denials(renewing: leases, to: keepAlive.principal, clock: accessClock)
             } else if let denial = accessGate.denial(of: Right(.leases, .read), to: keepAlive.principal) {
                 denials = denials.map { _ in denial }
             }
         }
-        return zip(keepAlive.leases, denials).map { lease, denial in
+        return zip(leases, denials).map { lease, denial in
             guard lease.isHidden == keepAlive.isReport, lease.isEtcd == keepAlive.isEtcd else {
                 return LeaseRenewal(lease: lease, status: .notFound)
             }

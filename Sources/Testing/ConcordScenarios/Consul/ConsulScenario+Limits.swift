@@ -280,7 +280,10 @@ extension ConsulScenario {
         try apply(lock(9999..<10_000), to: &state, isRefused: true)
         try apply(lock(0..<2), to: &state)
         for count in [21, 22] {
-            let isTooLarge = state.answer(Array(repeating: ConsulStep(.getTree, [0x7A]), count: count)) == .tooLarge
+            let result = StepBudget.without {
+                try state.answer(Array(repeating: ConsulStep(.getTree, [0x7A]), count: count), &$0)
+            }
+            let isTooLarge = result == .tooLarge
             try require(isTooLarge == (count == 22), "\(count) lists of 9,999 keys meet the limit wrongly")
         }
     }

@@ -122,7 +122,7 @@ extension StateScenario {
     }
 
     private func foreignCases(_ prepared: Prepared, _ leases: [LeaseID]) -> [Case] {
-        let (count, session, consul) = (prepared.count, prepared.session, prepared.consul)
+        let (session, consul) = (prepared.session, prepared.consul)
         let (range, node) = (EtcdRange(prefix: bytes("k")), bytes("n"))
         func write(_ steps: ZNodeStep...) -> Operation {
             .zooKeeper(.write(SessionWrite(attachment: session, identities: [], requests: [steps])))

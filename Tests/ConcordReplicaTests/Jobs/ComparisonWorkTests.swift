@@ -70,17 +70,17 @@ import Testing
     @Test(arguments: ["health/service/web?", "catalog/service/web?", "catalog/services?", "agent/services?"])
     func `a long selection counts towards the work of a read`(target: String) {
         let consul = etcd.serveConsul()
-        register(tagsCount: 1000, at: consul)
+        register(tagsCount: 400, at: consul)
         let field = target.hasPrefix("health") ? "Service.Tags" : target.hasPrefix("agent") ? "Tags" : "ServiceTags"
         func selection(_ count: Int) -> String {
-            "filter=" + (0..<count).map { "T\($0)+in+\(field)" }.joined(separator: "+and+")
+            "filter=" + (0..<count).map { "T\(399 - $0)+in+\(field)" }.joined(separator: "+and+")
         }
         holdJobs(true)
-        #expect(etcd.fetch("GET /v1/" + target + selection(1), from: consul).body.contains("T999"))
+        #expect(etcd.fetch("GET /v1/" + target + selection(1), from: consul).body.contains("T399"))
         #expect(etcd.fetch("GET /v1/" + target + selection(100), from: consul).status == 0)
         holdJobs(false)
         etcd.pass(10)
-        #expect(etcd.fetch("GET /v1/" + target + selection(100), from: consul).body.contains("T999"))
+        #expect(etcd.fetch("GET /v1/" + target + selection(100), from: consul).body.contains("T399"))
     }
 
     @Test(arguments: ["health/service/web?filter=T1+not+in+Service.Tags", "agent/services?filter=T1+not+in+Tags"])

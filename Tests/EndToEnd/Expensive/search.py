@@ -27,7 +27,7 @@ TURN_MS_MAX = 50
 MEMORY_MIB_MAX, SHARED_MEMORY_MIB_MAX = 256, 128 + 512
 CLIENTS_MAX, BURST_BYTES = 500, 32 * MIB
 # How long the reads of one state are searched at least, and how many writes may follow them.
-READING_SECONDS, WRITES_MAX = 1.5, 12
+READING_SECONDS, WRITES_MAX = 3.0, 12
 
 
 class Step(NamedTuple):
@@ -140,6 +140,8 @@ class Search:
         self.states_count = 0
         # The states in which the member has died, or has refused to be built.
         self.failures_count = 0
+        # The most choices that each rule has made. One with many needs more requests.
+        self.widths: dict[str, int] = {}
         self.seconds_by_many = {False: 0.0, True: 0.0}
         self.sent, self.succeeded = Counter[str](), Counter[str]()
 
@@ -152,7 +154,7 @@ class Search:
         try:
             with trial_of(world.name, state) as trial:
                 self.record(trial.building, {})
-                self.explore(trial, parent, max(READING_SECONDS, 0.7 * (time.monotonic() - began)))
+                self.explore(trial, parent, max(READING_SECONDS, 0.4 * (time.monotonic() - began)))
             self.confirm()
         except (AssertionError, OSError):
             self.suspects = {}
@@ -163,7 +165,7 @@ class Search:
     def explore(self, trial: Trial, parent: Result | None, seconds: float) -> None:
         """Sends reads, which leave the state as it is, and then some writes."""
         local: dict[tuple[str, str], Result] = {}
-        for kind, share in (("read", 1.0), ("write", 0.5)):
+        for kind, share in (("read", 1.0), ("write", 0.3)):
             rules = list(trial.world.rules(kind))
             inherited = [parent.case.steps[-1]] if parent and parent.case.steps[-1].rule in rules else []
             deadline = time.monotonic() + share * seconds
@@ -176,12 +178,14 @@ class Search:
                 result = trial.run(rule, Choices(self.source, values))
                 self.seconds_by_many[result.case.clients > 1] += time.monotonic() - began
                 self.record(result, local)
-                self.sent[f"{trial.world.name}.{rule}"] += 1
-                self.succeeded[f"{trial.world.name}.{rule}"] += trial.has_succeeded
+                name = f"{trial.world.name}.{rule}"
+                self.widths[name] = max(self.widths.get(name, 0), len(result.case.steps[-1].values))
+                self.sent[name] += 1
+                self.succeeded[name] += trial.has_succeeded
 
     def next_step(self, world: str, rules: list[str], local: dict[tuple[str, str], Result]) -> Step:
         """Returns a new request, or a change of one that was dear in this state or in another."""
-        rule = self.source.choice(rules)
+        [rule] = self.source.choices(rules, [self.widths.get(f"{world}.{rule}", 8) ** 2 for rule in rules])
         pool = self.source.choice(({}, local, local, self.best))
         parent = self.choose({key: it for key, it in pool.items() if it.case.steps[-1].rule == rule}, world)
         return Step(rule, changed(parent.case.steps[-1].values, self.source) if parent else {})

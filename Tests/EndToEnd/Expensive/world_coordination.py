@@ -79,8 +79,8 @@ class Locks(World):
     @writes
     def guarded_write(self, choices: Choices, number: int) -> Request:
         guard = choices.among("guard", self.guards, number)
-        locks = choices.many("tokens", min(64, self.count), TARGET_BYTES - 1500, self.lock)
-        tokens = [f"{lock}={self.fencing_tokens[n]}" for n, lock in enumerate(locks)]
+        tokens = choices.many("tokens", min(64, self.count), TARGET_BYTES - 1500, lambda n: (
+            f"{self.lock((guard + n) % self.count)}={self.fencing_tokens[(guard + n) % self.count]}"))
         headers = f"Concord-Fencing-Token: {','.join(tokens)}\r\n" * choices.flag("has tokens")
         if choices.flag("deletes"):
             return http("DELETE /v1/kv/g?recursive", headers=headers)

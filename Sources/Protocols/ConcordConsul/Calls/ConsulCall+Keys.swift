@@ -113,7 +113,7 @@ extension StateMachine {
             writer.write(UInt8(ascii: count == 0 ? "[" : ","))
             entry.write(into: &writer)
             count += 1
-            return count < countMax && writer.count <= CallLimits.replyBytesMax
+            return count < countMax && writer.makeRoomInReply()
         }
         writer.write(UInt8(ascii: "]"))
         return count == 0 ? Reply(404) : Reply(list: writer)
@@ -133,7 +133,7 @@ extension StateMachine {
             if last != nil { writer.write(UInt8(ascii: ",")) }
             last = key
             writer.writeJSONStringLossy(Array(key))
-            return writer.count <= CallLimits.replyBytesMax
+            return writer.makeRoomInReply()
         }
         writer.write(UInt8(ascii: "]"))
         return last == nil && !prefix.isEmpty ? Reply(404) : Reply(list: writer)

@@ -43,7 +43,7 @@ indirect enum Filter: Sendable {
     ) throws {
         writer.write(UInt8(ascii: name == nil ? "[" : "{"))
         let start = writer.count
-        for element in elements where writer.count <= CallLimits.replyBytesMax {
+        for element in elements where writer.makeRoomInReply() {
             try budget.spend(CallLimits.stepsPerRecord)
             guard let shown = try json(element), try selects(shown, &budget) else { continue }
             let before = writer.count

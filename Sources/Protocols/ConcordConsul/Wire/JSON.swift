@@ -140,6 +140,15 @@ extension JSON: ExpressibleByDictionaryLiteral, ExpressibleByStringLiteral, Expr
 }
 
 extension ByteWriter {
+    /// Returns whether a reply is still within its limit. A large one is not doubled, which would hold it twice.
+    mutating func makeRoomInReply() -> Bool {
+        guard count <= CallLimits.replyBytesMax else { return false }
+        // The last element may exceed the limit.
+        let capacity = CallLimits.replyBytesMax + (4 << 20)
+        if count > CallLimits.growingReplyBytesMax, bytes.capacity < capacity { bytes.reserveCapacity(capacity) }
+        return true
+    }
+
     /// Writes elements one by one, so that a long list never exists as a `JSON`.
     mutating func writeList<Element>(
         _ elements: some Sequence<Element>, brackets: String = "[]", _ write: (inout ByteWriter, Element) -> Void

@@ -142,6 +142,8 @@ class Search:
         self.failures_count = 0
         # The most choices that each rule has made. One with many needs more requests.
         self.widths: dict[str, int] = {}
+        # How long each state has taken to build and to search.
+        self.state_seconds: dict[str, float] = {}
         self.seconds_by_many = {False: 0.0, True: 0.0}
         self.sent, self.succeeded = Counter[str](), Counter[str]()
 
@@ -149,12 +151,17 @@ class Search:
         world = self.rotation[self.states_count % len(self.rotation)]
         self.states_count += 1
         parent = self.choose(self.best, world.name) if self.source.random() < 0.5 else None
+        # A slow state is taken up less often, so that each gets a similar share of the time.
+        seconds = self.state_seconds.get(json.dumps(parent.case.state), 0) if parent else 0
+        if self.source.random() * seconds > 2 * READING_SECONDS:
+            parent = None
         state = Choices(self.source, changed(parent.case.state, self.source) if parent else {})
         began = time.monotonic()
         try:
             with trial_of(world.name, state) as trial:
                 self.record(trial.building, {})
                 self.explore(trial, parent, max(READING_SECONDS, 0.4 * (time.monotonic() - began)))
+            self.state_seconds[json.dumps(state.used)] = time.monotonic() - began
             self.confirm()
         except (AssertionError, OSError):
             self.suspects = {}

@@ -70,8 +70,9 @@ class Catalog(World):
                 "Checks": [check | {"ServiceID": instance["ID"]} for check in made]}
         if number >= self.nodes:
             return consul("PUT /v1/catalog/register", body | {"SkipNodeUpdate": True})
-        meta = choices.many("node meta", 7000, min(DOCUMENT_BYTES, STATE_BYTES // self.nodes), lambda n: [self.meta(n)])
-        return consul("PUT /v1/catalog/register", body | {"NodeMeta": {name: "" for [name] in meta}})
+        room = min(DOCUMENT_BYTES, STATE_BYTES // self.nodes)
+        meta = choices.many("node meta", 7000, room, lambda n: (self.meta(n), ""))
+        return consul("PUT /v1/catalog/register", body | {"NodeMeta": dict(meta)})
 
     def sample_name(self) -> str:
         return "/" + self.names(0)

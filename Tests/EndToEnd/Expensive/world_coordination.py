@@ -80,7 +80,7 @@ class Locks(World):
     def guarded_write(self, choices: Choices, number: int) -> Request:
         guard = choices.among("guard", self.guards, number)
         tokens = choices.many("tokens", min(64, self.count), TARGET_BYTES - 1500, lambda n: (
-            f"{self.lock((guard + n) % self.count)}={self.fencing_tokens[(guard + n) % self.count]}"))
+            f'{self.fencing_tokens[(guard + n) % self.count]}; lock="{self.lock((guard + n) % self.count)}"'))
         headers = f"Concord-Fencing-Token: {','.join(tokens)}\r\n" * choices.flag("has tokens")
         if choices.flag("deletes"):
             return http("DELETE /v1/kv/g?recursive", headers=headers)

@@ -2268,6 +2268,168 @@ paths:
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/usage:
+    get:
+      tags: [cluster]
+      operationId: readUsage
+      summary: Show bytes, keys and history by prefix
+      description: >-
+        With `prefix`, this shows the largest parts one level below it, and needs the right to read those keys. Without, it
+        shows each key space and table, and needs `cluster:read`.
+      parameters:
+        - name: prefix
+          in: query
+          required: false
+          description: A path such as `/app/`, or `etcd:TEXT`, `consul:TEXT` or `services:/NAME/`.
+          schema: {type: string, maxLength: 521}
+          example: /app/
+        - name: limit
+          in: query
+          description: The most rows below a prefix.
+          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The total, and its largest parts.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Usage"}
+              example: {name: /app/, keys: 3, bytes: 310, history_bytes: 510, rows: [{name: /app/db/, is_prefix: true, keys: 2, bytes: 242, history_bytes: 346}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/quotas:
+    get:
+      tags: [cluster]
+      operationId: listQuotas
+      summary: List the quotas and their use
+      parameters:
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: All quotas.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/QuotaList"}
+              example: {quotas: [{prefix: /app/, limits: {bytes: 1048576}, used: {bytes: 310, keys: 3}}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      tags: [cluster]
+      operationId: setQuota
+      summary: Replace the quota of a prefix
+      description: A write that would exceed it gets 507 `no_space`. Needs `cluster:admin` and feature level 5.
+      parameters:
+        - name: prefix
+          in: query
+          required: true
+          description: A path such as `/app/`, or `etcd:TEXT`, `consul:TEXT` or `services:/NAME/`.
+          schema: {type: string, maxLength: 521}
+          example: /app/
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/QuotaLimits"}
+            example: {bytes: 1048576}
+      responses:
+        "200":
+          description: The new quota.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Quota"}
+              example: {prefix: /app/, limits: {bytes: 1048576}}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [cluster]
+      operationId: removeQuota
+      summary: Remove the quota of a prefix
+      parameters:
+        - name: prefix
+          in: query
+          required: true
+          description: A path such as `/app/`, or `etcd:TEXT`, `consul:TEXT` or `services:/NAME/`.
+          schema: {type: string, maxLength: 521}
+          example: /app/
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses:
+        "200":
+          description: The prefix, now without limits.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Quota"}
+              example: {prefix: /app/, limits: {}}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/doctor:
+    get:
+      tags: [member]
+      operationId: diagnose
+      summary: List what is wrong with the cluster or soon will be
+      description: This is the member's own view, and needs no quorum.
+      responses:
+        "200":
+          description: The findings, the worst first.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Findings"}
+              example: {member: a, findings: [{id: disk_slow, severity: warning, subject: b, text: The disk of b takes 80 ms to store a write., advice: Give it a faster disk.}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+  /v1/activity:
+    get:
+      tags: [member]
+      operationId: readActivity
+      summary: List this member's busiest callers and prefixes
+      description: >-
+        This covers the last five to ten seconds. Prefixes that the caller may not read, and other callers unless it has
+        `auth:read`, are counted as `(others)`.
+      responses:
+        "200":
+          description: Up to 20 of each, the busiest first.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Activity"}
+              example: {callers: [{name: token billing, requests_per_second: 12.5}], prefixes: [{name: /billing/, requests_per_second: 12.5}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
   /v1/snapshot:
     get:
       tags: [cluster]
@@ -3410,8 +3572,10 @@ components:
         state_hash: {type: string}
         nodes_count: {type: integer}
         state_bytes: {type: integer, description: The size of the state.}
-        state_bytes_max: {type: integer, description: The setting that limits `state_bytes`.}
-        state_nodes_max: {type: integer, description: The setting that limits `nodes_count`.}
+        state_bytes_max: {type: integer, description: The limit in force for `state_bytes`.}
+        state_nodes_max: {type: integer, description: The limit in force for `nodes_count`.}
+        history_bytes: {type: integer, description: The size of the history.}
+        history_bytes_max: {type: integer, description: The limit in force for `history_bytes`.}
         waiting_requests: {type: integer}
         agreement:
           type: string
@@ -3436,6 +3600,77 @@ components:
       properties:
         feature_level: {type: integer}
         settings: {$ref: "#/components/schemas/SettingValues"}
+    UsageRow:
+      type: object
+      required: [name, is_prefix, keys, bytes, history_bytes]
+      properties:
+        name: {type: string}
+        is_prefix: {type: boolean, description: Whether `name` can be asked for in turn.}
+        keys: {type: integer}
+        bytes: {type: integer}
+        history_bytes: {type: integer}
+    Usage:
+      type: object
+      required: [keys, bytes, history_bytes, rows]
+      properties:
+        name: {type: string, description: The prefix.}
+        keys: {type: integer}
+        bytes: {type: integer, description: What counts towards `state_bytes_max`.}
+        history_bytes: {type: integer, description: What counts towards `history_bytes_max`.}
+        rows: {type: array, items: {$ref: "#/components/schemas/UsageRow"}}
+    QuotaLimits:
+      type: object
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        bytes: {type: integer, minimum: 1, maximum: 1125899906842624}
+        keys: {type: integer, minimum: 1, maximum: 1125899906842624}
+        written_bytes_per_minute: {type: integer, minimum: 1, maximum: 1125899906842624}
+    QuotaFigures:
+      type: object
+      properties:
+        bytes: {type: integer}
+        keys: {type: integer}
+        written_bytes_per_minute: {type: integer}
+    Quota:
+      type: object
+      required: [prefix, limits]
+      properties:
+        prefix: {type: string}
+        limits: {$ref: "#/components/schemas/QuotaFigures"}
+        used: {$ref: "#/components/schemas/QuotaFigures"}
+    QuotaList:
+      type: object
+      required: [quotas]
+      properties:
+        quotas: {type: array, items: {$ref: "#/components/schemas/Quota"}}
+    Finding:
+      type: object
+      required: [id, severity, text, advice]
+      properties:
+        id: {type: string}
+        severity: {type: string, enum: [notice, warning, error]}
+        subject: {type: string, description: "The member, setting, table, token or prefix that it is about."}
+        text: {type: string}
+        advice: {type: string}
+    Findings:
+      type: object
+      required: [member, findings]
+      properties:
+        member: {type: string}
+        findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
+    Rate:
+      type: object
+      required: [name, requests_per_second]
+      properties:
+        name: {type: string}
+        requests_per_second: {type: number}
+    Activity:
+      type: object
+      required: [callers, prefixes]
+      properties:
+        callers: {type: array, items: {$ref: "#/components/schemas/Rate"}}
+        prefixes: {type: array, items: {$ref: "#/components/schemas/Rate"}}
     LeaderWish:
       type: object
       additionalProperties: false

@@ -77,7 +77,7 @@ import Testing
         switch body {
         case .write(.changeMembers, _, _): EndpointFixture.applied(.memberChangeBegun, nil, number: 3)
         case .write(.cancelMemberChange, _, _): EndpointFixture.applied(.memberChangeCancelled, nil, number: 3)
-        case .write(.changeSettings, _, _): EndpointFixture.applied(.settingsChanged, nil)
+        case .write(.changeSettings, _, _), .write(.capacity, _, _): EndpointFixture.applied(.settingsChanged, nil)
         case .write(.lease, _, _): EndpointFixture.applied(.leaseGranted, nil, number: 3)
         case .write(.lock, _, _): EndpointFixture.applied(.lockGranted, nil, number: 3)
         case .write(.pathGuard, _, _): EndpointFixture.applied(.guardChanged, nil)
@@ -93,6 +93,7 @@ import Testing
         case .read(.access, _, _): .failed(.denied(.unauthenticated))
         case .read(.history, _, _): .answer(.notFound)
         case .read(.topic, _, _): .answer(.topic(.futureOffset(next: 3)))
+        case .read(.capacity, _, _): .answer(.capacity(.quotas([])))
         case .read(.settings, _, _): .answer(.settings([], featureLevel: 1))
         case .read(.coordination(let query), _, _): .answer(.coordination(EndpointFixture.answer(to: query)))
         case .poll(let query, _, _, let minimum, _): result(.read(query, .linearizable, minimum: minimum))

@@ -40,6 +40,7 @@ import Testing
         (.noVoterLeft, 409, .conflict), (.noMemberChange, 409, .conflict),
         (.memberChangeNotCancellable, 409, .conflict),
         (.featureLevelTooLow, 409, .conflict), (.memberInfoOutdated, 500, .internal), (.etcdRule, 500, .internal),
+        (.overQuota, 507, .noSpace),
         (.leaseExpired, 410, .leaseExpired), (.leaseNotFound, 404, .leaseNotFound), (.lockHeld, 409, .lockHeld),
         (.lockNotClaimed, 404, .notFound), (.guarded, 403, .guarded), (.staleToken, 409, .staleToken),
         (.ownerNotSpecified, 409, .conflict), (.ownedByNewerLease, 409, .conflict),

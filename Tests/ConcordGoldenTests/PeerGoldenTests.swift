@@ -171,6 +171,7 @@ import Testing
                     sender: Run(boot: 1, number: 2), receiver: Run(boot: 3, number: 4),
                     promise: DiskPromise(term: Term(5), matchIndex: LogIndex(7), committedIndex: LogIndex(6))))
         ),
+        ("vitals", .vitals(CapacityGoldenTests.vitals)),
     ]
 
     @Test func `peer messages match their golden bytes`() throws {

@@ -25,6 +25,7 @@ import Testing
             ])),
         .stateReport(StateReport(points: [], isStateDiverged: true)),
         .snapshotRequest(from: LogIndex(900)),
+        .vitals(Vitals()),
         .recollection(
             Recollection(
                 sender: Run(boot: 1, number: 2), receiver: Run(boot: 3, number: 4),

@@ -55,6 +55,9 @@ import Testing
                 #" {"then":[{"op":"delete","path":"/a/old","tokens":[{"lock":"/a","token":1}]}]}"#,
                 needs: [write, readLock], status: 409),
         ],
+        "GET /v1/usage": ["", Sample("?prefix=/a/", needs: [read])],
+        "PUT /v1/quotas": [#"?prefix=/q/ {"keys":9}"#],
+        "DELETE /v1/quotas": [Sample("?prefix=/none/", status: 404)],
         "POST /v1/import": [#" {"overwrite":true,"nodes":[{"path":"/a/imported","value":"v"}]}"#],
         "GET /v1/watch": ["?path=/a&scope=subtree&initial", "?path=/a&from=1"],
         "POST /v1/watch": [#" {"watches":[{"id":"w","path":"/a","from":1}]}"#],
@@ -98,6 +101,7 @@ import Testing
         "GET /v1/leases", "GET /v1/leases/{id}", "DELETE /v1/leases/{id}", "POST /v1/leases/{id}/keepalive",
         "POST /v1/leases/{id}/evict",
         "DELETE /v1/topics/{name}", "GET /v1/cluster", "GET /v1/cluster/settings", "GET /v1/status", "GET /metrics",
+        "GET /v1/quotas", "GET /v1/doctor", "GET /v1/activity",
         "GET /v1/auth/roles", "GET /v1/auth/roles/{name}", "DELETE /v1/auth/roles/{name}", "GET /v1/auth/tokens",
         "GET /v1/auth/tokens/{id}", "DELETE /v1/auth/tokens/{id}", "POST /v1/auth/tokens/{id}/rotate",
     ]

@@ -58,7 +58,7 @@ private func checkLog(_ command: Command) {
 /// Returns a plausible replica result. Nodes echo the requested key, whatever bytes it contains.
 private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
     switch body {
-    case .write(.changeSettings, _, _):
+    case .write(.changeSettings, _, _), .write(.capacity, _, _):
         return applied(OperationResult(status: .settingsChanged, key: .root, node: nil, number: nil))
     case .write(.changeMembers, _, _):
         return applied(OperationResult(status: .memberChangeBegun, key: .root, node: nil, number: 3))
@@ -119,6 +119,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
                 ListPage(
                     revision: query.at ?? Revision(9), childRevision: Revision(1), nodes: nodes, count: 1,
                     hasMore: query.nodesMax > 2)))
+    case .read(.capacity, _, _): return .answer(.capacity(.usage(total: Usage(), rows: [])))
     case .read(.settings, _, _): return .answer(.settings([], featureLevel: 1))
     case .cluster, .backup, .watch: return .failed(.timeout)
     case .transferLeadership: return .failed(.transferRefused(.unknownMember))

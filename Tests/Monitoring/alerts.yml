@@ -48,3 +48,17 @@ tests:
           - {labels: '{alertname="ConcordConsulRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordZooKeeperRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordDNSQueriesFailing",instance="a"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'concord_table_used{job="c",instance="a",table="clients"}', values: 81x21}
+      - {series: 'concord_table_used{job="c",instance="a",table="leases"}', values: 80x21}
+      - {series: 'concord_table_limit{job="c",instance="a",table="clients"}', values: 100x21}
+      - {series: 'concord_table_limit{job="c",instance="a",table="leases"}', values: 100x21}
+      - {series: 'concord_findings{job="c",instance="a",id="disk_low",severity="warning"}', values: 1x21}
+      - {series: 'concord_findings{job="c",instance="a",id="open_cluster",severity="notice"}', values: 1x21}
+    promql_expr_test:
+      - expr: count by (alertname, table, id) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConcordTableNearlyFull",table="clients"}', value: 1}
+          - {labels: '{alertname="ConcordFinding",id="disk_low"}', value: 1}

@@ -47,7 +47,20 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is near a limit of the state. Delete nodes or raise the setting."
+          summary: "{{ $labels.instance }} is near a limit of the state. Run concord doctor."
+      - alert: ConcordTableNearlyFull
+        expr: concord_table_used / concord_table_limit > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.table }} is near its limit. Run concord doctor."
+      # The other findings have alerts of their own.
+      - alert: ConcordFinding
+        expr: max by (job, id) (concord_findings{id=~"disk_low|memory_high|quota_full|history_short|token_expires|member_stuck|open_cluster",severity!="notice"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "concord doctor reports {{ $labels.id }}."
       - alert: ConcordSlowDisk
         expr: histogram_quantile(0.99, rate(concord_log_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m

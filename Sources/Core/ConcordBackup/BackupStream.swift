@@ -11,7 +11,7 @@ package struct BackupStream: Sendable {
 
     package init(_ source: BackupSource) {
         encoder = SnapshotEncoder(source.header)
-        image = StateImageWriter(source.state)
+        image = StateImageWriter(source.state.withoutHistory)
     }
 
     /// Returns the next part and whether it is the last, or `nil` after the end.

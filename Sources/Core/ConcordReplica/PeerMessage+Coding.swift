@@ -29,6 +29,7 @@ extension PeerMessage {
         static let probeRequests: UInt8 = 24
         static let probeReports: UInt8 = 25
         static let recollection: UInt8 = 26
+        static let vitals: UInt8 = 27
     }
 
     private var tag: UInt8 {
@@ -56,6 +57,7 @@ extension PeerMessage {
         case .probeRequests: Tag.probeRequests
         case .probeReports: Tag.probeReports
         case .recollection: Tag.recollection
+        case .vitals: Tag.vitals
         }
     }
 
@@ -118,6 +120,8 @@ extension PeerMessage {
             ProbeReport.encode(reports, into: &writer)
         case .recollection(let recollection):
             recollection.encode(into: &writer)
+        case .vitals(let vitals):
+            vitals.encode(into: &writer)
         }
     }
 
@@ -164,6 +168,7 @@ extension PeerMessage {
         case Tag.probeRequests: self = .probeRequests(try ProbeRequest.decodeList(&reader))
         case Tag.probeReports: self = .probeReports(try ProbeReport.decodeList(&reader))
         case Tag.recollection: self = .recollection(try Recollection(decoding: &reader))
+        case Tag.vitals: self = .vitals(try Vitals(decoding: &reader))
         default: throw .invalid
         }
         try reader.finish()

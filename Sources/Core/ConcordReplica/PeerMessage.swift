@@ -45,6 +45,8 @@ package enum PeerMessage: Equatable, Sendable {
     case probeReports([ProbeReport])
     /// Follows each handshake between members that both support feature level 5.
     indirect case recollection(Recollection)
+    /// Goes to every member that supports feature level 5, about once a second.
+    indirect case vitals(Vitals)
 }
 
 /// A member's replication progress as seen by the leader.

@@ -66,6 +66,7 @@ extension Replica {
         case .probeRequests(let requests): receive(requests, from: sender)
         case .probeReports(let reports): receive(reports, from: sender)
         case .recollection(let recollection): receive(recollection, from: sender)
+        case .vitals(let vitals): receive(vitals, from: sender)
         }
     }
 }

@@ -130,8 +130,9 @@ package struct Replica: Sendable {
     /// Whether the leader must recheck for due operations.
     var leaderOperationsMayBeDue = true
 
-    // Disk space.
+    // Disk space and memory.
     var space = DiskSpaceTracker()
+    var vitals = VitalsBoard()
 
     // Membership.
     /// The position of the last membership command this member proposed.
@@ -188,6 +189,7 @@ package struct Replica: Sendable {
         case .jobFinished(let result): jobFinished(result)
         case .probed(let id, let result): probed(id, result)
         case .diskSpace(let isFull): diskSpace(isFull: isFull)
+        case .measured(let vitals): measured(vitals)
         case .directoryLost: leaveConsensus()
         case .resign: raft?.resign()
         case .stepDown: stepDown()

@@ -183,6 +183,8 @@ package enum ReplicaInput: Sendable {
     indirect case probed(ProbeID, ProbeResult)
     /// Reports whether the disk is too full for the next log segment.
     case diskSpace(isFull: Bool)
+    /// What the owner has measured of the machine. It comes about once a second, if at all.
+    indirect case measured(Vitals)
     /// The data directory has been removed, so no write is durable any more.
     case directoryLost
     /// Gives up leadership immediately, without choosing a successor.

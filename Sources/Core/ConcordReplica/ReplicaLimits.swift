@@ -103,6 +103,8 @@ package enum ReplicaLimits {
     package static let leasesPerKeepAliveMax = 10_000
     /// How long a member gathers the renewals of agents. A round costs the leader several times as much as a renewal.
     package static let gatheringMilliseconds: UInt64 = 50
+    /// A member's vitals count for this long. They come once a second.
+    package static let vitalsValidMilliseconds: UInt64 = 4000
     /// The resolution of the event loop's timers.
     static let tickMilliseconds: UInt64 = 10
     /// The change budget of one expiry entry, small enough to apply in a turn. A lease is never split across entries.

@@ -2,6 +2,9 @@
 package enum StateLimits {
     /// The per-node overhead counted towards `stateBytesMax`, in addition to key and value.
     package static let nodeBytes: UInt64 = 64
+    /// What a node takes in memory beyond that. It counts only towards the room.
+    package static let uncountedNodeBytes: UInt64 = 96
+    static func weight(bytes: UInt64, nodes: UInt64) -> UInt64 { bytes + nodes * uncountedNodeBytes }
     /// The per-event overhead counted towards `historyBytesMax`, in addition to the key and the replaced value.
     package static let eventBytes: UInt64 = 160
     /// The overhead per stored outcome or client counted towards `idempotencyBytesMax`, in addition to the key.

@@ -31,7 +31,7 @@ extension StateMachine {
         func isLarge(_ now: UInt64, _ before: UInt64, _ limit: UInt64) -> Bool {
             now > before && now - before > limit / 2
         }
-        return isLarge(present.bytes, mark.bytes, settings[.historyBytesMax])
+        return isLarge(present.bytes, mark.bytes, historyBytesMax)
             || isLarge(present.events, mark.events, StateLimits.eventsMax)
             || isLarge(present.revision.rawValue, mark.revision.rawValue, settings[.historyRevisionsMax])
     }

@@ -8,7 +8,7 @@ extension StateMachine {
     ///
     /// - The history is dropped, because the old cluster may have issued more revisions after the backup. Watchers
     ///   resuming from an old revision get a compaction error.
-    /// - The members, any pending membership change and the per-member outcomes are dropped.
+    /// - The members, their room, any pending membership change and the per-member outcomes are dropped.
     /// - Leases become non-renewable, because their owners' view may no longer be valid. Each expires after one more
     ///   full TTL, along with everything it owns.
     /// - Topics keep their messages, and their offsets continue above the new revision.
@@ -30,6 +30,7 @@ extension StateMachine {
         }
         beginEntry(epoch: epoch, clock: clock)
         idempotency.origins = OriginTable()
+        set(Room.unlimited)
         membership.resetForNewCluster(members)
     }
 }

@@ -14,6 +14,7 @@ package struct StateMachine: Sendable {
     /// The revision before the current entry. Derived from the log, so neither hashed nor serialized.
     private var entryRevision = Revision.zero
     var settings = ReplicatedSettings()
+    var roomDigest: UInt128 = 0
     var tree = Tree()
     var locks = LockTable()
     var guards = GuardTable()
@@ -65,7 +66,12 @@ package struct StateMachine: Sendable {
         (tree.history.next, tree.history.events.first)
     }
 
-    package func setting(_ setting: Setting) -> UInt64 { settings[setting] }
+    /// The value in force, which the room may keep below the chosen one.
+    package func setting(_ setting: Setting) -> UInt64 {
+        setting == .historyBytesMax ? historyBytesMax : settings[setting]
+    }
+
+    package func chosen(_ setting: Setting) -> UInt64 { settings.chosen(setting) }
 
     /// Sets the epoch and cluster clock for the next entry, even one without commands. The clock never goes backwards.
     package mutating func beginEntry(epoch: Epoch, clock: UInt64) {
@@ -225,6 +231,9 @@ extension StateMachine {
             case .changeSettings(let values):
                 try changeSettings(values)
                 return .outcome(settingsChanged)
+            case .capacity(let operation):
+                try perform(operation)
+                return .outcome(settingsChanged)
             case .raiseFeatureLevel(let level):
                 guard level >= featureLevel else {
                     throw RefusalError(.invalidRequest, number: UInt64(featureLevel))
@@ -286,7 +295,7 @@ extension StateMachine {
         // Keep the current entry's events, because watchers can read only between entries.
         tree.trimHistory(
             to: revision, keepingAfter: featureLevel >= 3 ? entryRevision : Revision(.max),
-            bytesMax: settings[.historyBytesMax], revisionsMax: settings[.historyRevisionsMax],
+            bytesMax: historyBytesMax, revisionsMax: settings[.historyRevisionsMax],
             added: added)
         guard idempotency.keysCount > 0 || idempotency.clients.count > 0 else { return }
         idempotency.expire(clock: clock, settings, limit: StateLimits.expiriesPerCommandMax)
@@ -324,6 +333,7 @@ extension StateMachine {
             case .access(let query):
                 try budget.spend(AccessLimits.pageMax * StateLimits.stepsPerNode)
                 return .access(access.answer(query, clock: clock))
+            case .capacity(let query): return .capacity(answer(query))
             case .settings: return .settings(settings.all(at: featureLevel), featureLevel: featureLevel)
             }
         } catch {

@@ -9,6 +9,9 @@ package struct StateSummary: Equatable, Sendable {
     package let nodesCount: UInt64
     /// The bytes counted towards `stateBytesMax`.
     package let bytes: UInt64
+    package let historyBytes: UInt64
+    /// The bytes counted towards `idempotencyBytesMax`.
+    let retriesBytes: UInt64
     /// Whether any instance has a check or a machine.
     package let hasChecks: Bool
     /// The earliest time on the cluster clock at which a lock wait, a message or a node expires.
@@ -24,6 +27,9 @@ package struct StateSummary: Equatable, Sendable {
     package var valueBytesMax: UInt64 { settings[.valueBytesMax] }
     package var bytesMax: UInt64 { settings[.stateBytesMax] }
     package var nodesMax: UInt64 { settings[.stateNodesMax] }
+    package var historyBytesMax: UInt64 {
+        settings.historyBytesMax(beside: StateLimits.weight(bytes: bytes + retriesBytes, nodes: nodesCount))
+    }
 
     /// The digest of the scalar fields and settings.
     var globalsDigest: UInt128 {
@@ -36,7 +42,7 @@ package struct StateSummary: Equatable, Sendable {
         stream.add(UInt64(featureLevel))
         for setting in ReplicatedSettings.sorted where settings.isStored(setting, at: featureLevel) {
             stream.add(UInt64(setting.rawValue))
-            stream.add(settings[setting])
+            stream.add(settings.chosen(setting))
         }
         return stream.finish()
     }

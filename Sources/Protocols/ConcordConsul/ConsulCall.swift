@@ -57,6 +57,14 @@ final class ConsulCall {
     /// The key, name or id that follows the route's path.
     var name: [UInt8] { Array(target.path.dropFirst(route.path.utf8CodeUnitCount)) }
 
+    /// The key or service that the path names.
+    private var subject: (scope: Right.Scope, key: [UInt8])? {
+        let path = "\(route.path)"
+        if path == "/v1/kv/" { return (.consul, name) }
+        return ["/v1/health/service/", "/v1/catalog/service/"].contains(path)
+            ? (.services, [Key.separator] + name) : nil
+    }
+
     /// The caller's node, which is named by its agent, or else by its address.
     var node: String { machine?.claim.name.text ?? callerAddress }
 
@@ -70,6 +78,7 @@ final class ConsulCall {
     var allowsStale: Bool { target.has("stale") && !gateway.member.access.isCatchingUp }
 
     func start() {
+        gateway.count(on: exchange.channel) { (principal, subject) }
         attempt { () throws(Reply) in
             try admit()
             if let missing = route.missing, name.isEmpty { throw Reply(400, missing) }

@@ -17,6 +17,8 @@ package struct ImmediateReply: Sendable {
         case json([UInt8])
         case console([UInt8], type: StaticString)
         case metrics([UInt8])
+        /// The front end replaces these two by their documents.
+        case activity, findings
     }
 
     var status: Int
@@ -55,6 +57,7 @@ package struct PendingReply: Sendable {
         /// A read that `waits` is not refused if the topic does not exist yet.
         case topic(waits: Bool)
         case history(withValues: Bool)
+        indirect case capacity(CapacityReply)
 
         var isMemberChange: Bool {
             if case .memberChange = self { true } else { false }

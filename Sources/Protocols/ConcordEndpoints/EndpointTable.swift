@@ -35,6 +35,7 @@ enum Resource: UInt8, Sendable {
     case topics
     case topic
     case watch
+    case usage, quotas, activity, doctor
 
     var template: StaticString {
         switch self {
@@ -75,6 +76,10 @@ enum Resource: UInt8, Sendable {
         case .nodeImport: "/v1/import"
         case .topics: "/v1/topics"
         case .topic: "/v1/topics/{name}"
+        case .usage: "/v1/usage"
+        case .quotas: "/v1/quotas"
+        case .activity: "/v1/activity"
+        case .doctor: "/v1/doctor"
         }
     }
 
@@ -87,7 +92,8 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .usage, .quotas,
+            .activity, .doctor,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -176,12 +182,13 @@ enum Action: UInt8, Sendable {
     case watch
     case watchMany
     case readAccess, changeAccess, removeAccess
+    case readCapacity, setQuota, removeQuota, readActivity, diagnose
 
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
-        case .changeAccess: true
-        case .readAccess, .removeAccess: false
+        case .changeAccess, .setQuota: true
+        case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
             .importNodes, .report:
@@ -280,6 +287,12 @@ struct Endpoint: Sendable {
             .get, .watch, .watch, .inState(.kv, .read),
             [.path, .scope, .from, .after, .initial, .progress, .values, .timeout]),
         Endpoint(.post, .watch, .watchMany, .inState(.kv, .read), [.timeout]),
+        Endpoint(.get, .usage, .readCapacity, .inState(.cluster, .read), [.prefix, .limit, .consistency, .timeout]),
+        Endpoint(.get, .quotas, .readCapacity, .inState(.cluster, .read), [.consistency, .timeout]),
+        Endpoint(.put, .quotas, .setQuota, .inState(.cluster, .admin), [.prefix, .timeout]),
+        Endpoint(.delete, .quotas, .removeQuota, .inState(.cluster, .admin), [.prefix, .timeout]),
+        Endpoint(.get, .activity, .readActivity, .onMember(.cluster, .read)),
+        Endpoint(.get, .doctor, .diagnose, .onMember(.cluster, .read)),
         Endpoint(.get, .identity, .readAccess, .open, [.consistency, .timeout]),
         Endpoint(.post, .accessInit, .changeAccess, .adminSocket, [.timeout]),
         Endpoint(.get, .roles, .readAccess, .inState(.auth, .read), [.next, .timeout]),

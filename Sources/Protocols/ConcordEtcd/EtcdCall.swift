@@ -206,6 +206,7 @@ final class EtcdCall {
         if let watches = watches.take() { frontEnd.watches.close(watches) }
         onEnd.take()?(status)
         if !isAudited, status.isDenial { audit(denial: status) }
+        gateway.count(on: channel) { (principal, subject.isEmpty ? nil : (.etcd, subject)) }
         gateway.finish(record, result: Int(status.code.rawValue), in: frontEnd.metrics, on: channel) {
             SlowRequest(method: "etcd \(method.name)", path: shownSubject, result: "\(status.code)")
         }

@@ -40,6 +40,10 @@ package final class Gateway {
     package var jobs: [Job] = []
     package var notices: [GatewayNotice] = []
 
+    /// Returns a copy of the replica, for the rare request that reports on it. `Member` sets it.
+    package var currentReplica: () -> Replica? = { nil }
+
+    var activity: Activity
     var tickets = TicketTable()
     var admission = Admission()
     var barriers = Barriers()
@@ -57,6 +61,7 @@ package final class Gateway {
         self.member = member
         self.environment = environment
         self.now = now
+        activity = Activity(now: now)
     }
 
     /// Gives a front end its calls in every turn.

@@ -58,7 +58,22 @@ package struct OverloadLimits: Sendable {
     /// With more connections than this, large buffers are freed as soon as they are empty.
     static let cachingConnectionsMax = 512
 
+    /// The busiest callers and prefixes are counted in two windows of this length, with this many of each.
+    static let activityWindowMilliseconds: UInt64 = 5000
+    static let activityKeysMax = 256
+    static let activityPrefixBytesMax = 128
+    /// Under load, one request in this many is a sample.
+    static let activityGapMax: UInt64 = 128
+
     package init() {}
+
+    /// Lowers the budgets for a member with a memory limit. Responses may take twice theirs for a moment.
+    package mutating func fit(intoMemory bytes: Int) {
+        let usual = OverloadLimits()
+        requestBytesMax = min(usual.requestBytesMax, max(bytes / 16, 8 << 20))
+        responseBytesMax = min(usual.responseBytesMax, max(bytes / 12, 8 << 20))
+        admittedBytesMax = min(usual.admittedBytesMax, max(bytes / 64, 2 << 20))
+    }
 }
 
 /// The limit that made a member refuse a request.

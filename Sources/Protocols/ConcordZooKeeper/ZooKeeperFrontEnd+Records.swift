@@ -78,11 +78,14 @@ extension ZooKeeperFrontEnd {
     /// Counts a request that has been answered.
     func finish(_ pending: ZooKeeperConnection.Pending, _ error: ZooKeeperError?, on connection: ZooKeeperConnection) {
         counters.countReply(after: now - (pending.call.startNanoseconds ?? 0) / 1_000_000)
+        var path: [UInt8] {
+            if case .write(let steps, _) = pending.request { return steps.first?.path ?? [] }
+            if case .read(_, let read, _) = pending.request { return read }
+            return []
+        }
+        gateway.count(on: connection.channel) { (connection.principal, path.isEmpty ? nil : (.kv, path)) }
         gateway.finish(pending.call, result: Int(error?.rawValue ?? 0), in: metrics, on: connection.channel) {
-            var path: [UInt8] = []
-            if case .read(_, let read, _) = pending.request { path = read }
-            if case .write(let steps, _) = pending.request { path = steps.first?.path ?? [] }
-            return SlowRequest(
+            SlowRequest(
                 method: "zookeeper \(ZooKeeperFrontEnd.name(ofRoute: pending.call.route))",
                 path: String(decoding: path, as: UTF8.self), result: error.map { "\($0)" } ?? "ok")
         }

@@ -200,6 +200,20 @@ int concord_shut_down_file_system(const char *path) {
     return result;
 }
 
+int64_t concord_free_bytes(int directory) {
+    struct statfs status;
+    if (fstatfs(directory, &status) < 0) return -errno;
+    // Some file systems have no size at all.
+    if (status.f_blocks == 0) return INT64_MAX;
+    uint64_t unit = (uint64_t)(status.f_frsize ? status.f_frsize : status.f_bsize), bytes;
+    return __builtin_mul_overflow(unit, status.f_bavail, &bytes) || bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes;
+}
+
+int64_t concord_allocated_bytes(int directory, const char *name) {
+    struct stat status;
+    return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : (int64_t)status.st_blocks * 512;
+}
+
 int concord_copying_file_system(int directory) {
     struct statfs status;
     if (fstatfs(directory, &status) < 0) return -errno;

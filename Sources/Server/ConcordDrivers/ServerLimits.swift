@@ -5,6 +5,12 @@ package enum ServerLimits {
     static let fullDiskRetryMilliseconds: Int32 = 500
     /// How often a member checks that its data directory is still there.
     static let directoryCheckMilliseconds: Int32 = 500
+    /// How often a member measures its memory and disk, and how often it looks at its memory while it starts.
+    static let vitalsMilliseconds: Int32 = 1000
+    static let startMemoryCheckMilliseconds: Int32 = 5
+    /// How often it looks for findings to log, and repeats one.
+    package static let diagnosisMilliseconds: UInt64 = 3000
+    package static let findingRepeatMilliseconds: UInt64 = 600_000
     /// How many connections beyond the limit are kept in case they carry a health check. A new one evicts the oldest,
     /// so this covers two turns of accepts, enough for a request to be read first.
     package static let reserveConnectionsMax = 128

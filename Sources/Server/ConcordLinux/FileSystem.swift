@@ -17,6 +17,16 @@ package enum CopyOnWriteFileSystem: String, Sendable {
 }
 
 extension Directory {
+    package func freeBytes() throws(SystemError) -> UInt64 {
+        UInt64(try checked(concord_free_bytes(descriptor.number), "get the free space of \(path)"))
+    }
+
+    /// The space that a file takes; 0 if it is gone.
+    package func allocatedBytes(of name: String) -> UInt64 {
+        // Safe: the string lives as long as the call.
+        UInt64(max(0, unsafe concord_allocated_bytes(descriptor.number, name)))
+    }
+
     /// - Returns: `nil` if new files in this directory are overwritten in place.
     package func copyingFileSystem() throws(SystemError) -> CopyOnWriteFileSystem? {
         switch try checked(concord_copying_file_system(descriptor.number), "get the file system of \(path)") {

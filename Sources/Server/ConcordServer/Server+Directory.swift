@@ -46,7 +46,7 @@ extension Server {
     /// This thread verifies the newest snapshot file and builds the state from it, while another verifies the rest and
     /// chooses the snapshot. If that is another one, or anything fails here, it is loaded afterwards.
     static func load(
-        _ configuration: ServerConfiguration, log: Logger
+        _ configuration: ServerConfiguration, _ machine: MachineWatch, log: Logger
     ) throws(StartFailure) -> (DataDirectory<FileDisk>, RestoredSnapshot?) {
         let began = SystemClock.monotonicMilliseconds()
         let disk = try openDisk(configuration.dataDirectory)
@@ -61,7 +61,7 @@ extension Server {
                 opened.withLock { $0 = result }
             }
         }
-        var newest = file.flatMap { state(in: $0, on: disk, verdict: verdict) }
+        var newest = file.flatMap { state(in: $0, on: disk, machine, verdict: verdict) }
         verification.join()
         guard let directory = try opened.withLock({ $0.take() })?.get() else {
             preconditionFailure("the verification ended without a result")
@@ -75,10 +75,14 @@ extension Server {
 
     /// - Parameter verdict: receives the snapshot as soon as the file is verified, or `nil` if it is unreadable.
     private static func state(
-        in file: String, on disk: FileDisk, verdict: Mailbox<StoredSnapshot?>
+        in file: String, on disk: FileDisk, _ machine: MachineWatch, verdict: Mailbox<StoredSnapshot?>
     ) -> (snapshot: StoredSnapshot, state: StateMachine)? {
         var (image, isValid) = (StateImageReader(), true)
-        let snapshot = try? SnapshotStore.verify(file, on: disk) { isValid = isValid && (try? image.read($0)) != nil }
+        let fileBytes = machine.size(ofFile: file)
+        let snapshot = try? SnapshotStore.verify(file, on: disk) { piece in
+            isValid = isValid && (try? image.read(piece)) != nil
+            machine.expect(bytes: fileBytes + image.declaredCount * StateLimits.eventBytes)
+        }
         verdict.post(snapshot)
         guard let snapshot, isValid, let state = try? image.finish() else { return nil }
         return (snapshot, state)

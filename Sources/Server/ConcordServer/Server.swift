@@ -129,7 +129,12 @@ package enum Server {
         let poller = try system { () throws(SystemError) in try Poller() }
         let clientListener = try listener(configuration.listen, kind: .port(0), flag: "--listen", poller)
         let peerListener = try listener(configuration.peerListen, kind: .peerListener, flag: "--peer-listen", poller)
-        let (directory, snapshot) = try load(configuration, log: log)
+        let machine = try system { () throws(SystemError) in
+            try MachineWatch(
+                directory: configuration.dataDirectory, memory: configuration.memoryBytes, waking: poller.wakeup,
+                log: log)
+        }
+        let (directory, snapshot) = try load(configuration, machine, log: log)
         let record = directory.member.record
         let addresses = Addresses(
             configuration, clientPort: clientListener.port, peerPort: peerListener.port,
@@ -161,7 +166,8 @@ package enum Server {
                     directory, lock: lock, helperDisk: helperDisk, watch: watch, waking: poller.wakeup, log: log),
                 snapshots: try SnapshotThread(
                     directory.snapshots, on: snapshotDisk, watch: watch, waking: poller.wakeup, log: log),
-                directoryWatch: watch, dataDirectory: configuration.dataDirectory,
+                directoryWatch: watch, vitals: VitalsKeeper(machine, configuration),
+                dataDirectory: configuration.dataDirectory,
                 peers: try PeerNetwork(
                     poller: poller,
                     credentials: PeerCredentials(

@@ -46,6 +46,8 @@ package struct ServerConfiguration: Sendable {
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0
+    /// The limit in place of the control group's; 0 for none.
+    var memoryBytes: UInt64?
     package var probeAllowList = ProbeAllowList.none
     package var snapshots: SnapshotSettings
     /// A cap on the cluster's feature level. If `nil`, the level rises to the highest that all members support.

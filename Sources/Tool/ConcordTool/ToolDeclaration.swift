@@ -87,7 +87,7 @@ package enum ToolDeclaration {
         ],
         subcommands: [
             get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, locks, elect, semaphore,
-            guardPath, lease, service, status, top, member, leader, snapshot,
+            guardPath, lease, service, status, doctor, top, usage, quota, settings, member, leader, snapshot,
             importFiles, importEtcd, importZooKeeper, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role,
             completion,
         ],

@@ -18,4 +18,6 @@ enum ToolLimits {
     static let memberLookupMilliseconds = 500
     /// A command that is about to finish gets this long to do so after the reader of its output has left.
     static let brokenOutputMilliseconds: Int32 = 200
+    /// How long `doctor --stop` watches the other members. They answer many heartbeats in this time.
+    static let stopCheckMilliseconds: UInt64 = 1000
 }

@@ -67,7 +67,8 @@ struct NaiveTree {
             case .increment(let increment): changed.increment(increment)
             case .delete(let delete): changed.delete(delete, nodesChangedMax)
             case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-                .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+                .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
+                .capacity:
                 .refused(.invalidRequest)
             }
         if case .applied = answer {

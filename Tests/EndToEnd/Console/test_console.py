@@ -224,6 +224,8 @@ class ConsoleTests(BrowserTest):
             paths = self.script('return [...document.querySelectorAll("path")].map((e) => e.getAttribute("d"))')
             return all(path.count('L') >= 2 for path in paths) and self.text().count('peak') == 4
         until(is_plotted, self.text)
+        self.see('The cluster has no tokens')
+        self.see('/load/')
         self.check_layout('cluster')
 
     def test_work_goes_on_when_the_leader_dies(self):

@@ -45,7 +45,7 @@ def tokens(machine: Machine) -> None:
         equal(machine.ask("GET", url, caller=None).status, status, f"{url} without a token")
         equal(machine.ask("GET", url, None, "app", "-H", "Host: evil.example").status, 403, "a foreign Host")
     equal(machine.ask("PUT", f"{CONSUL}/v1/agent/service/register", {"Name": "x"}, "reader").status, 403, "a reader")
-    until(lambda: machine.events("registration_refused"), "the agent logs a refused registration")
+    check(machine.events("registration_refused"), "the agent does not log a refused registration")
     equal(machine.ask("GET", f"{NATIVE}/v1/machines/one").status, 403, "the machine's secret for a program")
     check("REFUSED" in machine.dig("plain.service.consul"), "DNS has a token")
     machine.stop()

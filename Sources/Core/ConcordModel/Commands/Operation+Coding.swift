@@ -46,6 +46,7 @@ extension Operation {
         case 20:
             _ = try Operation.readFlags(&reader, known: 0)
             self = .memberInfo(try MemberInfoOperation(decoding: &reader))
+        case 21...22: self = .capacity(try CapacityOperation(kind: kind, decoding: &reader))
         case 32...34, 54, 58: self = .lease(try LeaseOperation(kind: kind, decoding: &reader))
         case 35...37: self = .lock(try LockOperation(kind: kind, decoding: &reader))
         case 38...39: self = .pathGuard(try GuardOperation(kind: kind, decoding: &reader))
@@ -85,6 +86,7 @@ extension Operation {
         case .zooKeeper(let operation): operation.kindByte
         case .etcd(let operation): operation.kindByte
         case .consul(let operation): operation.kindByte
+        case .capacity(let operation): operation.kindByte
         }
     }
 
@@ -123,6 +125,7 @@ extension Operation {
         case .zooKeeper(let operation): operation.encodeBody(into: &writer)
         case .etcd(let operation): operation.encodeBody(into: &writer)
         case .consul(let operation): operation.encodeBody(into: &writer)
+        case .capacity(let operation): operation.encodeBody(into: &writer)
         }
     }
 

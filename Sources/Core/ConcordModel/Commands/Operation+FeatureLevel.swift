@@ -22,6 +22,7 @@ extension Operation {
         case .zooKeeper(let operation):
             operation.stepsCount > ModelLimits.stepsPerCommandMax ? ZNodeLimits.extensionsFeatureLevel : 3
         case .etcd: EtcdLimits.featureLevel
+        case .capacity: CapacityLimits.featureLevel
         case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3
@@ -39,10 +40,10 @@ extension Operation {
     package var isLeaderOnly: Bool {
         switch self {
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire),
-            .expireNodes, .service(.changeHealth), .lease(.prolong):
+            .expireNodes, .service(.changeHealth), .lease(.prolong), .capacity(.setRoom):
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
-            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul:
+            .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul, .capacity:
             false
         }
     }
@@ -59,7 +60,7 @@ extension Operation {
         case .etcd(let operation): operation.isBulk
         case .consul(let operation): operation.isBulk
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
-            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access:
+            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access, .capacity:
             false
         }
     }
@@ -68,7 +69,8 @@ extension Operation {
         switch self {
         case .changeMembers, .cancelMemberChange: true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd, .consul:
+            .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd, .consul,
+            .capacity:
             false
         }
     }
@@ -85,7 +87,7 @@ extension Operation {
             .service(.register), .service(.registerWithHealth), .topic(.publish):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .topic, .access, .expireNodes:
+            .lock, .pathGuard, .service, .topic, .access, .expireNodes, .capacity:
             false
         }
     }

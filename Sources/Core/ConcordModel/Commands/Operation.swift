@@ -152,4 +152,5 @@ package enum Operation: Equatable, Sendable {
     indirect case zooKeeper(ZooKeeperOperation)
     indirect case etcd(EtcdOperation)
     indirect case consul(ConsulOperation)
+    indirect case capacity(CapacityOperation)
 }

@@ -144,6 +144,8 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case serviceRule = 37
     /// `number` is the `EtcdRule`.
     case etcdRule = 38
+    /// `number` is the limit of a quota, and `setting` the setting that limits the same for the whole cluster.
+    case overQuota = 39
     /// The caller has no valid token. This outcome and the next are not stored under the client's idempotency token.
     case unauthenticated = 43
     case forbidden = 44
@@ -164,7 +166,7 @@ package struct Refusal: Equatable, Sendable {
     package var setting: Setting?
     /// The holder that a lock request failed for. A replay omits it once it has lost the lock.
     package var holder: LockHolder?
-    /// A lock that guards the path.
+    /// A lock that guards the path, or the stored prefix of a quota.
     package var lock: Key?
 
     package init(

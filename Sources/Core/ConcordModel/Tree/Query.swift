@@ -7,6 +7,7 @@ package enum Query: Equatable, Sendable {
     indirect case history(HistoryQuery)
     indirect case topic(TopicQuery)
     indirect case access(AccessQuery)
+    indirect case capacity(CapacityQuery)
 }
 
 package struct NodeQuery: Equatable, Sendable {
@@ -87,6 +88,7 @@ package enum QueryResult: Equatable, Sendable {
     indirect case access(AccessAnswer)
     indirect case history(HistoryPage)
     indirect case topic(TopicAnswer)
+    indirect case capacity(CapacityAnswer)
     case notFound
     /// The requested revision has been compacted.
     case compacted(firstAvailable: Revision)

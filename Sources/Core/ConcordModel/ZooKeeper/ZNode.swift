@@ -18,6 +18,8 @@ package enum ZooKeeperError: Int32, Error, Sendable {
     case noWatcher = -121
     case reconfigDisabled = -123
     case quotaExceeded = -125
+    /// The quota of a prefix, and not a limit of the cluster. ZooKeeper has no such number.
+    case overQuota = -1125
 }
 
 /// A node's metadata as ZooKeeper's `Stat` has it. Its zxids are revisions.

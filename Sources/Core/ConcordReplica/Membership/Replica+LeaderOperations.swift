@@ -3,8 +3,8 @@ import ConcordRaft
 import ConcordState
 import ConcordStorage
 
-// Commands the leader proposes on its own: raising the feature level and replicating each member's self-reported info.
-// Both derive from applied state and handshakes, so a new leader reaches the same decisions.
+// Commands the leader proposes on its own: raising the feature level, and replicating the room and each member's
+// self-reported info. They derive from applied state and handshakes, so a new leader reaches the same decisions.
 
 extension MemberInfo {
     init(_ peer: PeerIdentity) {
@@ -89,12 +89,14 @@ extension Replica {
 
     private func dueLeaderOperations(_ configuration: Configuration) -> [Operation] {
         if let level = dueFeatureLevel(configuration) { return [.raiseFeatureLevel(level)] }
-        return state.members.members.compactMap { member in
-            guard let reported = info(of: MemberID(member.id)) else { return nil }
-            if let known = member.info, known.hasSameContent(as: reported) { return nil }
-            let operation = Operation.memberInfo(MemberInfoOperation(member: member.id, info: reported))
-            return operation.featureLevel <= state.featureLevel ? operation : nil
-        }
+        let room = dueRoom(configuration).map { [Operation.capacity(.setRoom($0))] } ?? []
+        return room
+            + state.members.members.compactMap { member in
+                guard let reported = info(of: MemberID(member.id)) else { return nil }
+                if let known = member.info, known.hasSameContent(as: reported) { return nil }
+                let operation = Operation.memberInfo(MemberInfoOperation(member: member.id, info: reported))
+                return operation.featureLevel <= state.featureLevel ? operation : nil
+            }
     }
 
     /// Returns the highest feature level that all voters and learners support, if it exceeds the current level.

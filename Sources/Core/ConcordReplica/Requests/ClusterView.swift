@@ -119,6 +119,12 @@ package struct StatusView: Equatable, Sendable {
         case of(StateSummary)
     }
 
+    /// The size of the history and its limit; `nil` until the state is known.
+    package var history: (bytes: UInt64, bytesMax: UInt64)? {
+        guard case .of(let summary) = hash else { return nil }
+        return (summary.historyBytes, summary.historyBytesMax)
+    }
+
     package var stateHash: UInt128 {
         switch hash {
         case .known(let hash): hash

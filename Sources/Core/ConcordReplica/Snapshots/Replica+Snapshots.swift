@@ -114,12 +114,12 @@ extension Replica {
 
     @inline(__always) var mayNeedSnapshot: Bool {
         snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsReplacement || unreadableThrough != nil
-            || !consistencyCheck.requestedSnapshots.isEmpty
+            || !consistencyCheck.requestedSnapshots.isEmpty || space.isFull
     }
 
     mutating func makeSnapshotIfDue() {
         let mayBegin = !snapshots.isCreating && !snapshots.isPostponed(now: now)
-        let isWanted = isSnapshotWanted || snapshots.needsReplacement || unreadableThrough != nil
+        let isWanted = isSnapshotWanted || snapshots.needsReplacement || unreadableThrough != nil || snapshotFreesDisk
         let isDue = snapshots.isDue(start.snapshots, now: now)
         guard mayShareState, mayBegin && isWanted || isDue, let cluster = record.clusterID,
             let base = raft?.base(at: appliedIndex), appliedIndex > snapshots.newest?.identity.index ?? .zero
@@ -127,6 +127,15 @@ extension Replica {
         snapshots.begin()
         consistencyCheck.comparedSinceSnapshot = .zero
         effects.snapshotJobs.append(.write(SnapshotHeader(cluster: cluster, base: base), state))
+    }
+
+    /// Whether the disk is full, and a snapshot would fit and take the place of a much larger one. The log, whose growth
+    /// makes snapshots due otherwise, stands still then.
+    private var snapshotFreesDisk: Bool {
+        guard space.isFull, snapshots.releasable != nil, let oldest = snapshots.kept.last, let own = vitals[record.id]
+        else { return false }
+        let size = state.weight + state.historyBytes
+        return size < own.vitals.diskFreeBytes && size < oldest.identity.bytes / 2
     }
 
     mutating func handle(_ result: SnapshotResult) {

@@ -46,6 +46,16 @@ package struct AccessTable: Sendable {
         }
     }
 
+    /// The first tokens that expire before a time, in that order.
+    package func tokens(expiringBefore end: UInt64, limit: Int) -> [AccessToken] {
+        var (found, cursor) = ([AccessToken](), expiries.start)
+        while found.count < limit, let expiry = expiries.record(at: cursor), expiry.clock < end {
+            if let token = token(named: expiry.name), token.expiresAt ?? .max < end { found.append(token) }
+            expiries.advance(&cursor)
+        }
+        return found
+    }
+
     package func token(named id: [UInt8]) -> AccessToken? { tokens.record(id)?.token }
     package func role(named name: [UInt8]) -> AccessRole? { roles.record(name)?.role }
     package var tokenIDs: [[UInt8]] { tokens.first(.max) { _ in true }.map(\.token.id) }

@@ -111,13 +111,14 @@ extension StateMachine {
             missing(toEnd: Right(.write, service: instance.service), of: lease, caller)
         case .topic(.publish(let topic, _)): missing(Right(.topics, .write, topic), caller)
         case .topic(.retain(let topic, _)), .topic(.delete(let topic)): missing(Right(.topics, .admin, topic), caller)
-        case .changeSettings, .changeMembers, .cancelMemberChange: missing(Right(.cluster, .admin), caller)
+        case .changeSettings, .changeMembers, .cancelMemberChange, .capacity(.setQuota):
+            missing(Right(.cluster, .admin), caller)
         case .access: missing(Right(.auth, .admin), caller)
         case .etcd(let operation): missing(for: operation, caller)
         case .consul(let operation): missing(for: operation, caller)
         // No role lets a client send what only the leader may propose.
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lease(.prolong), .lock(.expireWaits), .topic(.expire),
-            .expireNodes,
+            .expireNodes, .capacity(.setRoom),
             .service(.changeHealth):
             Right(.cluster, .admin)
         }
@@ -196,7 +197,8 @@ extension StateMachine {
         case .node(let query): missing(Right(.read, node: query.key), caller)
         case .list(let query): missing(Right(.read, node: query.key), caller)
         case .history(let query): missing(Right(.read, node: query.key), caller)
-        case .settings: missing(Right(.cluster, .read), caller)
+        case .capacity(.usage(let prefix?, _)): missing(toSee: prefix.right, caller)
+        case .settings, .capacity: missing(Right(.cluster, .read), caller)
         case .coordination(.lease(let lease)):
             missing(Right(.leases, .read), caller) ?? missing(.read, onContentsOf: lease, caller)
         case .coordination(.leases): missing(Right(.leases, .read), caller)

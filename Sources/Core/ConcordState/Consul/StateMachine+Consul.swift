@@ -46,7 +46,8 @@ extension StateMachine {
         var value = ByteWriter()
         session.encode(into: &value)
         try tree.checkCapacity(
-            nodes: 1, bytesAdded: value.count + 18 + Int(StateLimits.leaseBytes), bytesRemoved: 0, settings, change)
+            nodes: 1, bytesAdded: value.count + 18 + Int(StateLimits.leaseBytes), bytesRemoved: 0, reserve: .whole,
+            settings, change)
         let lease = try tree.leases.grant(
             ttlMilliseconds: session.leaseMilliseconds, atMost: ConsulLimits.endlessMilliseconds, owner: owner,
             settings,
@@ -74,10 +75,18 @@ extension Tree {
         var (created, added, removed) = (UInt64(0), 0, 0)
         var acquired: [LeaseID: UInt64] = [:]
         var seen: Set<ArraySlice<UInt8>> = []
+        var (writes, areLocks) = ([NodeGrowth](), true)
         for case .put(let entry) in effects {
             let old = nodes.record(ConsulSpace.key.stored(entry.key))?.body
-            added += 2 + entry.key.count + Body.consulHeaderBytes + entry.value.count + (entry.session == nil ? 0 : 8)
-            if seen.insert(entry.key).inserted {
+            let size = 2 + entry.key.count + Body.consulHeaderBytes + entry.value.count + (entry.session == nil ? 0 : 8)
+            let isFirst = seen.insert(entry.key).inserted
+            if hasQuotas {
+                let key = Key(ConsulSpace.key.stored(entry.key))
+                writes.append(NodeGrowth(key, from: isFirst ? old?.bytes.count : 0, to: size))
+            }
+            areLocks = areLocks && entry.session != nil
+            added += size
+            if isFirst {
                 created += old == nil ? 1 : 0
                 removed += old?.bytes.count ?? 0
             }
@@ -87,7 +96,9 @@ extension Tree {
         guard acquired.values.allSatisfy({ $0 <= StateLimits.ownedPerLeaseMax }) else {
             throw RefusalError(.limitExceeded, number: StateLimits.ownedPerLeaseMax)
         }
-        try checkCapacity(nodes: created, bytesAdded: added, bytesRemoved: removed, settings, change)
+        try checkQuotas(writes, change)
+        let reserve = Reserve(bodyBytes: added, isTransient: areLocks)
+        try checkCapacity(nodes: created, bytesAdded: added, bytesRemoved: removed, reserve: reserve, settings, change)
         for effect in effects {
             switch effect {
             case .put(let entry): store(Body(entry), change)

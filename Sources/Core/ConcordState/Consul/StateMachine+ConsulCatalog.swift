@@ -141,7 +141,7 @@ extension StateMachine {
         let replaced = added.compactMap { tree.nodes.record($0.key.bytes)?.body }
         try tree.checkCapacity(
             nodes: UInt64(added.count - replaced.count), bytesAdded: added.reduce(0) { $0 + $1.bytes.count },
-            bytesRemoved: replaced.reduce(0) { $0 + $1.bytes.count }, settings, change)
+            bytesRemoved: replaced.reduce(0) { $0 + $1.bytes.count }, reserve: .whole, settings, change)
     }
 
     /// Also rewrites the node's instances. Their replies show the node, so the index of their services must move.

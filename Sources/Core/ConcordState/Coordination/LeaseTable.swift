@@ -134,7 +134,9 @@ struct LeaseTable: Sendable {
         guard records.count - etcdNames.count < StateLimits.leasesMax else {
             throw RefusalError(.limitExceeded, number: StateLimits.leasesMax)
         }
-        if !ignoresQuota { try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), settings) }
+        if !ignoresQuota {
+            try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), reserve: .whole, settings)
+        }
         let lease = LeaseID(change.revision)
         restore(
             LeaseRecord(
@@ -297,13 +299,5 @@ extension ChangeContext {
     func deadline(ofNewLease ttlMilliseconds: UInt64) -> UInt64 {
         guard featureLevel >= ModelLimits.leaseDeadlinesFeatureLevel else { return 0 }
         return clock + LeaseOperation.lifetime(ofTTL: ttlMilliseconds)
-    }
-
-    /// Refuses a change that would exceed `stateBytesMax`. A change that does not grow the state is always allowed.
-    func checkStateSize(added: UInt64, removed: UInt64 = 0, _ settings: ReplicatedSettings) throws(RefusalError) {
-        let after = stateBytes + added - removed
-        if after > stateBytes, after > settings[.stateBytesMax] {
-            throw RefusalError(.noSpace, number: settings[.stateBytesMax], setting: .stateBytesMax)
-        }
     }
 }

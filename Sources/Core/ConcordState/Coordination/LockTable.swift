@@ -78,8 +78,9 @@ struct LockTable: Sendable {
         }
         try leases.checkMayOwnMore(request.lease, change)
         let size = UInt64(request.lock.bytes.count + (request.value?.count ?? 0)) + StateLimits.claimBytes
+        let reserve = size <= CapacityLimits.reservedNodeBytesMax ? Reserve.whole : .none
         guard let location = locks.find(request.lock.bytes) else {
-            try change.checkStateSize(added: size, settings)
+            try change.checkStateSize(added: size, reserve: reserve, settings)
             restore(
                 LockRecord(
                     key: request.lock.bytes, lease: request.lease, token: change.revision, value: request.value,
@@ -93,7 +94,7 @@ struct LockTable: Sendable {
         guard place <= StateLimits.waitersPerLockMax else {
             throw RefusalError(.limitExceeded, number: StateLimits.waitersPerLockMax)
         }
-        try change.checkStateSize(added: size + 10, settings)
+        try change.checkStateSize(added: size + 10, reserve: reserve, settings)
         let key = LockTable.queueKey(request.lock, change.revision)
         restore(LockWaiterRecord(key: key, lease: request.lease, value: request.value, deadline: deadline))
         leases.attach(

@@ -51,6 +51,9 @@ extension Operation {
             visit(.descendants(delete.key, batch: delete.batch))
             visit(.guards(delete.key))
         case .changeSettings(let values): visit(.settings(values))
+        case .capacity(.setRoom(let room)):
+            visit(.settings([SettingValue(.historyBytesMax, room.share(of: .historyBytesMax))]))
+        case .capacity(.setQuota(let quota)): visit(.prefix(quota.prefix.stored, isDeleted: false))
         case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo: break
         case .lease(.grant): visit(.lease(nil))
         case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): visit(.wholeLease(lease))

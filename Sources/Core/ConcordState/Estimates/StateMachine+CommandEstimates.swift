@@ -26,7 +26,7 @@ extension StateMachine {
 
     private func emptyEstimate(limit: Int, bodyBytes: Int?) -> EntryEstimate {
         EntryEstimate(
-            limit: limit, bodyBytes: bodyBytes, historyBytesMax: settings[.historyBytesMax],
+            limit: limit, bodyBytes: bodyBytes, historyBytesMax: historyBytesMax,
             historyRevisionsMax: settings[.historyRevisionsMax])
     }
 

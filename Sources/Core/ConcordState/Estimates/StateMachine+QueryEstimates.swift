@@ -18,6 +18,7 @@ extension StateMachine {
             eventsCount(after: query.at) / StateLimits.stepsPerNode + min(query.limit, Int(tree.history.events.count))
         case .coordination(let query): estimatedWork(of: query)
         case .topic(.list(_, _, let limit)): min(limit, Int(topics.topicsCount)) * StateMachine.nodesPerView
+        case .capacity(let query): estimatedWork(of: query)
         case .topic(.messages), .access, .settings: 0
         }
     }

@@ -44,7 +44,7 @@ extension StateMachine {
         guard tree.leases.etcdNames.count + UInt64(count) <= EtcdLimits.leasesMax else {
             throw RefusalError(.tooManyLeases)
         }
-        try change.checkStateSize(added: UInt64(count) * StateLimits.leaseBytes, settings)
+        try change.checkStateSize(added: UInt64(count) * StateLimits.leaseBytes, reserve: .whole, settings)
     }
 
     /// - Parameter deadline: none for an imported lease, whose time starts when the import ends.
@@ -95,6 +95,11 @@ extension StateMachine {
             throw RefusalError(EtcdRule.leaseNotFound)
         }
         try checkRoom(forLeases: added.count { etcdLease($0) == nil }, change)
+        try tree.checkQuotas(
+            step.keys.map {
+                NodeGrowth($0.stored, from: tree.nodes.record($0.stored.bytes)?.body.bytes.count, to: $0.storage.count)
+            },
+            change)
         try tree.checkCapacity(
             nodes: UInt64(step.keys.count), bytesAdded: step.keys.reduce(0) { $0 + $1.storage.count }, bytesRemoved: 0,
             settings, change)
@@ -122,6 +127,7 @@ extension Tree {
             if let lease = old.body.lease { leases.detach(.node, Key(stored), from: lease, revision: revision) }
             digest &-= old.digest
             bytes -= old.countedBytes
+            if hasQuotas { quotas.count(old.body, becoming: nil, clock: nil) }
             etcdKeysCount -= 1
         }
         guard let entry else { return }
@@ -134,6 +140,7 @@ extension Tree {
         node.digest = StateHash.digest(of: node)
         digest &+= node.digest
         bytes += node.countedBytes
+        if hasQuotas { quotas.count(nil, becoming: body, clock: nil) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         etcdKeysCount += 1
         nodes.insert(node)

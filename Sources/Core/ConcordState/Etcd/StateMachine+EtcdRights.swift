@@ -11,7 +11,7 @@ package enum EtcdNeed: Sendable {
     case right(Right)
 }
 
-private struct EtcdRights {
+struct EtcdRights {
     var readable = EtcdRangeSet()
     var writable = EtcdRangeSet()
 

@@ -139,20 +139,27 @@ extension StateMachine {
 
     private func check(_ path: ChosenPath, _ change: ChangeContext) throws(RefusalError) {
         var (created, added, removed) = (UInt64(0), 0, 0)
+        var (writes, areLeased) = ([NodeGrowth](), true)
         for case .step(.put(let put)) in path.parts {
-            let old = tree.nodes.record(EtcdRange.stored(put.key))?.body
+            let key = EtcdRange.stored(put.key)
+            let old = tree.nodes.record(key)?.body
             if old == nil, put.keepsValue || put.keepsLease { throw RefusalError(.keyNotFound) }
             if put.lease != 0, tree.leases.etcdLease(put.lease) == nil { throw RefusalError(EtcdRule.leaseNotFound) }
             let kept = put.keepsValue ? old?.keyValue(created: 0, modified: 0, version: 0).valueRange.count : nil
             let isLeased = put.keepsLease ? old?.hasLease == true : put.lease != 0
             created += old == nil ? 1 : 0
-            added += 1 + put.key.count + (kept ?? put.value.count) + (isLeased ? 16 : 0)
+            let size = key.count + (kept ?? put.value.count) + (isLeased ? 16 : 0)
+            if tree.hasQuotas { writes.append(NodeGrowth(Key(key), from: old?.bytes.count, to: size)) }
+            areLeased = areLeased && isLeased
+            added += size
             removed += old?.bytes.count ?? 0
         }
         if let rule = brokenRule(ofReadsIn: path) { throw RefusalError(rule) }
+        try tree.checkQuotas(writes, change)
         // A key that is put twice is counted twice, which must not free more than there is.
         try tree.checkCapacity(
-            nodes: created, bytesAdded: added, bytesRemoved: min(removed, added), settings, change)
+            nodes: created, bytesAdded: added, bytesRemoved: min(removed, added),
+            reserve: Reserve(bodyBytes: added, isTransient: areLeased), settings, change)
     }
 }
 

@@ -38,6 +38,8 @@ package enum StateImage {
         case role = 16
         case token = 17
         case etcd = 18
+        case room = 19
+        case quota = 20
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }

@@ -18,6 +18,9 @@ package struct StateImageReader: Sendable {
     /// The number of keys that have no node although their latest event is not a deletion. Must end at zero.
     private var keysWithoutNode = 0
 
+    /// The number of records that the image declares, once its first piece has been read.
+    package private(set) var declaredCount: UInt64 = 0
+
     private let featureLevelMax: UInt16
 
     /// - Parameter featureLevelMax: images with a higher feature level are rejected.
@@ -81,6 +84,8 @@ package struct StateImageReader: Sendable {
             case .role(let role): try take(role)
             case .token(let token): try take(token)
             case .etcd(let space): try take(space)
+            case .room(let room): try take(room)
+            case .quota(let quota): try take(quota)
             }
         }
     }
@@ -147,6 +152,7 @@ package struct StateImageReader: Sendable {
         }
         hash = globals.hash
         counts += globals.counts
+        declaredCount = globals.counts.reduce(0) { $0 + min($1, 1 << 40) }
     }
 
     private mutating func take(_ node: NodeRecord) throws(StateImageError) {
@@ -201,6 +207,23 @@ package struct StateImageReader: Sendable {
             throw .inconsistent("an invalid record for etcd's clients")
         }
         state.tree.etcd = space
+    }
+
+    private mutating func take(_ room: Room) throws(StateImageError) {
+        try enter(.room)
+        try checkAscending(to: [])
+        guard state.featureLevel >= CapacityLimits.featureLevel, room != .unlimited else {
+            throw .inconsistent("an invalid room")
+        }
+        state.set(room)
+    }
+
+    private mutating func take(_ record: QuotaRecord) throws(StateImageError) {
+        try enter(.quota)
+        try checkAscending(to: record.quota.prefix.stored)
+        guard state.featureLevel >= CapacityLimits.featureLevel, (try? state.tree.set(record)) != nil else {
+            throw .inconsistent("an invalid quota")
+        }
     }
 
     private mutating func take(_ event: HistoryEvent) throws(StateImageError) {

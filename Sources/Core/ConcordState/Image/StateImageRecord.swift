@@ -37,6 +37,8 @@ enum StateImageRecord {
     case role(AccessRole)
     case token(AccessToken)
     case etcd(EtcdSpace)
+    case room(Room)
+    case quota(QuotaRecord)
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         guard let kind = StateImage.Kind(rawValue: try reader.readUInt8()) else { throw .invalid }
@@ -63,6 +65,8 @@ enum StateImageRecord {
         case .role: self = .role(try AccessRole(decoding: &reader))
         case .token: self = .token(try AccessToken(decoding: &reader))
         case .etcd: self = .etcd(try EtcdSpace(decoding: &reader))
+        case .room: self = .room(try Room(decoding: &reader))
+        case .quota: self = .quota(try QuotaRecord(decoding: &reader))
         }
     }
 }

@@ -37,7 +37,9 @@ struct StateRecordCursor: Sendable {
             IndexWalk(state.tree.deadlines.records),
             IndexWalk(state.access.roles),
             IndexWalk(state.access.tokens),
-            SingleWalk(record: state.tree.etcd == EtcdSpace() ? nil : state.tree.etcd),
+            ListWalk(state.tree.etcd == EtcdSpace() ? [] : [state.tree.etcd]),
+            ListWalk(RoomRecord(state.room).map { [$0] } ?? []),
+            ListWalk(state.tree.quotas.records),
         ]
         walks.reverse()
         recordsCount = walks.reduce(0) { $0 &+ $1.count }
@@ -147,14 +149,16 @@ private struct IndexWalk<Record: IndexedRecord & StateRecord>: TableWalk {
     }
 }
 
-private struct SingleWalk: TableWalk {
-    let record: EtcdSpace?
+private struct ListWalk<Record: StateRecord & Sendable>: TableWalk {
+    private var records: ArraySlice<Record>
 
-    var count: UInt64 { record == nil ? 0 : 1 }
+    init(_ records: [Record]) { self.records = records[...] }
+
+    var count: UInt64 { UInt64(records.count) }
 
     mutating func advance(_ step: inout StateRecordCursor.Step) -> Bool {
-        if let record { step.visit(record) }
-        return true
+        while step.hasRoom, let record = records.popFirst() { step.visit(record) }
+        return records.isEmpty
     }
 }
 

@@ -71,7 +71,7 @@ extension StateMachine {
         let key = ConsulSpace.machine.stored(wanted.name.folded)
         try tree.checkCapacity(
             nodes: old == nil ? 1 : 0, bytesAdded: key.count + stored.value.count + Int(StateLimits.leaseBytes),
-            bytesRemoved: 0, settings, change)
+            bytesRemoved: 0, reserve: .whole, settings, change)
         let lease = try tree.leases.grant(ttlMilliseconds: wanted.ttlMilliseconds, owner: owner, settings, change)
         tree.store(Body(key: key, value: stored.value, lease: lease), change)
         tree.services.changedLeases.append(lease)

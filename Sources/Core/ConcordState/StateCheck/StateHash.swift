@@ -10,6 +10,8 @@ enum StateHash {
     static let globalsTag: UInt64 = 7
     static let membershipTag: UInt64 = 8
     static let etcdTag: UInt64 = 16
+    static let roomTag: UInt64 = 19
+    static let quotaTag: UInt64 = 20
 
     private enum Tag {
         static let node: UInt64 = 1
@@ -263,9 +265,10 @@ extension StateMachine {
         let tables =
             tree.digest &+ tree.history.digest &+ idempotency.digest &+ idempotency.origins.digest &+ membership.digest
             &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessTable.digest
-            &+ tree.deadlines.digest &+ tree.etcd.digest
+            &+ tree.deadlines.digest &+ tree.etcd.digest &+ tree.quotas.digest &+ roomDigest
         return StateSummary(
             revision: revision, epoch: epoch, featureLevel: featureLevel, nodesCount: nodesCount, bytes: stateBytes,
+            historyBytes: tree.history.bytes, retriesBytes: idempotency.bytes,
             hasChecks: checksCount + tree.services.machineInstancesCount > 0, nextDeadline: nextDeadline,
             clock: clock, floor: tree.history.floor, settings: settings, tablesDigest: tables)
     }

@@ -5,7 +5,7 @@ struct RefusalError: Error, Equatable {
     let code: RefusalCode
     var number: UInt64?
     var setting: Setting?
-    /// For a guarded path, the lock whose token is missing.
+    /// For a guarded path, the lock whose token is missing. For a quota, its stored prefix.
     var lock: Key?
 
     init(_ code: RefusalCode, number: UInt64? = nil, setting: Setting? = nil, lock: Key? = nil) {
@@ -42,6 +42,7 @@ extension Tree {
         guard case .unspecified = put.owner,
             let oldCount = nodes.read(location, { $0.body.isPlain ? $0.body.bytes.count : nil })
         else { return NodeWriteResult(status: .replaced, node: try replace(location, put, settings, change)) }
+        try checkQuotas([NodeGrowth(key, from: oldCount, to: key.storage.count)], change)
         try checkCapacity(nodes: 0, bytesAdded: key.storage.count, bytesRemoved: oldCount, settings, change)
         return NodeWriteResult(
             status: .replaced, node: overwrite(location, with: Body(put, lease: nil, attributes: nil), change))
@@ -55,7 +56,8 @@ extension Tree {
         let lease = try newOwner(of: old, put, change)
         let attributes = NodeAttributes.forReplacing(old, owner: put.owner, change)
         let body = Body(put, lease: lease, attributes: attributes)
-        try checkCapacity(nodes: 0, bytesAdded: body.bytes.count, bytesRemoved: old.body.bytes.count, settings, change)
+        try checkWrite(
+            of: put.joined, from: old.body.bytes.count, to: body.bytes.count, reserve: Reserve(body), settings, change)
         return replace(location, put.joined, with: body, attributes: attributes, change)
     }
 
@@ -66,7 +68,7 @@ extension Tree {
         let lease = try leases.owner(put.owner, change)
         let attributes = NodeAttributes.forCreating(owner: put.owner, change)
         let body = Body(put, lease: lease, attributes: attributes)
-        try checkCapacity(creating: body.bytes.count, parents: missing, settings, change)
+        try checkCreation(of: put.joined, size: body.bytes.count, parents: missing, Reserve(body), settings, change)
         for parent in missing { create(parent, value: nil, isCounted: true, change) }
         return create(put.joined, with: body, attributes: attributes, isCounted: put.needsParent, change)
     }
@@ -157,7 +159,8 @@ extension Tree {
         let (number, key) = try nextSequential(create)
         let attributes = NodeAttributes.forCreating(owner: create.owner, change)
         let size = Body.size(key: key, value: create.value, lease: lease, attributes: attributes)
-        try checkCapacity(creating: size, parents: missing, settings, change)
+        let reserve = Reserve(bodyBytes: size, lease: lease, attributes)
+        try checkCreation(of: key, size: size, parents: missing, reserve, settings, change)
         for parent in missing { self.create(parent, value: nil, isCounted: true, change) }
         let node = self.create(key, value: create.value, lease: lease, attributes: attributes, isCounted: true, change)
         setSequence(number, of: create.parent)
@@ -208,7 +211,7 @@ extension Tree {
             _ = try missingParents(of: increment.key, create: false)
             let value = Array(String(increment.amount).utf8)
             try checkKeyAndValue(increment.key, valueCount: value.count, settings)
-            try checkCapacity(creating: increment.key.bytes.count + value.count, parents: [], settings, change)
+            try checkWrite(of: increment.key, from: nil, to: increment.key.count + value.count, settings, change)
             return NodeWriteResult(
                 status: .created, node: create(increment.key, value: value, isCounted: true, change),
                 number: increment.amount)
@@ -221,7 +224,7 @@ extension Tree {
         try checkKeyAndValue(increment.key, valueCount: digits.count, settings)
         let attributes = NodeAttributes.forReplacing(nodes[location], owner: .unspecified, change)
         let size = Body.size(key: increment.key, value: digits, lease: body.lease, attributes: attributes)
-        try checkCapacity(nodes: 0, bytesAdded: size, bytesRemoved: body.bytes.count, settings, change)
+        try checkWrite(of: increment.key, from: body.bytes.count, to: size, settings, change)
         let node = replace(location, increment.key, value: digits, lease: body.lease, attributes: attributes, change)
         return NodeWriteResult(status: .replaced, node: node, number: sum)
     }
@@ -268,26 +271,13 @@ extension Tree {
         }
     }
 
-    private func checkCapacity(
-        creating size: Int, parents: [Key], _ settings: ReplicatedSettings, _ change: ChangeContext
-    ) throws(RefusalError) {
-        let created = UInt64(parents.count) + 1
-        if created > settings[.nodesChangedMax] {
-            throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)
-        }
-        let parentBytes = parents.reduce(0) { $0 + $1.bytes.count }
-        try checkCapacity(nodes: created, bytesAdded: parentBytes + size, bytesRemoved: 0, settings, change)
-    }
-
-    /// Refuses a change that would exceed the state's limits. A change that does not grow the state is always allowed.
-    @inline(__always) func checkCapacity(
-        nodes created: UInt64, bytesAdded: Int, bytesRemoved: Int, _ settings: ReplicatedSettings,
+    private func checkCreation(
+        of key: Key, size: Int, parents: [Key], _ reserve: Reserve, _ settings: ReplicatedSettings,
         _ change: ChangeContext
     ) throws(RefusalError) {
-        if created > 0, nodes.count - 1 + created > settings[.stateNodesMax] {
-            throw RefusalError(.noSpace, number: settings[.stateNodesMax], setting: .stateNodesMax)
+        if UInt64(parents.count) + 1 > settings[.nodesChangedMax] {
+            throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)
         }
-        let added = UInt64(bytesAdded) + created * StateLimits.nodeBytes
-        try change.checkStateSize(added: added, removed: UInt64(bytesRemoved), settings)
+        try checkWrite(of: key, from: nil, to: size, parents: parents, reserve: reserve, settings, change)
     }
 }

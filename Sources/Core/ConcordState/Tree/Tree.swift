@@ -14,6 +14,9 @@ struct Tree: Sendable {
     var deadlines = NodeDeadlines()
     @Indirect var services = ServiceIndex()
     @Indirect var etcd = EtcdSpace()
+    @Indirect var quotas = QuotaTable()
+    /// Spares a write the look at `quotas`.
+    var hasQuotas = false
     var etcdKeysCount: UInt64 = 0
     /// The sum of `countedBytes` over all live nodes except the root.
     var bytes: UInt64 = 0
@@ -92,6 +95,7 @@ extension Tree {
             body, by: 1, isCounted: isCounted, number: number, revision: change.revision)
         digest &+= record.digest
         bytes += record.countedBytes
+        if hasQuotas { quotas.count(nil, becoming: body, clock: change.clock) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         if body.isEtcd { etcdKeysCount += 1 } else if !isCounted, !body.isConsul { uncountedNodes += 1 }
         nodes.insert(record)
@@ -152,6 +156,7 @@ extension Tree {
         }
         digest = digest &- old.digest &+ written
         bytes = bytes - UInt64(old.body.bytes.count) + UInt64(body.bytes.count)
+        if hasQuotas { quotas.count(old.body, becoming: body, clock: change.clock) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         let version = NodeVersion(
             body: body, createRevision: old.createRevision, modifyRevision: change.revision, version: old.version + 1,
@@ -179,6 +184,7 @@ extension Tree {
             old.body, by: -1, isCounted: old.isCounted, number: number, revision: change.revision)
         digest &-= old.digest
         bytes -= old.countedBytes
+        if hasQuotas { quotas.count(old.body, becoming: nil, clock: nil) }
         if old.body.isEtcd { etcdKeysCount -= 1 } else if !old.isCounted, !old.body.isConsul { uncountedNodes -= 1 }
         tombstones.insert(TombstoneRecord(body: old.body, lastEvent: number))
         if old.body.hasAttributes { deadlines.remove(key) }

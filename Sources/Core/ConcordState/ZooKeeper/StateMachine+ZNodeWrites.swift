@@ -99,7 +99,7 @@ extension StateMachine {
         do {
             try tree.store(key, value: value, lease: lease, attributes, settings, change)
         } catch {
-            throw error.code == .noSpace ? .quotaExceeded : .badArguments
+            throw error.code == .overQuota ? .overQuota : error.code == .noSpace ? .quotaExceeded : .badArguments
         }
     }
 

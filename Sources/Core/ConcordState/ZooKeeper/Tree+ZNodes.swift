@@ -90,9 +90,9 @@ extension Tree {
         try checkKeyAndValue(stored, valueCount: value?.count ?? 0, settings)
         let size = Body.size(key: stored, value: value, lease: lease, attributes: attributes)
         let location = nodes.find(stored.bytes)
-        try checkCapacity(
-            nodes: location == nil ? 1 : 0, bytesAdded: size,
-            bytesRemoved: location.map { nodes[$0].body.bytes.count } ?? 0, settings, change)
+        try checkWrite(
+            of: stored, from: location.map { nodes[$0].body.bytes.count }, to: size,
+            reserve: Reserve(bodyBytes: size, lease: lease, attributes), settings, change)
         if let location {
             replace(location, stored, value: value, lease: lease, attributes: attributes, change)
         } else {

@@ -98,6 +98,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
     package var stateBytes: UInt64?
     package var stateBytesMax: UInt64?
     package var stateNodesMax: UInt64?
+    package var historyBytes: UInt64?
+    package var historyBytesMax: UInt64?
     package var waitingRequests: UInt64
     /// `unknown`, `agreed`, `undecided`, `divided` or `diverged`; absent in replies from older builds.
     package var agreement: String?
@@ -129,6 +131,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         case stateBytes = "state_bytes"
         case stateBytesMax = "state_bytes_max"
         case stateNodesMax = "state_nodes_max"
+        case historyBytes = "history_bytes"
+        case historyBytesMax = "history_bytes_max"
         case waitingRequests = "waiting_requests"
     }
 

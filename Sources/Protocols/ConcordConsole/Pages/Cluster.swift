@@ -1,8 +1,8 @@
-/// The members, their health and the leader.
+/// The members, their health and the leader, the doctor's findings and the busiest callers.
 let clusterJS: StaticString = #"""
     import { request } from './api.js';
     import { dialog, explain } from './dialogs.js';
-    import { badge, card, count, duration, facts, h, heading, muted, notice, size, table, text } from './dom.js';
+    import { badge, card, count, duration, facts, h, heading, muted, notice, rounded, size, table, text } from './dom.js';
     import { plots, record } from './plots.js';
     import { action, memberLink } from './session.js';
 
@@ -59,12 +59,17 @@ let clusterJS: StaticString = #"""
       });
     }
 
+    const tones = { error: 'bad', warning: 'warn', notice: 'accent' };
+    const finding = ({ severity, text: words, advice }) => notice(tones[severity], text(words), text(advice));
+    const busiest = (title, column, rows) => card(title, table([column, 'Requests a second'],
+      rows.slice(0, 5).map((row) => [text(row.name), rounded(row.requests_per_second)]), 'No requests'));
+
     export function clusterPage(view) {
       async function load() {
         let problem;
         // The status and the metrics are local, so they are still shown without a quorum.
-        const [status, metrics, cluster] = await Promise.all([
-          view.get('v1/status'), view.get('metrics').then(record),
+        const [status, metrics, { findings }, activity, cluster] = await Promise.all([
+          view.get('v1/status'), view.get('metrics').then(record), view.get('v1/doctor'), view.get('v1/activity'),
           view.get('v1/cluster', { timeout: '1s' }).catch((error) => { problem = error; }),
         ]);
         const used = Math.max(status.state_bytes / status.state_bytes_max, status.nodes_count / status.state_nodes_max);
@@ -75,11 +80,13 @@ let clusterJS: StaticString = #"""
             tile('Nodes', count(status.nodes_count), `at revision ${status.revision}`),
             tile('State', size(status.state_bytes), `${Math.floor(used * 100)}% of the quota`,
               used > 0.8 ? 'warn' : '')),
-          h('div.stack', metrics.get('concord_disk_full') > 0 && notice('bad', 'The disk of this member is full'),
+          h('div.stack', findings.filter(({ id }) => id !== 'membership_changing').map(finding),
             cluster?.change && notice('accent', 'A membership change is in progress', text(cluster.change.waits_for))),
           card('Members', problem ? h('div', explain(problem))
             : table(columns, cluster.members.map((member) => memberRow(member, status)))),
           h('h2', `Requests served by member ${status.name}`), plots(),
+          h('div.split', busiest('Busiest callers', 'Caller', activity.callers),
+            busiest('Busiest prefixes', 'Prefix', activity.prefixes)),
           card(`Member ${status.name}`, ownFacts(status, metrics)),
         ];
       }

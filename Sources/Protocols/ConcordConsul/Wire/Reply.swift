@@ -108,6 +108,7 @@ extension Reply {
         case .tooLarge: self.init(413, "nothing happened: the request is too large for \(limit)")
         case .limitExceeded where refusal.setting == nil && refusal.number == UInt64(HealthLimits.checksPerInstanceMax):
             self = .tooManyChecks
+        case .overQuota: self.init(507, "nothing happened: " + refusal.quotaText)
         case .limitExceeded, .noSpace, .invalidRequest: self.init(500, "nothing happened, because of \(limit)")
         case .serviceRule where refusal.number == ServiceRule.instanceIsLeased.rawValue:
             self.init(500, "nothing happened: an instance of this name belongs to a lease of Concord's own API")

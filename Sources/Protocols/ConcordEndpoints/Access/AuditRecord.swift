@@ -45,6 +45,10 @@ package final class AuditRecord: Sendable {
         switch operation {
         case .delete(let delete): return delete.recursive ? ["recursive"] : []
         case .changeSettings(let values): return values.map { "\($0.setting.name) \($0.value)" }
+        case .capacity(.setQuota(let quota)):
+            return [
+                "quota \(TokenText.redacted(quota.prefix.text)) " + quota.limits.map { "\($0)" }.joined(separator: " ")
+            ]
         case .changeMembers(let change):
             return change.add.map { "add \(HexadecimalText.text($0.id)) \($0.peerAddress)" }
                 + change.remove.map { "remove \(HexadecimalText.text($0))" }

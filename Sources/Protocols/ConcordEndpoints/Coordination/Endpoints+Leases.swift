@@ -36,7 +36,8 @@ extension Endpoints {
         case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .importNodes, .publish,
             .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
-            .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics:
+            .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics,
+            .readCapacity, .setQuota, .removeQuota, .readActivity, .diagnose:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")
         }
     }

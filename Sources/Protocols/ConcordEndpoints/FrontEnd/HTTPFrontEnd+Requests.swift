@@ -148,7 +148,7 @@ extension HTTPFrontEnd {
     private func respond(with reply: ImmediateReply, on connection: HTTPConnection) {
         var reply = reply
         audit(AuditResult(reply), on: connection)
-        reply.fillMetrics(renderMetrics)
+        complete(&reply, for: connection.request.principal)
         reply.keepAlive = reply.keepAlive && staysOpen(connection)
         let offset = connection.channel.output.count
         routes.write(reply, localMember: localMember, into: &connection.channel.output)

@@ -174,6 +174,7 @@ extension HTTPFrontEnd {
                 method: "\(connection.request.method.name)",
                 path: String(decoding: connection.request.path?.bytes ?? [], as: UTF8.self), status: status)
         }
+        if service == nil, call.route < otherRoute, gateway.isSampleDue() { sample(call, on: connection) }
         connection.request.path = nil
     }
 

@@ -100,7 +100,7 @@ extension Problem {
                 "too much has changed since this revision, or there is too much to count; read at a newer revision, or "
                     + "list page by page instead of counting",
                 path: pending.key.text)
-        case .notFound, .node, .page, .settings, .access, .coordination, .history, .topic:
+        case .notFound, .node, .page, .settings, .access, .coordination, .history, .topic, .capacity:
             self.init(.notFound, "there is no such node", path: pending.key.text)
         }
     }
@@ -114,7 +114,10 @@ extension Problem {
         switch refusal.code {
         case .notFound where pending.coordinationReply != nil:
             self.init(.notFound, "there is nothing to change or remove at this path", path: pending.key.text)
-        case .notFound: self.init(.notFound, "there is no such node", path: path)
+        case .notFound:
+            let isQuota = if case .capacity = pending.kind { true } else { false }
+            self.init(
+                .notFound, isQuota ? "this prefix has no quota" : "there is no such node", path: isQuota ? nil : path)
         case .parentNotFound:
             self.init(
                 .parentNotFound, "the parent of the node does not exist; create it first, or send ?parents",
@@ -146,11 +149,7 @@ extension Problem {
                 .clientExpired, "this client is not known any more; begin again with a new id and seq=1")
         case .conflict:
             self.init(.conflict, Problem.conflictDetail(refusal, pending), path: path)
-        case .noSpace:
-            self.init(
-                .noSpace,
-                "the cluster has reached its storage quota; delete something, or raise the setting"
-                    + (refusal.setting.map { " " + $0.name } ?? ""), path: visiblePath)
+        case .noSpace, .overQuota: self.init(.noSpace, Problem.spaceDetail(refusal), path: visiblePath)
         case .tooLarge: self.init(.tooLarge, Problem.limitDetail(refusal), path: visiblePath)
         case .invalidRequest: self.init(.invalidRequest, Problem.invalidDetail(refusal), path: path)
         case .superseded:
@@ -220,6 +219,13 @@ extension Problem {
             node: refusal.node.map { NodeDocument($0, withValue: true) })
     }
 
+    private static func spaceDetail(_ refusal: Refusal) -> String {
+        guard refusal.code == .noSpace else { return "nothing happened: " + refusal.quotaText }
+        return
+            "the cluster has reached its storage quota\(refusal.setting.map { ", \($0.name)" } ?? ""); 'concord du' shows "
+            + "what to delete, and 'concord doctor' how to raise the limit"
+    }
+
     private static func limitDetail(_ refusal: Refusal) -> String {
         let limit = refusal.number.map { " (\($0))" } ?? ""
         guard let setting = refusal.setting else { return "the write exceeds a limit\(limit)" }
@@ -236,6 +242,7 @@ extension Problem {
         case .coordination(.pathGuard): return "a cluster has at most \(number) guards"
         case .coordination where number == StateLimits.instancesMax:
             return "a cluster has at most \(number) service instances"
+        case .capacity: return "a cluster has at most \(number) quotas"
         case .topic: return "a cluster has at most \(number) topics"
         case .access:
             return "a cluster has at most \(AccessLimits.tokensMax) tokens and \(AccessLimits.rolesMax) roles"
@@ -255,7 +262,7 @@ extension Problem {
         case .sequential:
             "the next sequential names are already taken, or the client has already marked this seq as done"
         case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings,
-            .memberChange, .access, .coordination, .watch, .transaction, .nodeImport, .topic, .history:
+            .memberChange, .access, .coordination, .watch, .transaction, .nodeImport, .topic, .history, .capacity:
             "the client has already marked this seq as done; never reuse a seq"
         }
     }

@@ -38,6 +38,8 @@ extension QueryResult {
         case .coordination(.leases(let views, _)): 4 * size(of: views) { $0.process.count }
         case .coordination(.lock(let view)): view.bytesCount
         case .coordination(.locks(let views, _)): 4 * size(of: views) { $0.bytesCount }
+        case .capacity(.usage(_, let rows)): 4 * size(of: rows) { $0.name.utf8.count }
+        case .capacity(.quotas(let uses)): 4 * size(of: uses) { $0.quota.prefix.stored.count }
         case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }
         case .access(.roles(let roles, _)): size(of: roles) { size(of: $0.rights) { _ in 0 } }
         case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0

@@ -42,6 +42,9 @@ extension ReplyWriter {
             } else if case .changeSettings(let values) = pending.kind {
                 begin(200, into: &writer)
                 write(json: JSONDocument.encode(SettingsDocument(values, featureLevel: nil)), into: &writer)
+            } else if case .capacity(.change(let quota)) = pending.kind {
+                begin(200, into: &writer)
+                write(json: JSONDocument.encode(QuotaDocument(quota)), into: &writer)
             } else if pending.kind.isMemberChange {
                 begin(200, into: &writer)
                 let number = UInt64(clamping: result.number ?? 0)
@@ -71,7 +74,7 @@ extension ReplyWriter {
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
         case .put, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
             .coordination,
-            .watch, .transaction, .nodeImport, .topic, .history:
+            .watch, .transaction, .nodeImport, .topic, .history, .capacity:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         }
     }
@@ -122,10 +125,11 @@ extension ReplyWriter {
             write(page, withValues: withValues, key: pending.key, into: &writer)
         case (.topic(let answer), .topic), (.topic(let answer), .watch):
             write(answer, for: pending, into: &writer)
+        case (.capacity(let answer), .capacity(.read(let prefix))): write(answer, for: prefix, into: &writer)
         case (.access(let answer), _): write(answer, into: &writer)
         case (.notFound, _), (.compacted, _), (.futureRevision, _), (.tooMuchWork, _):
             write(Problem(unanswered: answer, for: pending), into: &writer)
-        case (.node, _), (.page, _), (.settings, _), (.coordination, _), (.history, _), (.topic, _):
+        case (.node, _), (.page, _), (.settings, _), (.coordination, _), (.history, _), (.topic, _), (.capacity, _):
             writeMismatch(into: &writer)
         }
     }

@@ -17,6 +17,9 @@ extension Endpoints {
                 response.begin(reply.status, into: &writer)
                 writer.writeHeader("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
                 response.finish(text, into: &writer)
+            case .activity, .findings:
+                response.begin(reply.status, into: &writer)
+                response.write(json: Array("{}".utf8), into: &writer)
             case .console(let body, let type):
                 response.write(console: body, type: type, into: &writer)
             case .json(let document):

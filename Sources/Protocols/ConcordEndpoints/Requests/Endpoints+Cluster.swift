@@ -52,18 +52,19 @@ extension Endpoints {
             case .ready: nil
             case .notReady(let reason): reason
             }
-        return ImmediateReply(
-            StatusDocument(
-                member: view.memberText, name: view.name, boot: view.boot, clusterID: view.clusterText,
-                role: view.roleName, term: view.termNumber, leader: view.leaderText, leaderURL: view.leaderClientURL,
-                commitIndex: view.commitNumber, appliedIndex: view.appliedNumber, lastIndex: view.lastNumber,
-                revision: view.revision.rawValue, epoch: view.epoch.rawValue,
-                clusterClockMilliseconds: view.clusterClock, stateHash: HexadecimalText.text(view.stateHash),
-                nodesCount: view.nodesCount, waitingRequests: UInt64(clamping: view.waitingRequests),
-                agreement: view.agreement.rawValue, comparedIndex: view.comparedNumber, ready: reason == nil,
-                reason: reason, version: settings.version, build: settings.build, featureLevel: view.featureLevel,
-                stateBytes: view.stateBytes, stateBytesMax: view.stateBytesMax, stateNodesMax: view.stateNodesMax),
-            to: request)
+        var document = StatusDocument(
+            member: view.memberText, name: view.name, boot: view.boot, clusterID: view.clusterText,
+            role: view.roleName, term: view.termNumber, leader: view.leaderText, leaderURL: view.leaderClientURL,
+            commitIndex: view.commitNumber, appliedIndex: view.appliedNumber, lastIndex: view.lastNumber,
+            revision: view.revision.rawValue, epoch: view.epoch.rawValue,
+            clusterClockMilliseconds: view.clusterClock, stateHash: HexadecimalText.text(view.stateHash),
+            nodesCount: view.nodesCount, waitingRequests: UInt64(clamping: view.waitingRequests),
+            agreement: view.agreement.rawValue, comparedIndex: view.comparedNumber, ready: reason == nil,
+            reason: reason, version: settings.version, build: settings.build, featureLevel: view.featureLevel,
+            stateBytes: view.stateBytes, stateBytesMax: view.stateBytesMax, stateNodesMax: view.stateNodesMax)
+        document.historyBytes = view.history?.bytes
+        document.historyBytesMax = view.history?.bytesMax
+        return ImmediateReply(document, to: request)
     }
 
     func version(_ request: HTTPRequest, _ localMember: LocalMember) -> ImmediateReply {

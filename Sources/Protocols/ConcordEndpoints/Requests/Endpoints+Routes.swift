@@ -2,7 +2,7 @@ import ConcordBytes
 package import ConcordGateway
 package import ConcordHTTP
 
-// What the front end needs to know about the routes. It also fills in the body of `/metrics`.
+// What the front end needs to know about the routes.
 
 /// What a connection keeps for its routes from one request to the next.
 package struct RouteScratch {
@@ -33,24 +33,19 @@ extension Endpoints {
         guard route < Endpoint.all.count else { return .ordinary }
         switch Endpoint.all[route].action {
         case .checkLive, .checkReady: return .healthCheck
-        case .readMetrics: return .metrics
+        case .readMetrics, .readActivity, .diagnose: return .metrics
         case .keepAlive, .keepAliveMany: return .renewal
         case .changeAccess: return .secret
         case .transact, .importNodes: return .bulk
         default: return .ordinary
         }
     }
-
-    func metrics(_ request: HTTPRequest) -> ImmediateReply {
-        ImmediateReply(
-            status: 200, content: .metrics([]), allow: nil, isHead: request.method == .head,
-            keepAlive: request.keepAlive)
-    }
 }
 
 extension ImmediateReply {
-    /// Sets the body if this is the response to `/metrics`.
-    mutating func fillMetrics(_ render: () -> [UInt8]) {
-        if case .metrics = content { content = .metrics(render()) }
+    /// - Parameter content: a placeholder, which the front end fills in.
+    init(awaiting content: Content, _ request: HTTPRequest) {
+        self.init(
+            status: 200, content: content, allow: nil, isHead: request.method == .head, keepAlive: request.keepAlive)
     }
 }

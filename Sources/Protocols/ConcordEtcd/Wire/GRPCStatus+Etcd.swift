@@ -107,6 +107,7 @@ extension GRPCStatus {
         case .unauthenticated: self.init(.unauthenticated, of: principal)
         case .forbidden: self = .permissionDenied
         case .noSpace, .limitExceeded: self = .noSpace
+        case .overQuota: self.init(.resourceExhausted, "concord: " + refusal.quotaText)
         case .overloaded: self = .tooManyRequests
         case .tooLarge: self = .requestTooLarge
         case .featureLevelTooLow: self = .notCapable

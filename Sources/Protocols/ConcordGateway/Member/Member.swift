@@ -55,6 +55,7 @@ package final class Member {
         self.replica = replica
         let view = MemberView(status: replica.status, requiresTokens: requiresTokens)
         gateway = Gateway(member: view, environment: environment, now: now)
+        gateway.currentReplica = { [unowned self] in self.replica }
     }
 
     @inline(never) package func withReplica<Result>(_ body: (inout Replica) -> Result) -> Result { body(&replica) }

@@ -67,6 +67,9 @@ extension ByteWriter {
 }
 
 extension ZooKeeperError {
-    /// Java clients before 3.7 crash on the code for an exceeded quota, so all clients get SystemError in its place.
-    var wireCode: Int32 { self == .quotaExceeded ? -1 : rawValue }
+    /// Java clients before 3.7 crash on the code for an exceeded quota, so all clients get SystemError in its place,
+    /// unless an operator has set a quota.
+    var wireCode: Int32 {
+        self == .quotaExceeded ? -1 : self == .overQuota ? ZooKeeperError.quotaExceeded.rawValue : rawValue
+    }
 }

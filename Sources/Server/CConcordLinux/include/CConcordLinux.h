@@ -87,6 +87,9 @@ int concord_make_directory(const char *path);
 int concord_lock(int descriptor);
 // Returns 0 if files in this directory are overwritten in place, 1 for btrfs with copy-on-write, and 2 for ZFS.
 int concord_copying_file_system(int directory);
+// The bytes that an ordinary user can still write to the directory's file system.
+int64_t concord_free_bytes(int directory);
+int64_t concord_allocated_bytes(int directory, const char *name);
 // Disables btrfs copy-on-write for files created in the directory from now on.
 int concord_disable_copy_on_write(int directory);
 // Issues FS_IOC_SHUTDOWN without flushing the journal, to simulate a power failure in tests.

@@ -5,6 +5,22 @@ internal import ConcordModel
 // JSON output for lease, lock, guard, service and topic operations.
 
 extension LogDump {
+    static func write(_ operation: CapacityOperation, into writer: inout ByteWriter) {
+        switch operation {
+        case .setRoom(let room):
+            writer.writeRaw(",\"operation\":\"set_room\"")
+            writeNumber("memory_bytes", room.memoryBytes, into: &writer)
+            writeNumber("disk_bytes", room.diskBytes, into: &writer)
+            writeNumber("least_bytes", room.leastBytes, into: &writer)
+        case .setQuota(let quota):
+            writer.writeRaw(",\"operation\":\"set_quota\"")
+            writeText("prefix", Array(quota.prefix.text.utf8), into: &writer)
+            writeNumber("bytes", quota.bytesMax, into: &writer)
+            writeNumber("keys", quota.keysMax, into: &writer)
+            writeNumber("written_bytes_per_minute", quota.writtenBytesPerMinuteMax, into: &writer)
+        }
+    }
+
     static func write(_ owner: NodeOwner, into writer: inout ByteWriter) {
         switch owner {
         case .unspecified: break

@@ -24,6 +24,13 @@ extension ServerFlags {
         .integer(in: 1...ConnectionLimits.connectionsMax),
         help: "the most client connections from one IP address; by default one address may use them all")
 
+    static let memory = OptionalFlag(
+        "memory", environment: "CONCORD_MEMORY",
+        ValueParser(placeholder: "SIZE", expectation: "a size of at least 128MiB, such as 2GiB, or off") {
+            $0.lowercased() == "off" ? 0 : ValueParser.size(in: (128 << 20)...(1 << 48)).parse($0)
+        },
+        help: "the memory that this member may use, to which the cluster fits its limits; by default, the limit of its "
+            + "container or unit")
     static let ioThreads = Flag(
         "io-threads", environment: "CONCORD_IO_THREADS", .integer(in: 0...ServerLimits.ioThreadsMax), default: "0",
         help: "threads that read, write and encrypt for clients beside the event loop; use them with spare cores")
@@ -40,6 +47,7 @@ extension ServerFlags {
         configuration.connectionsPerAddress = arguments[connectionsPerAddress]
         configuration.dnsStaleMilliseconds = UInt64(arguments[dnsStale].wholeMilliseconds)
         configuration.ioThreads = arguments[ioThreads]
+        configuration.memoryBytes = arguments[memory].map { UInt64($0) }
         readEtcd(from: arguments, into: &configuration)
         try readZooKeeper(from: arguments, into: &configuration)
         try readConsul(from: arguments, into: &configuration)

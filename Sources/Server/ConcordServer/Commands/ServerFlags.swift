@@ -98,7 +98,7 @@ package enum ServerFlags {
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, dnsStale, slowRequest, connectionsPerAddress,
-            ioThreads,
+            ioThreads, memory,
             adminSocket,
             auditLog, joinTokenFile, probeAllow,
         ] + tlsFlags + zooKeeperFlags + etcdFlags + consulFlags,

@@ -187,7 +187,7 @@ extension ServerLoop {
             "state_nearly_full",
             [
                 ("setting", .text(setting)), ("used", .number(used)), ("limit", .number(limit)),
-                ("advice", "at the limit, writes that grow the state get no_space: delete nodes or raise the setting"),
+                ("advice", "at the limit, writes that grow the state get no_space: 'concord doctor' says what to do"),
             ])
     }
 

@@ -19,6 +19,7 @@ final class ServerLoop: MemberOwner {
     let storage: StorageThread
     let snapshots: SnapshotThread
     private let directoryWatch: DirectoryWatch
+    private var vitals: VitalsKeeper
     let dataDirectory: String
     let peers: PeerNetwork
     let ingress: Ingress
@@ -60,6 +61,7 @@ final class ServerLoop: MemberOwner {
         var storage: StorageThread
         var snapshots: SnapshotThread
         var directoryWatch: DirectoryWatch
+        var vitals: VitalsKeeper
         var dataDirectory: String
         var peers: PeerNetwork
         var ingress: Ingress
@@ -76,6 +78,7 @@ final class ServerLoop: MemberOwner {
         storage = components.storage
         snapshots = components.snapshots
         directoryWatch = components.directoryWatch
+        vitals = components.vitals
         dataDirectory = components.dataDirectory
         peers = components.peers
         ingress = components.ingress
@@ -160,6 +163,9 @@ final class ServerLoop: MemberOwner {
             reportLostDirectory()
             member.step(.directoryLost)
         }
+        if let reading = vitals.watch.takeReading() {
+            vitals.pass(reading, to: member, certificateExpiry: tls.expiries.map(\.seconds).min(), log: log)
+        }
         for completion in storage.takeCompletions() {
             switch completion {
             case .log(let result, let nanoseconds): take(result, after: nanoseconds)
@@ -183,7 +189,9 @@ final class ServerLoop: MemberOwner {
     private func take(_ result: LogResult, after nanoseconds: UInt64) {
         if let input = result.input { member.step(input) }
         switch result {
-        case .durable: metrics.logSyncs.record(nanoseconds: nanoseconds)
+        case .durable:
+            metrics.logSyncs.record(nanoseconds: nanoseconds)
+            vitals.noteSync(nanoseconds: nanoseconds)
         case .unreadable(let first, let error): reportUnreadableLog(from: first, error)
         case .memberRecordDurable: peers.credentials.identity = replica.identity
         case .read, .needsSegment: break
@@ -291,7 +299,10 @@ final class ServerLoop: MemberOwner {
     func observeStatus() {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
-        if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
+        if isReady && !wasReady {
+            log.info("ready", [("revision", .number(status.revision.rawValue))])
+            vitals.watch.noteCaughtUp()
+        }
         let leads = status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }

@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordDrivers
 internal import ConcordEndpoints
 internal import ConcordGateway
@@ -24,6 +25,7 @@ struct MetricsPage {
         addLoad(ingress.gateway)
         addRaft(voters: replica.votersCount)
         addState(replica.state)
+        addCapacity(replica)
         addHealth(replica.state, replica.probeMetrics)
         addMember(isReady: ingress.gateway.member.isReady)
         page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
@@ -91,15 +93,37 @@ struct MetricsPage {
     private mutating func addState(_ state: StateMachine) {
         page.add(.gauge, "concord_revision", status.revision.rawValue, "The applied revision.")
         page.add(.gauge, "concord_nodes", status.nodesCount, "Nodes in the state.")
-        page.add(.gauge, "concord_nodes_limit", status.stateNodesMax, "The setting state_nodes_max.")
+        page.add(.gauge, "concord_nodes_limit", status.stateNodesMax, "The limit state_nodes_max in force.")
         page.add(.gauge, "concord_state_bytes", status.stateBytes, "The size of the state.")
-        page.add(.gauge, "concord_state_limit_bytes", status.stateBytesMax, "The setting state_bytes_max.")
+        page.add(.gauge, "concord_state_limit_bytes", status.stateBytesMax, "The limit state_bytes_max in force.")
         page.add(.gauge, "concord_leases", state.leasesCount, "Live leases.")
         page.add(.gauge, "concord_locks", state.locksCount, "Held locks.")
         metrics.oldestLocks.write(state, wallMilliseconds: SystemClock.wallMilliseconds(), to: &page)
         flag(
             "concord_state_diverged", status.agreement == .diverged || status.agreement == .divided,
             "Whether this member's state differs from that of the others.")
+    }
+
+    private mutating func addCapacity(_ replica: Replica) {
+        let (state, own) = (replica.state, replica.memberConditions.first(where: \.isOwn)?.vitals)
+        page.add(.gauge, "concord_history_bytes", state.historyBytes, "The size of the history.")
+        page.add(.gauge, "concord_history_limit_bytes", state.historyBytesMax, "The limit history_bytes_max in force.")
+        page.add(
+            .gauge, "concord_memory_limit_bytes", own?.memoryBytes ?? 0, "This member's limit, or its machine's memory."
+        )
+        page.add(.gauge, "concord_disk_free_bytes", own?.diskFreeBytes ?? 0, "Free space on the data directory's disk.")
+        page.add(.gauge, "concord_disk_used_bytes", own?.diskUsedBytes ?? 0, "The size of the data directory.")
+        page.begin(.gauge, "concord_table_used", "What each bounded table holds.")
+        for table in state.tables { page.sample(table.used, [("table", table.name)]) }
+        page.begin(.gauge, "concord_table_limit", "The limit of each bounded table.")
+        for table in state.tables { page.sample(table.limit, [("table", table.name)]) }
+        let findings = Diagnosis(replica, wallMilliseconds: SystemClock.wallMilliseconds(), namesTokens: false).findings
+        page.begin(.gauge, "concord_findings", "What 'concord doctor' would report from this member.")
+        for (labels, group) in Dictionary(grouping: findings, by: { [$0.id, $0.severity.rawValue] }).sorted(by: {
+            $0.key.lexicographicallyPrecedes($1.key)
+        }) {
+            page.sample(group.count, [("id", labels[0]), ("severity", labels[1])])
+        }
     }
 
     private mutating func addHealth(_ state: StateMachine, _ probes: ProbeMetrics) {

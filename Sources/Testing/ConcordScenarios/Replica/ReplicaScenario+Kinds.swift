@@ -47,6 +47,7 @@ extension PeerMessage {
         case .membershipRequest: "membershipRequest"
         case .memberMet: "memberMet"
         case .recollection: "recollection"
+        case .vitals: "vitals"
         case .probeRequests: "probeRequests"
         case .probeReports: "probeReports"
         case .forwardRefused, .forwardRefusedForSpace: "refusal"

@@ -7,7 +7,8 @@ extension SimulatedClient.PendingOperation {
     /// The function, key and argument to record in the history, or `nil` if the model does not cover the operation.
     var recorded: (function: String, key: Key, argument: HistoryValue)? {
         switch action {
-        case .cluster, .read(.settings), .read(.coordination), .read(.history), .read(.access), .read(.topic):
+        case .cluster, .read(.settings), .read(.coordination), .read(.history), .read(.access), .read(.topic),
+            .read(.capacity):
             return nil
         case .read(.node(let query)): return ("get", query.key, HistoryTerm.map([(HistoryTerm.at, query.at?.history)]))
         case .read(.list(let query)):
@@ -51,7 +52,8 @@ extension Operation {
             ]
             return ("delete", delete.key, HistoryTerm.map(fields))
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
+            .capacity:
             return nil
         }
     }

@@ -19,7 +19,7 @@ struct RequestedTotals {
         case .increment(let increment): add(increment.key.bytes, value: 20)
         case .lease, .lock, .pathGuard: bytes += RequestedTotals.coordinationBytesMax
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .service, .expireNodes, .zooKeeper, .etcd, .consul, .capacity:
             break
         }
     }

@@ -119,7 +119,8 @@ extension SimulatedClient {
             let wrong = own.first { !all.settings.isPossible($0.setting, $0.value, since: pending.invoked) }
             return wrong.map { .problem("\($0.setting.name) is \($0.value), which was replaced or never set") }
                 ?? .checked
-        case .coordination, .history, .access, .topic: return .problem("a tree query was answered with \(answer)")
+        case .coordination, .history, .access, .topic, .capacity:
+            return .problem("a tree query was answered with \(answer)")
         case .tooMuchWork: return .problem("a query over a few nodes hit the work limit")
         case .notFound, .node, .page: break
         }
@@ -208,7 +209,7 @@ extension Query {
         switch self {
         case .node(let query): query.at
         case .list(let query): query.at
-        case .settings, .coordination, .history, .access, .topic: nil
+        case .settings, .coordination, .history, .access, .topic, .capacity: nil
         }
     }
 }

@@ -167,7 +167,7 @@ extension SimulatedClient {
             .memberNotFound, .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow,
             .memberInfoOutdated, .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken,
             .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
-            .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule:
+            .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule, .overQuota:
             return .problem("\(operation) was refused: \(refusal)")
         }
         return .answered(HistoryTerm.refused(word), revision: outcome.revision, shown: shown)
@@ -243,7 +243,8 @@ extension Operation {
             let zeros = [UInt8](repeating: UInt8(ascii: "0"), count: max(0, Int(create.width) - digits.count))
             return Key(create.parent.bytes + [Key.separator] + create.prefix + zeros + digits)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
+            .capacity:
             return nil
         }
     }
@@ -255,7 +256,8 @@ extension Operation {
         case .createSequential(let create): create.value?.count ?? 0
         case .increment: 20
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
+            .capacity:
             0
         }
     }
@@ -279,7 +281,7 @@ extension Operation {
             case .increment: String(result.number ?? 0).utf8.count
             case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo,
                 .access, .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd,
-                .consul:
+                .consul, .capacity:
                 0
             }
         if isBroken(.valueBytesMax, valueBytes) { return .valueBytesMax }
@@ -315,7 +317,7 @@ extension ClientObservations.Answer {
                 .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow, .memberInfoOutdated,
                 .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
                 .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
-                .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule:
+                .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule, .overQuota:
                 .impossible
             }
     }

@@ -203,7 +203,7 @@ extension Operation {
         case .delete(let delete): delete.key.isHidden
         case .changeSettings(let values): values.contains { $0.setting == .servicePanicPercent }
         case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul, .capacity:
             false
         }
     }

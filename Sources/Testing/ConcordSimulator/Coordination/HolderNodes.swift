@@ -56,7 +56,7 @@ struct HolderNodes {
             return result.number == Int64(count) ? nil : "\(count) nodes should have been deleted"
         case .service(let operation): return perform(operation, at: revision)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .lease, .lock, .pathGuard, .expireNodes, .zooKeeper, .etcd, .consul, .capacity:
             return nil
         }
     }

@@ -26,7 +26,8 @@ struct RetryTrialTree: Equatable {
             return .applied(.deleted, number: 1)
         case .changeSettings: return .applied(.settingsChanged, number: nil)
         case .createSequential, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
-            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul:
+            .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
+            .capacity:
             preconditionFailure("the retry trial never generates this operation")
         }
     }

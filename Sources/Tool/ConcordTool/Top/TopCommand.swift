@@ -10,14 +10,15 @@ extension ToolDeclaration {
         "count", short: "n", .integer(in: 1...Int.max), help: "Exit after this many updates.")
 
     static let top = CommandDeclaration(
-        "top", summary: "Shows members, request rates, latencies and locks, live.",
+        "top", summary: "Shows members, request rates, latencies, the busiest callers and locks, live.",
         discussion: """
             Redraws the screen until q or Ctrl-C. In a pipe it prints one report after another, and with --json one \
             per line. It keeps running while members are down or have no leader.
 
             READ/S and WRITE/S count requests by HTTP method, so keep-alives are writes. FAIL/S counts statuses 408, \
             429 and 5xx. P50 and P99 are request latencies without waits, and FSYNC is the log's p99; all are in \
-            milliseconds, estimated from histograms. Of the first 1,000 locks, the 20 most contended are shown.
+            milliseconds, estimated from histograms. Of the first 1,000 locks, the 20 most contended are shown. The \
+            busiest callers and prefixes are those of all protocols in the last ten seconds, as far as you may see them.
             """,
         flags: [topInterval, topCount],
         examples: [.init("top", "Watch the cluster"), .init("top -n 1 -i 10s --json", "Measure ten seconds, as JSON")])

@@ -48,6 +48,7 @@ struct TopReport: Encodable {
     var revision: UInt64?
     var totals: [String: Double] = [:]
     var members: [Member] = []
+    var busiest: ActivityDocument?
     var locks: [Lock]?
     var warning: String?
 
@@ -85,6 +86,14 @@ struct TopReport: Encodable {
             table.append(cells.map(Tool.sanitized), lastCell: member.state == "ready" ? .green : .red)
         }
         var parts = [heading.joined(separator: ", ") + "\n", table.text(style)]
+        for (title, rows) in [("CALLER", busiest?.callers ?? []), ("PREFIX", busiest?.prefixes ?? [])]
+        where !rows.isEmpty {
+            var table = TextTable([("REQ/S", .right), (title, .left)])
+            for row in rows.prefix(5) {
+                table.append([Self.cell(row.requestsPerSecond, scale: 10), Tool.sanitized(row.name)])
+            }
+            parts.append(table.text(style))
+        }
         if let locks, !locks.isEmpty {
             var table = TextTable([
                 ("LOCK", .left), ("WAITING", .right), ("TOKEN", .right), ("SINCE", .left), ("PROCESS", .left),
@@ -113,12 +122,16 @@ struct TopReport: Encodable {
 
 extension TopReport.Member {
     /// Monitoring, including that of `concord top` itself, is left out of the rates and latencies.
-    private static let monitoring: Set = ["/metrics", "/livez", "/readyz", "/v1/status", "/v1/cluster", "/v1/locks"]
+    private static let monitoring: Set = [
+        "/metrics", "/livez", "/readyz", "/v1/status", "/v1/cluster", "/v1/locks", "/v1/activity", "/v1/doctor",
+    ]
 
     mutating func setRates(_ increase: MetricSamples, seconds: Double) {
         func isWork(_ labels: [String: String]) -> Bool { !Self.monitoring.contains(labels["endpoint"] ?? "") }
         func rate(_ matches: ([String: String]) -> Bool) -> Double {
-            (increase.sum("concord_http_requests_total") { isWork($0) && matches($0) } ?? 0) / seconds
+            ["http", "consul"].reduce(0) {
+                $0 + (increase.sum("concord_\($1)_requests_total") { isWork($0) && matches($0) } ?? 0)
+            } / seconds
         }
         func milliseconds(_ fraction: Double, _ name: String) -> Double? {
             increase.quantile(fraction, of: name, where: isWork).map { $0 * 1000 }

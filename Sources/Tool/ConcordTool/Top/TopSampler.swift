@@ -7,6 +7,7 @@ struct TopSampler: Sendable {
         var endpoint: ConcordEndpoint
         var status: Result<StatusDocument, ConcordError>
         var metrics: MetricSamples?
+        var activity: ActivityDocument?
         var time = ContinuousClock.now
     }
 
@@ -50,8 +51,26 @@ struct TopSampler: Sendable {
             if member.role == "learner" { row.role = member.role }
             report.members.append(row)
         }
+        // Several endpoints may lead to one member.
+        let activities = Dictionary(readings.map { ((try? $0.status.get())?.member, $0.activity) }) { $0 ?? $1 }.values
+            .compactMap { $0 }
+        report.busiest = ActivityDocument(
+            callers: activities.flatMap(\.callers), prefixes: activities.flatMap(\.prefixes))
         previous = readings
         return report
+    }
+
+    /// Returns the statuses of those that answer.
+    func statuses(of endpoints: [ConcordEndpoint]) async -> [(endpoint: ConcordEndpoint, status: StatusDocument)] {
+        await withTaskGroup(of: (endpoint: ConcordEndpoint, status: StatusDocument)?.self) { group in
+            for endpoint in Set(endpoints) {
+                group.addTask {
+                    (try? await get(StatusDocument.self, "/v1/status", at: endpoint).get()).map { (endpoint, $0) }
+                }
+            }
+            let found = await group.reduce(into: []) { $0 += $1.map { [$0] } ?? [] }
+            return found.sorted { $0.endpoint.description < $1.endpoint.description }
+        }
     }
 
     /// Requests carry the access token, so they stay encrypted if all configured endpoints are.
@@ -84,9 +103,11 @@ struct TopSampler: Sendable {
             for endpoint in Set(endpoints) {
                 group.addTask {
                     async let status = get(StatusDocument.self, "/v1/status", at: endpoint)
+                    async let activity = get(ActivityDocument.self, "/v1/activity", at: endpoint)
                     let metrics = try? await get("/metrics", at: endpoint)
                     return Reading(
-                        endpoint: endpoint, status: await status, metrics: metrics.map { MetricSamples($0.body) })
+                        endpoint: endpoint, status: await status, metrics: metrics.map { MetricSamples($0.body) },
+                        activity: try? await activity.get())
                 }
             }
             let readings = await group.reduce(into: [Reading]()) { $0.append($1) }
@@ -94,7 +115,7 @@ struct TopSampler: Sendable {
         }
     }
 
-    private func get<Document: Decodable & Sendable>(
+    func get<Document: Decodable & Sendable>(
         _ type: Document.Type, _ target: String, at endpoint: ConcordEndpoint
     ) async -> Result<Document, ConcordError> {
         do {

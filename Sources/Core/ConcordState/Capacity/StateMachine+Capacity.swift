@@ -1,0 +1,147 @@
+import ConcordBytes
+package import ConcordModel
+
+// The room of the cluster, its quotas, and what its tables hold. See docs/decisions/0057.
+
+/// How full one of the state's bounded tables is.
+package struct TableUse: Equatable, Sendable {
+    package let name: String
+    package let used: UInt64
+    package let limit: UInt64
+    /// The setting that raises the limit, if there is one.
+    package let setting: Setting?
+}
+
+extension StateMachine {
+    package var room: Room { settings.room }
+    package var historyBytes: UInt64 { tree.history.bytes }
+    package var quotas: [QuotaUse] { tree.quotas.uses(at: clock) }
+
+    /// About the memory that the state takes without its history.
+    package var weight: UInt64 { StateLimits.weight(bytes: stateBytes + idempotency.bytes, nodes: nodesCount) }
+
+    /// The limit in force: the history has the room that the state leaves.
+    package var historyBytesMax: UInt64 {
+        roomDigest == 0 ? settings[.historyBytesMax] : settings.historyBytesMax(beside: weight)
+    }
+
+    /// When the oldest retained event happened, on the wall clock.
+    package var historyBeginsAt: UInt64? {
+        tree.history.events.isEmpty ? nil : tree.history.events[tree.history.events.first].wallMilliseconds
+    }
+
+    mutating func perform(_ operation: CapacityOperation) throws(RefusalError) {
+        switch operation {
+        case .setRoom(let room): set(room)
+        case .setQuota(let quota): try tree.set(QuotaRecord(quota: quota))
+        }
+    }
+
+    mutating func set(_ room: Room) {
+        settings.room = room
+        roomDigest = RoomRecord(room)?.rehashed.digest ?? 0
+    }
+
+    /// Returns the state for a backup, in constant time. A restore would discard the history, which may be far larger
+    /// than the data. The result is good only for writing an image.
+    package var withoutHistory: StateMachine {
+        guard featureLevel >= CapacityLimits.featureLevel, !tree.history.events.isEmpty else { return self }
+        var state = self
+        if tree.etcdKeysCount > 0 || tree.hasEtcdTombstones { state.tree.etcd.evicted = revision.rawValue + 1 }
+        state.tree.tombstones = OrderedIndex()
+        state.tree.history = History()
+        state.tree.history.restore(floor: revision.rawValue + 1)
+        return state
+    }
+
+    // MARK: Queries
+
+    func answer(_ query: CapacityQuery) -> CapacityAnswer {
+        guard case .usage(let prefix, let limit) = query else { return .quotas(quotas) }
+        if let prefix {
+            let (total, rows) = tree.usage(below: prefix, limit: limit)
+            return .usage(total: total, rows: rows)
+        }
+        var rows = KeyPrefix.spaces.map {
+            UsageRow(name: $0.text, isPrefix: true, usage: tree.usage(below: $0, limit: 0).total)
+        }
+        let total = Usage(keys: tree.nodes.count - 1, bytes: stateBytes, historyBytes: historyBytes)
+        let tables = [("topics", topics.bytes), ("locks", locks.bytes), ("leases", tree.leases.bytes)]
+        rows += tables.map { UsageRow(name: $0, isPrefix: false, usage: Usage(bytes: $1)) }
+        return .usage(
+            total: total, rows: rows.filter { $0.usage.weight > 0 }.sorted { $0.usage.weight > $1.usage.weight })
+    }
+
+    func estimatedWork(of query: CapacityQuery) -> Int {
+        guard case .usage = query else { return tree.quotas.records.count }
+        return Int(tree.nodes.count + tree.tombstones.count + tree.history.events.count)
+    }
+
+    /// Returns a test of whether a caller has a right to read. Its roles are looked at once, however many are tested.
+    package func visibility(for principal: Principal, clock: UInt64) -> (Right) -> Bool {
+        guard let caller = accessTable.identify(principal, clock: clock) else { return { _ in false } }
+        guard caller != .unrestricted else { return { _ in true } }
+        let rights = accessTable.rights(of: caller)
+        let (paths, etcd) = (RightIndex(rights, level: .read), EtcdRights(rights).readable)
+        let consul = rights.filter { $0.scope == .consul || $0.scope == .auth }
+        return { right in
+            switch right.scope {
+            case .etcd: etcd.covers(right.range)
+            case .consul: consul.contains { $0.includes(right) }
+            default: paths.covers(right)
+            }
+        }
+    }
+
+    func missing(toSee right: Right, _ caller: Identity) -> Right? {
+        right.scope == .etcd ? missing(for: .reading(right.range), caller) : missing(right, caller)
+    }
+
+    /// Every bounded table, except for those of the bytes and the nodes.
+    package var tables: [TableUse] {
+        let adjustable: [(String, UInt64, Setting)] = [
+            ("clients", idempotency.clients.count, .clientsMax),
+            ("idempotency_keys", idempotency.keysCount, .idempotencyKeysMax),
+            ("idempotency_bytes", idempotency.bytes, .idempotencyBytesMax),
+        ]
+        let nodes = ConsulSubject.range(startingWith: ConsulSpace.node.stored([]))
+        let fixed: [(String, UInt64, UInt64)] = [
+            ("leases", tree.leases.records.count - etcdLeasesCount, StateLimits.leasesMax),
+            ("etcd_leases", etcdLeasesCount, EtcdLimits.leasesMax),
+            ("instances", tree.instancesCount, StateLimits.instancesMax),
+            ("probed_checks", UInt64(probedChecksCount), UInt64(HealthLimits.probedChecksMax)),
+            ("ttl_checks", UInt64(tree.services.ttlChecksCount), UInt64(HealthLimits.ttlChecksMax)),
+            ("machines", machinesCount, MachineLimits.machinesMax),
+            ("consul_nodes", tree.nodes.count(from: nodes.lower, before: nodes.upper), ConsulLimits.nodesMax),
+            ("guards", guards.records.count, StateLimits.guardsMax),
+            ("topics", topics.topicsCount, StateLimits.topicsMax),
+            ("tokens", accessTable.tokens.count, AccessLimits.tokensMax),
+            ("roles", accessTable.roles.count, AccessLimits.rolesMax),
+            ("quotas", UInt64(tree.quotas.records.count), UInt64(CapacityLimits.quotasMax)),
+            ("former_members", UInt64(membership.former.count), UInt64(StateLimits.formerMembersMax)),
+        ]
+        return adjustable.map { TableUse(name: $0, used: $1, limit: settings[$2], setting: $2) }
+            + fixed.map { TableUse(name: $0, used: $1, limit: $2, setting: nil) }
+    }
+}
+
+/// The room as it is stored, unless it is unlimited.
+struct RoomRecord: StateRecord {
+    let room: Room
+
+    init?(_ room: Room) {
+        guard room != .unlimited else { return nil }
+        self.room = room
+    }
+
+    var rehashed: RehashedRecord {
+        var stream = SipHashStream()
+        for number in [StateHash.roomTag, room.memoryBytes, room.diskBytes, room.leastBytes] { stream.add(number) }
+        return (stream.finish(), 0)
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(StateImage.Kind.room.rawValue)
+        room.encode(into: &writer)
+    }
+}

@@ -1,0 +1,90 @@
+import ConcordModel
+
+// Refuses growth beyond the limits of the state and beyond the quotas.
+
+/// How far a change may go beyond the limits of the state, in halves of the reserve.
+enum Reserve: UInt64 {
+    case none = 0
+    /// A small node that a lease owns, or a container. The locks of etcd, ZooKeeper and Consul are made of these, but so
+    /// is other data, which must not use up the reserve.
+    case half = 1
+    /// A lease, a claim on a lock, a machine or a service instance.
+    case whole = 2
+
+    init(bodyBytes: Int, isTransient: Bool) {
+        self = isTransient && bodyBytes <= CapacityLimits.reservedNodeBytesMax ? .half : .none
+    }
+
+    init(bodyBytes: Int, lease: LeaseID?, _ attributes: NodeAttributes?) {
+        self.init(bodyBytes: bodyBytes, isTransient: lease != nil || attributes?.lifetime?.nodeKind == .container)
+    }
+
+    init(_ body: Body) {
+        self = body.mayBeInstance ? .whole : Reserve(bodyBytes: body.bytes.count, lease: body.lease, body.attributes)
+    }
+
+    /// The reserve is a sixteenth of the limit, rounded down to whole `unit`s.
+    fileprivate func extending(_ limit: UInt64, unit: UInt64, _ change: ChangeContext) -> UInt64 {
+        change.featureLevel < CapacityLimits.featureLevel ? limit : limit + limit / 16 / unit * unit * rawValue / 2
+    }
+}
+
+extension ChangeContext {
+    /// Refuses a change that would exceed `stateBytesMax`. A change that does not grow the state is always allowed.
+    @inline(__always) func checkStateSize(
+        added: UInt64, removed: UInt64 = 0, reserve: Reserve = .none, _ settings: ReplicatedSettings
+    ) throws(RefusalError) {
+        let (after, limit) = (stateBytes + added - removed, settings[.stateBytesMax])
+        if after > stateBytes, after > limit, after > reserve.extending(limit, unit: 4096, self) {
+            throw RefusalError(.noSpace, number: limit, setting: .stateBytesMax)
+        }
+    }
+}
+
+extension Tree {
+    /// Refuses a change that would exceed the state's limits. A change that does not grow the state is always allowed.
+    @inline(__always) func checkCapacity(
+        nodes created: UInt64, bytesAdded: Int, bytesRemoved: Int, reserve: Reserve = .none,
+        _ settings: ReplicatedSettings, _ change: ChangeContext
+    ) throws(RefusalError) {
+        if created > 0, case let limit = settings[.stateNodesMax],
+            nodes.count - 1 + created > reserve.extending(limit, unit: 64, change)
+        {
+            throw RefusalError(.noSpace, number: limit, setting: .stateNodesMax)
+        }
+        let added = UInt64(bytesAdded) + created * StateLimits.nodeBytes
+        try change.checkStateSize(added: added, removed: UInt64(bytesRemoved), reserve: reserve, settings)
+    }
+
+    @inline(__always) func checkQuotas(_ writes: @autoclosure () -> [NodeGrowth], _ change: ChangeContext)
+        throws(RefusalError)
+    {
+        if hasQuotas { try quotas.check(writes(), clock: change.clock) }
+    }
+
+    /// Makes both checks for a write of one node, and of the parents that it creates.
+    /// - Parameter old: the size of the body that is replaced.
+    @inline(__always) func checkWrite(
+        of key: Key, from old: Int?, to new: Int, parents: [Key] = [], reserve: Reserve = .none,
+        _ settings: ReplicatedSettings, _ change: ChangeContext
+    ) throws(RefusalError) {
+        try checkQuotas(
+            parents.map { NodeGrowth($0, from: nil, to: $0.count) } + [NodeGrowth(key, from: old, to: new)], change)
+        try checkCapacity(
+            nodes: old == nil ? UInt64(parents.count) + 1 : 0, bytesAdded: parents.reduce(new) { $0 + $1.count },
+            bytesRemoved: old ?? 0, reserve: reserve, settings, change)
+    }
+
+    // MARK: Quotas
+
+    mutating func set(_ record: QuotaRecord) throws(RefusalError) {
+        let position = quotas.position(of: record.quota.prefix)
+        guard position != nil || !record.quota.isEmpty else { throw RefusalError(.notFound) }
+        guard position != nil || quotas.records.count < CapacityLimits.quotasMax else {
+            throw RefusalError(.limitExceeded, number: UInt64(CapacityLimits.quotasMax))
+        }
+        let usage = position.map { quotas.remove(at: $0) } ?? liveUsage(of: record.quota.prefix)
+        if !record.quota.isEmpty { quotas.insert(record, usage: usage) }
+        hasQuotas = !quotas.records.isEmpty
+    }
+}

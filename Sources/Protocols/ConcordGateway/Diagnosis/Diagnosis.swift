@@ -1,0 +1,195 @@
+package import ConcordAPI
+import ConcordModel
+package import ConcordReplica
+import ConcordState
+
+/// What is wrong with a cluster or soon will be, as one member sees it. It needs no quorum.
+///
+/// `concord doctor`, the console, the log and the metrics all show these findings. docs/guide/doctor.md lists them.
+package struct Diagnosis {
+    let state: StateMachine
+    let status: StatusView
+    let members: [MemberCondition]
+    let wallMilliseconds: UInt64
+    private let namesTokens: Bool
+    private var found: [DoctorFinding] = []
+
+    /// - Parameter namesTokens: whether the viewer may list the tokens.
+    package init(_ replica: Replica, wallMilliseconds: UInt64, namesTokens: Bool) {
+        state = replica.state
+        status = replica.status
+        members = replica.memberConditions
+        self.wallMilliseconds = wallMilliseconds
+        self.namesTokens = namesTokens
+        checkConsensus()
+        for member in members { check(member) }
+        checkVersions()
+        checkSpace()
+        checkAccess()
+    }
+
+    /// The worst first.
+    package var findings: [DoctorFinding] { found.sorted { $0.severity > $1.severity } }
+
+    mutating func add(
+        _ id: String, _ severity: DoctorFinding.Severity, subject: String? = nil, _ text: String, advice: String
+    ) {
+        found.append(DoctorFinding(id, severity, subject: subject, text, advice: advice))
+    }
+
+    /// Rounds down to a unit that suits the length.
+    static func span(_ milliseconds: UInt64) -> String {
+        for (unit, length) in [("days", 86_400_000), ("hours", 3_600_000), ("minutes", 60_000)] as [(String, UInt64)]
+        where milliseconds >= 2 * length {
+            return "\(milliseconds / length) \(unit)"
+        }
+        return "\(milliseconds / 1000) s"
+    }
+
+    // MARK: The cluster
+
+    private mutating func checkConsensus() {
+        guard status.clusterNumber != nil else {
+            return add(
+                "not_formed", .error, "\(status.name) has not formed or joined a cluster yet.",
+                advice:
+                    "Start all members of --cluster. Look for peer_unreachable, peer_refused and join_waits in its log."
+            )
+        }
+        if let reason = status.leaderlessReason {
+            add(
+                "no_leader", .error, "\(status.name) knows no leader, so nothing can be written: \(reason).",
+                advice: "Start the members that are down, and check that they reach each other's peer ports.")
+        }
+        if status.agreement == .divided {
+            add(
+                "states_divided", .error,
+                "The members' states differ and none has a majority, so writes are suspended.",
+                advice: "Compare state_hash in GET /v1/status at equal applied_index, and restart those that are wrong."
+            )
+        }
+        if state.members.change != nil {
+            add(
+                "membership_changing", .warning, "A change of membership is under way.",
+                advice: "'concord member list' shows what it waits for, and 'concord member cancel' ends it.")
+        }
+    }
+
+    private mutating func checkVersions() {
+        let builds = Set(members.compactMap(\.build)).sorted()
+        if builds.count > 1 {
+            let parts = builds.map { build in
+                "\(build) on " + members.filter { $0.build == build }.map(\.name).joined(separator: ", ")
+            }
+            add(
+                "mixed_versions", .warning, "The members run different builds: \(parts.joined(separator: "; ")).",
+                advice: "Finish the upgrade, one member at a time. Ask 'concord doctor --stop NAME' before each.")
+        }
+        let holders = members.filter { $0.featureLevel ?? .max < ModelLimits.featureLevel }.map(\.name)
+        guard builds.count == 1, state.featureLevel < ModelLimits.featureLevel, !holders.isEmpty else { return }
+        add(
+            "level_held", .notice,
+            "The cluster stays at feature level \(state.featureLevel), without quotas or a limit from the members' memory.",
+            advice: "Once you need no way back, restart \(holders.joined(separator: ", ")) without --feature-level-max."
+        )
+    }
+
+    private mutating func checkAccess() {
+        let exposed = members.filter { $0.vitals?.flags.contains(.isExposed) == true }
+        if !state.isAccessEnabled, status.appliedNumber > 0 {
+            let who = exposed.isEmpty ? "on the members' machines" : "who reaches a client port"
+            add(
+                "open_cluster", exposed.isEmpty ? .notice : .warning,
+                "The cluster has no tokens, so anyone \(who) can read and change everything.",
+                advice: "Turn on TLS, and run 'concord token init' on a member's machine: docs/operations-security.md.")
+        }
+        let plain = exposed.filter { $0.vitals?.flags.contains(.acceptsPlaintext) == true }.map(\.name)
+        if state.isAccessEnabled, !plain.isEmpty {
+            add(
+                "plaintext", .notice, "Tokens can cross the network unencrypted to \(plain.joined(separator: ", ")).",
+                advice: "Unless a proxy adds TLS, give the members --tls-dir: docs/operations-security.md.")
+        }
+        let end = status.clusterClock + DiagnosisLimits.expiryMilliseconds
+        for token in state.access.tokens(expiringBefore: end, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1) {
+            let name = namesTokens ? String(decoding: token.id, as: UTF8.self) : nil
+            let left = Diagnosis.span((token.expiresAt ?? 0) - min(token.expiresAt ?? 0, status.clusterClock))
+            add(
+                "token_expires", .warning, subject: name,
+                "\(name.map { "The token \($0)" } ?? "A token") expires in \(left).",
+                advice:
+                    "Extend it with 'concord token update \(name ?? "NAME") --ttl 90d', or revoke it if it is unused.")
+        }
+    }
+
+    // MARK: Members
+
+    private mutating func check(_ member: MemberCondition) {
+        let name = member.name
+        if let silence = member.silentMilliseconds, silence >= ReplicaLimits.vitalsValidMilliseconds {
+            return add(
+                "member_down", .error, subject: name, "Nothing has come from \(name) for \(Diagnosis.span(silence)).",
+                advice: "Start it, or check its log and its peer port. If its disk is lost, run 'concord member remove "
+                    + "\(name)' and add an empty one.")
+        }
+        if member.stuckMilliseconds >= ReplicaLimits.stalledMilliseconds {
+            add(
+                "member_stuck", .error, subject: name,
+                "\(name) is behind, and has applied nothing for \(Diagnosis.span(member.stuckMilliseconds)).",
+                advice: "Unless it is receiving a large snapshot, check its log, its disk and its link to the leader.")
+        }
+        guard let vitals = member.vitals else { return }
+        if vitals.flags.contains(.isDiverged) {
+            add(
+                "member_diverged", .error, subject: name, "The state of \(name) is wrong, and is being replaced.",
+                advice: "Wait for snapshot_installed in its log. Test its memory if state_diverged there names that.")
+        }
+        checkMachine(of: name, vitals)
+        guard vitals.certificateExpiry > 0, case let expiry = vitals.certificateExpiry * 1000,
+            expiry < wallMilliseconds + DiagnosisLimits.expiryMilliseconds
+        else { return }
+        let when = expiry > wallMilliseconds ? "expires in \(Diagnosis.span(expiry - wallMilliseconds))" : "has expired"
+        add(
+            "certificate_expires", expiry > wallMilliseconds ? .warning : .error, subject: name,
+            "A certificate of \(name) \(when).",
+            advice: "Replace the files and send it SIGHUP; 'concord tls member' issues new ones.")
+    }
+
+    private mutating func checkMachine(of name: String, _ vitals: Vitals) {
+        let needed = DiagnosisLimits.diskFreeBytesMin + 2 * (state.weight + state.historyBytes)
+        if vitals.flags.contains(.isDiskFull) || vitals.diskFreeBytes < needed {
+            let isFull = vitals.flags.contains(.isDiskFull)
+            add(
+                isFull ? "disk_full" : "disk_low", isFull ? .error : .warning, subject: name,
+                "The disk of \(name) \(isFull ? "is full" : "is filling up"): \(SizeText.text(vitals.diskFreeBytes)) "
+                    + "are free, and its data takes \(SizeText.text(vitals.diskUsedBytes)).",
+                advice: "Free at least \(SizeText.text(needed)) on the disk of its --data, but delete no file there.")
+        }
+        if vitals.syncMicroseconds >= DiagnosisLimits.slowSyncMicroseconds {
+            add(
+                "disk_slow", .warning, subject: name,
+                "The disk of \(name) takes \(vitals.syncMicroseconds / 1000) ms to store a write.",
+                advice: "Give its --data a faster disk, or one that it does not share.")
+        }
+        guard vitals.memoryBytes > 0, vitals.residentBytes > vitals.memoryBytes / 100 * 85 else { return }
+        let isLimited = vitals.flags.contains(.hasMemoryLimit)
+        add(
+            "memory_high", .warning, subject: name,
+            "\(name) uses \(SizeText.text(vitals.residentBytes)) of its \(SizeText.text(vitals.memoryBytes)) of memory.",
+            advice: isLimited
+                ? "Give it more. 'concord du' shows what the state holds, and 'concord top' who is busy."
+                : "Start it with --memory, so that the cluster keeps within it. 'concord du' shows what the state holds."
+        )
+    }
+}
+
+enum DiagnosisLimits {
+    /// Tokens and certificates are warned of this long before they expire.
+    static let expiryMilliseconds: UInt64 = 14 * 86_400_000
+    /// The findings of one kind.
+    static let subjectsMax = 10
+    /// A disk needs this beside twice the state and its history, for the log until the next snapshot.
+    static let diskFreeBytesMin: UInt64 = 128 << 20
+    static let slowSyncMicroseconds: UInt64 = 50_000
+    /// A watcher that is away for longer than a full history lasts must read everything again.
+    static let historyMillisecondsMin: UInt64 = 60_000
+}

@@ -1,0 +1,84 @@
+internal import ConcordAPI
+internal import ConcordDrivers
+internal import ConcordGateway
+internal import ConcordLinux
+internal import ConcordModel
+internal import ConcordReplica
+internal import ConcordState
+
+/// Tells the member of its machine, and logs the findings that no other event reports.
+struct VitalsKeeper {
+    private static let loggedFindings: Set = [
+        "disk_low", "disk_slow", "memory_high", "table_full", "quota_full", "history_limited", "history_short",
+        "token_expires",
+    ]
+
+    let watch: MachineWatch
+    /// What the configuration says of the ports for clients.
+    private let flags: Vitals.Flags
+    private var syncMicroseconds: UInt64 = 0
+    private var nextDiagnosis: UInt64 = 0
+    /// When each finding that still holds is logged again.
+    private var repeats: [[String?]: UInt64] = [:]
+    private var loggedRoom = Room.unlimited
+
+    init(_ watch: MachineWatch, _ configuration: ServerConfiguration) {
+        self.watch = watch
+        let others = [
+            configuration.consulListen, configuration.zooKeeper?.address, configuration.zooKeeper?.plainAddress,
+        ]
+        let isExposed = ([configuration.listen] + others.compactMap { $0 }).contains {
+            (try? Server.literal($0, port: $0.port))?.isLoopback != true
+        }
+        let isPlain = configuration.tls.schemes.contains("http") || configuration.zooKeeper?.plainAddress != nil
+        flags = [isExposed ? .isExposed : [], isPlain ? .acceptsPlaintext : []]
+    }
+
+    mutating func noteSync(nanoseconds: UInt64) { syncMicroseconds = (7 * syncMicroseconds + nanoseconds / 1000) / 8 }
+
+    mutating func pass(_ reading: Vitals, to member: Member, certificateExpiry: Int64?, log: Logger) {
+        var vitals = reading
+        vitals.flags.formUnion(flags)
+        vitals.syncMicroseconds = syncMicroseconds
+        vitals.certificateExpiry = certificateExpiry.map { UInt64(max($0, 1)) } ?? 0
+        member.step(.measured(vitals))
+        let gateway = member.gateway
+        gateway.limits.fit(intoMemory: vitals.flags.contains(.hasMemoryLimit) ? Int(vitals.memoryBytes) : .max)
+        let replica = member.replica
+        logRoom(of: replica.state, log: log)
+        guard gateway.member.isReady else {
+            return watch.expect(bytes: replica.state.weight + replica.state.historyBytesMax)
+        }
+        guard gateway.now >= nextDiagnosis else { return }
+        nextDiagnosis = gateway.now + ServerLimits.diagnosisMilliseconds
+        let diagnosis = Diagnosis(replica, wallMilliseconds: gateway.wallMilliseconds, namesTokens: true)
+        report(diagnosis.findings.filter { VitalsKeeper.loggedFindings.contains($0.id) }, now: gateway.now, log: log)
+    }
+
+    private mutating func logRoom(of state: StateMachine, log: Logger) {
+        guard exchange(&loggedRoom, with: state.room) != state.room else { return }
+        log.info(
+            "room_changed",
+            [
+                ("state_bytes_max", .number(state.setting(.stateBytesMax))),
+                ("state_nodes_max", .number(state.setting(.stateNodesMax))),
+                ("history_bytes_max", .number(state.historyBytesMax)),
+            ])
+    }
+
+    private mutating func report(_ findings: [DoctorFinding], now: UInt64, log: Logger) {
+        let earlier = exchange(&repeats, with: [:])
+        for finding in findings {
+            let key = [finding.id, finding.subject]
+            repeats[key] = earlier[key]
+            guard now >= earlier[key] ?? 0 else { continue }
+            repeats[key] = finding.severity == .notice ? .max : now + ServerLimits.findingRepeatMilliseconds
+            log.warning(
+                "finding",
+                [
+                    ("id", .text(finding.id)), ("reason", .text(TokenText.redacted(finding.text))),
+                    ("advice", .text(TokenText.redacted(finding.advice))),
+                ])
+        }
+    }
+}

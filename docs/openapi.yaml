@@ -90,7 +90,7 @@ tags:
   - name: leases
     description: Liveness of client processes. Everything that a lease owns is removed when the lease ends.
   - name: locks
-    description: Locks with fencing tokens, and guards that require those tokens on writes.
+    description: Locks with fencing tokens, their schedules, and guards that require those tokens on writes.
   - name: services
     description: Instances of services, each registered under a lease.
   - name: cluster
@@ -1417,6 +1417,209 @@ paths:
               schema: {$ref: "#/components/schemas/Problem"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/schedules:
+    get:
+      tags: [locks]
+      operationId: listSchedules
+      summary: List schedules with their latest run, sorted by path
+      parameters:
+        - name: prefix
+          in: query
+          description: Only the schedule at this path and those below it.
+          schema: {type: string, default: /}
+          example: /billing
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: All of them, which are at most 1,000.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleList"}
+              example:
+                revision: 1010
+                schedules:
+                  - path: /billing/run
+                    period: 1d
+                    offset: 0s
+                    missed: 0
+                    runs:
+                      - {token: 1001, period_start_ms: 1772582400000, started_ms: 1772582401000, result: succeeded, duration_ms: 64000}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/schedules/{path}:
+    parameters:
+      - $ref: "#/components/parameters/lockPath"
+    get:
+      tags: [locks]
+      operationId: readSchedule
+      summary: Get the latest 20 runs under a lock
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The schedule.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Schedule"}
+              example:
+                path: /billing/run
+                period: 1d
+                offset: 0s
+                missed: 0
+                runs:
+                  - {token: 1001, period_start_ms: 1772582400000, started_ms: 1772582401000, result: succeeded, duration_ms: 64000}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: |
+            `not_found`: no run is recorded for the lock.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    post:
+      tags: [locks]
+      operationId: startRun
+      summary: Start the run of the current period
+      description: |
+        If the period is due by the leader's clock, the lease gets the lock and a run is recorded. Only 201 is a start, and a
+        lease whose run is going on gets the same answer again. After `blocked`, wait for the lock with
+        `POST /v1/locks/{path}`, and ask again as its holder. The path has at most 256 bytes. Needs feature level 5.
+      parameters: &scheduleWriting
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunStartRequest"}
+            example: {lease: "00000000000003e8", period: 1d}
+      responses:
+        "200":
+          description: Nothing has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunStart"}
+              example:
+                path: /billing/run
+                outcome: skipped
+                time_ms: 1772582401000
+                period_start_ms: 1772582400000
+                period_end_ms: 1772668800000
+        "201":
+          description: The run has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunStart"}
+              example:
+                path: /billing/run
+                outcome: started
+                token: 1001
+                time_ms: 1772582401000
+                period_start_ms: 1772582400000
+                period_end_ms: 1772668800000
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/LeaseNotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409":
+          description: |
+            `conflict`: `time_ms` is too far from the leader's clock, the latest run lies in the future, or the feature level is
+            too low.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "410": {$ref: "#/components/responses/LeaseExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/NoSpace"}
+    patch:
+      tags: [locks]
+      operationId: finishRun
+      summary: Record the result of a run
+      description: The lease must still hold the lock, and releases it afterwards. The same result may be sent again.
+      parameters: *scheduleWriting
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunFinishRequest"}
+            example: {lease: "00000000000003e8", token: 1001, succeeded: true}
+      responses:
+        "200":
+          description: The result is recorded.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PathAndRevision"}
+              example: {path: /billing/run, revision: 1002}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: |
+            `not_found`: the token has started no run, or its run has another result.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409":
+          description: |
+            `stale_token`: the lease does not hold the lock with this token. `conflict`: the feature level is too low.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [locks]
+      operationId: forgetSchedule
+      summary: Remove a schedule with its runs
+      description: The current period can then have another run. Needs `locks:admin`.
+      parameters: *scheduleWriting
+      responses:
+        "200":
+          description: The schedule was removed.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PathAndRevision"}
+              example: {path: /billing/run, revision: 1013}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: |
+            `not_found`: no run is recorded for the lock.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409":
+          description: |
+            `conflict`: a run is going on, or the feature level is too low.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
         "410": {$ref: "#/components/responses/ClientExpired"}
         "422": {$ref: "#/components/responses/IdempotencyConflict"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -3127,6 +3330,73 @@ components:
         revision: {type: integer}
         locks: {type: array, items: {$ref: "#/components/schemas/Lock"}}
         next: {type: string, description: The cursor of the next page; absent on the last.}
+    RunStartRequest:
+      type: object
+      additionalProperties: false
+      required: [lease, period]
+      properties:
+        lease: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+        period: {type: string, description: "`month`, or a duration from 1s to 31d, counted from Monday, 5 January 1970 in UTC."}
+        offset: {type: [string, "null"], description: "How much later each period begins, such as `3h` or `-2h`; shorter than the period."}
+        retry: {type: [boolean, "null"], description: "Whether to start although the period has had runs, if none has succeeded."}
+        time_ms:
+          type: [integer, "null"]
+          minimum: 0
+          maximum: 281474976710656
+          description: The caller's clock, in milliseconds since 1970. Without it, the leader's clock is not checked.
+    RunStart:
+      type: object
+      required: [path, outcome, time_ms, period_start_ms, period_end_ms]
+      properties:
+        path: {type: string}
+        outcome:
+          type: string
+          enum: [started, skipped, blocked]
+          description: "`skipped`: the period has had its run. `blocked`: it may need one, but another lease holds the lock."
+        token: {type: integer, description: "The lock's fencing token, if the run has started."}
+        time_ms: {type: integer, description: The leader's clock.}
+        period_start_ms: {type: integer}
+        period_end_ms: {type: integer}
+    RunFinishRequest:
+      type: object
+      additionalProperties: false
+      required: [lease, token, succeeded]
+      properties:
+        lease: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+        token: {type: integer, minimum: 0}
+        succeeded: {type: boolean}
+        exit_code: {type: [integer, "null"], minimum: 0, maximum: 255}
+    Run:
+      type: object
+      required: [token, period_start_ms, started_ms, result]
+      properties:
+        token: {type: integer}
+        period_start_ms: {type: integer}
+        started_ms: {type: integer, description: The leader's clock at the start.}
+        result: {type: string, enum: [running, succeeded, failed, lost]}
+        duration_ms: {type: integer, description: "From the start to the result, on the cluster clock."}
+        exit_code: {type: integer}
+        process: {$ref: "#/components/schemas/Process"}
+    Schedule:
+      type: object
+      required: [path, period, offset, missed, runs]
+      properties:
+        path: {type: string}
+        period: {type: string}
+        offset: {type: string}
+        missed: {type: integer, description: "The periods since the first run that ended without a success, by this member's clock."}
+        runs:
+          type: array
+          description: Newest first.
+          items: {$ref: "#/components/schemas/Run"}
+    ScheduleList:
+      type: object
+      required: [revision, schedules]
+      properties:
+        revision: {type: integer}
+        schedules:
+          type: array
+          items: {$ref: "#/components/schemas/Schedule"}
     GuardRequest:
       type: object
       additionalProperties: false

@@ -24,6 +24,8 @@ extension EndpointFixture {
         case .instances: return .instances([])
         case .services: return .services([ServiceView(name: Array("web".utf8), instancesCount: 2)])
         case .serviceChanges: return .serviceChanges([])
+        case .schedule: return .schedule(nil)
+        case .schedules: return .schedules([])
         case .registry:
             func instance(_ id: String, _ document: String, isDraining: Bool = false) -> RegisteredInstance {
                 RegisteredInstance(

@@ -22,6 +22,8 @@ import Testing
         case (.post, "/v1/import"): return ("POST \(path)", #"{"nodes":[]}"#)
         case (.put, "/v1/topics/{name}"): return ("PUT \(path)", "{\"retain\":{}}")
         case (.post, "/v1/watch"): return ("POST \(path)", "{\"watches\":[{\"id\":\"w\",\"path\":\"/a\"}]}")
+        case (.post, "/v1/schedules/{path}"): return ("POST \(path)", #"{\#(lease),"period":"1d"}"#)
+        case (.patch, "/v1/schedules/{path}"): return ("PATCH \(path)", #"{\#(lease),"token":1,"succeeded":true}"#)
         case (.put, "/v1/guards/{path}"): return ("PUT \(path)", "{\"lock\":\"/x\"}")
         case (.put, "/v1/services/{name}/{instance}"):
             return ("PUT \(path)", "{\(lease),\"address\":\"h\",\"port\":80}")

@@ -44,6 +44,7 @@ import Testing
         (.lockNotClaimed, 404, .notFound), (.guarded, 403, .guarded), (.staleToken, 409, .staleToken),
         (.ownerNotSpecified, 409, .conflict), (.ownedByNewerLease, 409, .conflict),
         (.parentIsEphemeral, 409, .conflict), (.sessionMoved, 409, .conflict), (.serviceRule, 409, .conflict),
+        (.clocksDisagree, 409, .conflict), (.runInFuture, 409, .conflict), (.runInProgress, 409, .conflict),
         (.readsTooLarge, 429, .limitExceeded), (.tooMuchWork, 429, .limitExceeded), (.messageTooLarge, 413, .tooLarge),
     ]
 

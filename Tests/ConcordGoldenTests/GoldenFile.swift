@@ -134,7 +134,8 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
     @Test func `every golden file is covered by a test`() throws {
         let covered = [
             "access-image", "commands", "consensus", "consul-image", "entries", "etcd-image", "handshake",
-            "health-image", "lease-image", "machine-image", "operations", "peer-messages", "state-image",
+            "health-image", "lease-image", "machine-image", "operations", "peer-messages", "schedule-image",
+            "state-image",
             "topics-image",
             "zookeeper-image",
         ]

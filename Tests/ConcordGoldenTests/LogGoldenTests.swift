@@ -75,7 +75,7 @@ import Testing
             ("evict a lease", .lease(.evict(LeaseID(258), ttlMilliseconds: 1000))),
         ] + health + EtcdGoldenTests.operations + ConsulGoldenTests.operations + MachineGoldenTests.operations + [
             ("prolong leases", .lease(.prolong([LeaseID(258)])))
-        ]
+        ] + ScheduleGoldenTests.operations
 
     static let registration: InstanceRegistration = {
         func probed(_ name: String, _ kind: Probe.Kind, _ tls: Probe.TLS? = nil) -> CheckDefinition {

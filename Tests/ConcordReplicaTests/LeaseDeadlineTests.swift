@@ -81,15 +81,40 @@ import Testing
         #expect((412_000...460_000).contains(outlive(lease, in: &cluster, changingEvery: 30_000) ?? 0))
     }
 
-    /// The renewal is answered when its entry commits, which may be before the eviction is applied.
-    @Test func `a renewal that is logged behind an eviction still counts`() {
+    @Test(arguments: [4, 5] as [UInt16])
+    func `from level 5, an evicted lease ends on time under changing leaders`(level: UInt16) {
+        var cluster = LeaseHarness(level: level)
+        let lease = cluster.grant(ttl: 60_000)
+        _ = renew(lease, in: &cluster)
+        _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 3000)), .none), at: cluster.leader)
+        let lifetime = outlive(lease, in: &cluster, changingEvery: 500)
+        #expect(level == 5 ? (3089...3200).contains(lifetime ?? 0) : lifetime == nil)
+    }
+
+    /// The deadline of the eviction would not cover it.
+    @Test func `no renewal is answered while an eviction waits for its commit`() {
+        var cluster = LeaseHarness(level: 5)
+        let lease = cluster.grant(ttl: 3000)
+        _ = renew(lease, in: &cluster)
+        for follower in cluster.followers { cluster.members[follower].held = [.logWrites] }
+        let eviction = cluster.request(.write(.lease(.evict(lease)), .none), at: cluster.leader)
+        cluster.pass(150)
+        let renewal = cluster.keepAlive(lease, at: cluster.leader)
+        cluster.pass(20)
+        #expect(cluster.outcome(eviction) == nil && cluster.renewal(renewal) == nil)
+        for follower in cluster.followers { cluster.members[follower].held = [] }
+        cluster.pass(60)
+        #expect(cluster.outcome(eviction) != nil && cluster.renewal(renewal)?.status == .expired)
+    }
+
+    @Test func `a renewal that is logged behind an eviction leaves its deadline`() {
         var cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
         var state = cluster.state
         for operation in [LeaseOperation.evict(lease), .prolong([lease])] {
             _ = state.apply(Command(operation: .lease(operation)))
         }
-        #expect(state.leaseTerms(lease)?.deadline == 0)
+        #expect(state.leaseTerms(lease)?.deadline == cluster.state.leaseTerms(lease)?.deadline)
     }
 
     @Test func `a restored lease gets one more full TTL`() {

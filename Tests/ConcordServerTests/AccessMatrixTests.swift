@@ -64,6 +64,13 @@ import Testing
         "DELETE /v1/locks/{path}": [Sample("?lease=LEASE", needs: lock)],
         "GET /v1/locks/{path}": ["", "?watch", "?wait=1s&after=1"],
         "GET /v1/locks": ["?prefix=/a"],
+        "POST /v1/schedules/{path}": [Sample(#" {"lease":"LEASE","period":"1d"}"#, needs: lock)],
+        "PATCH /v1/schedules/{path}": [
+            Sample(#" {"lease":"LEASE","token":1,"succeeded":true}"#, needs: lock, status: 409)
+        ],
+        "DELETE /v1/schedules/{path}": [Sample("/unscheduled", status: 404)],
+        "GET /v1/schedules/{path}": [""],
+        "GET /v1/schedules": ["?prefix=/a"],
         "PUT /v1/guards/{path}": [Sample(#"/h {"lock":"/a"}"#, needs: [Right(.kv, .admin, path), readLock])],
         "GET /v1/guards/{path}": ["/guarded"],
         "DELETE /v1/guards/{path}": [Sample("/unguarded", status: 404)],
@@ -125,6 +132,7 @@ import Testing
             "DELETE /v1/auth/tokens/revoked", "PUT /v1/kv/a CLASSIFIED", "PUT /v1/kv/a/old CLASSIFIED",
             "POST /v1/topics/a CLASSIFIED", #"POST /v1/locks/a {"lease":"LEASE","value":"CLASSIFIED"}"#,
             "PUT /v1/services/a/a" + Self.instance.dropLast() + Self.checks, #"PUT /v1/guards/a/guarded {"lock":"/a"}"#,
+            #"POST /v1/schedules/a {"lease":"LEASE","period":"1d"}"#,
             #"PUT /v1/auth/roles/a {"rights":[]}"#, #"PUT /v1/auth/tokens/a {"roles":["user"]}"#,
         ] {
             try cluster.arrange(request.replacing("LEASE", with: leaseID))

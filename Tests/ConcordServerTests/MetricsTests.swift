@@ -27,6 +27,29 @@ import Testing
         #expect(ages(4).suffix(2) == ["4.0", "4.0"])
     }
 
+    @Test func `a schedule shows its missed periods although nobody asks for it any more`() throws {
+        let member = try WatchDriver()
+        try member.write(.lease(.grant(ttlMilliseconds: 60_000)))
+        let (lock, lease) = (Key(text: "/a\"b"), LeaseID(member.replica.state.revision.rawValue))
+        let schedule = try #require(Schedule(.fixed(milliseconds: 60_000)))
+        try member.write(.lock(.schedule(.start(RunStart(lock: lock, lease: lease, schedule: schedule)))))
+        func values(at now: UInt64) -> [String] {
+            var page = MetricsText()
+            page.addSchedules(member.replica.state, wallMilliseconds: now)
+            return page.text.split(separator: "\n").filter { !$0.hasPrefix("#") }.map {
+                String($0.replacing("concord_schedule_", with: "").replacing(#"{lock="/a\"b"}"#, with: ""))
+            }
+        }
+        #expect(values(at: 20_000) == ["missed_periods 0", "due_seconds 20.0", "period_seconds 60.0"])
+        let finish = RunFinish(lock: lock, lease: lease, token: member.replica.state.revision, hasSucceeded: true)
+        try member.write(.lock(.schedule(.finish(finish))))
+        #expect(values(at: 20_000).prefix(2) == ["missed_periods 0", "due_seconds 0.0"])
+        #expect(values(at: 119_000).prefix(2) == ["missed_periods 0", "due_seconds 59.0"])
+        #expect(values(at: 200_000).prefix(2) == ["missed_periods 2", "due_seconds 140.0"])
+        try member.write(.lock(.schedule(.forget(lock))))
+        #expect(values(at: .max).isEmpty)
+    }
+
     @Test func `requests are counted by route and status, and streams have no latency`() throws {
         let member = try WatchDriver()
         try member.put("/a", "1")

@@ -84,6 +84,8 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         preconditionFailure("a client request produced a leader-only operation")
     case .write(.lease, _, _):
         return applied(OperationResult(status: .leaseGranted, key: .root, node: nil, number: 5000))
+    case .write(.lock(.schedule(.start(let start))), _, _):
+        return applied(OperationResult(status: .runSkipped, key: .root, node: nil, number: start.callerTime ?? 0))
     case .write(.lock(let operation), _, _):
         guard case .acquire(let request) = operation else {
             return applied(OperationResult(status: .lockReleased, key: .root, node: nil))
@@ -145,6 +147,8 @@ private func answer(_ query: CoordinationQuery) -> CoordinationAnswer {
     case .instances: return .instances([instance])
     case .services: return .services([ServiceView(name: [0x73], instancesCount: 1)])
     case .serviceChanges: return .serviceChanges([])
+    case .schedule: return .schedule(nil)
+    case .schedules: return .schedules([])
     case .registry: return .registry([RegisteredInstance(service: [0x73], instance: instance)])
     }
 }

@@ -1,5 +1,5 @@
-# Tests of the alerts about health checks and failing requests, for `promtool test rules`. Member a has trouble, and b
-# stays just short of it.
+# Tests of the alerts about health checks, failing requests and schedules, for `promtool test rules`. Member a has
+# trouble, and b stays just short of it.
 rule_files: [../../docs/monitoring/alerts.yml]
 tests:
   - interval: 1m
@@ -48,3 +48,33 @@ tests:
           - {labels: '{alertname="ConcordConsulRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordZooKeeperRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordDNSQueriesFailing",instance="a"}', value: 1}
+  # /once misses one short period, /dead stops for good, /fine is only behind at member b, and /slow is within its period.
+  - interval: 1m
+    input_series:
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/once"}', values: 3x5 4x55}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="b",lock="/once"}', values: 3x5 4x55}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/dead"}', values: 0x5 1x55}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="a",lock="/dead"}', values: 86100+60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="a",lock="/dead"}', values: 86400x60}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/fine"}', values: 2x60}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="b",lock="/fine"}', values: 2+1x60}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="a",lock="/fine"}', values: 0x60}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="b",lock="/fine"}', values: 0+60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="a",lock="/fine"}', values: 60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="b",lock="/fine"}', values: 60x60}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/slow"}', values: 0x60}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="a",lock="/slow"}', values: 0+60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="a",lock="/slow"}', values: 86400x60}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="ConcordScheduleMissed",lock="/once"}', value: 1}
+          - {labels: '{alertname="ConcordScheduleMissed",lock="/dead"}', value: 1}
+      - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="ConcordScheduleMissed",lock="/dead"}', value: 1}

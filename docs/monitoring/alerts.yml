@@ -143,3 +143,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot finish its probes. Check its processor, open file limit and name server."
+      - alert: ConcordScheduleMissed
+        # The first part sees a single miss among short periods. A member that lags, or whose clock is ahead, is outvoted.
+        expr: min by (job, lock) (delta(concord_schedule_missed_periods[15m])) > 0
+          or min by (job, lock) (concord_schedule_due_seconds - concord_schedule_period_seconds) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A period of {{ $labels.lock }} has ended without a successful run. Run 'concord schedules show {{ $labels.lock }}'."

@@ -63,6 +63,9 @@ extension StateMachine {
             tree.leases.update(lease) { record in
                 record.isRenewable = false
                 record.ttlMilliseconds = Swift.min(record.ttlMilliseconds, ttlMilliseconds)
+                // The leader has answered no renewal since it proposed this command.
+                let latest = change.deadline(ofNewLease: record.ttlMilliseconds)
+                if latest > 0, record.deadline == 0 || latest < record.deadline { record.deadline = latest }
             }
             return outcome(.leaseEnded, number: 0)
         case .prolong(let leases):
@@ -125,6 +128,7 @@ extension StateMachine {
             let ended = locks.expire(waits, &tree.leases, change)
             if ended > 0 { revision = Revision(change.revision) }
             return outcome(.lockReleased, number: UInt64(ended))
+        case .schedule(let operation): return try perform(operation, change)
         }
     }
 

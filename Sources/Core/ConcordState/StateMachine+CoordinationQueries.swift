@@ -29,6 +29,8 @@ extension StateMachine {
                 return path.isRoot || Key(record.key) == path || Key(record.key).isBelow(path)
             }
             return .locks(records.map { lockView(Key($0.key)) }, hasMore: hasMore)
+        case .schedule(let lock): return .schedule(schedule(of: lock))
+        case .schedules(let path): return .schedules(schedules(below: path))
         case .pathGuard(let path): return .pathGuard(lock: guards.lock(guarding: path))
         case .instances(let service):
             let prefix = ServiceInstanceKey.prefix(of: service)

@@ -35,6 +35,7 @@ enum Resource: UInt8, Sendable {
     case topics
     case topic
     case watch
+    case schedules, schedule
 
     var template: StaticString {
         switch self {
@@ -58,6 +59,8 @@ enum Resource: UInt8, Sendable {
         case .eviction: "/v1/leases/{id}/evict"
         case .locks: "/v1/locks"
         case .lock: "/v1/locks/{path}"
+        case .schedules: "/v1/schedules"
+        case .schedule: "/v1/schedules/{path}"
         case .pathGuard: "/v1/guards/{path}"
         case .services: "/v1/services"
         case .service: "/v1/services/{name}"
@@ -87,7 +90,7 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .schedules,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -122,6 +125,8 @@ enum Resource: UInt8, Sendable {
             case 4 where names.dropLast().last?.equals("checks") == true: self = .check
             default: return nil
             }
+        } else if path.starts(with: "/v1/schedules/") {
+            self = .schedule
         } else {
             return nil
         }
@@ -176,12 +181,13 @@ enum Action: UInt8, Sendable {
     case watch
     case watchMany
     case readAccess, changeAccess, removeAccess
+    case startRun, finishRun, forgetSchedule, readSchedule, listSchedules
 
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
-        case .changeAccess: true
-        case .readAccess, .removeAccess: false
+        case .changeAccess, .startRun, .finishRun: true
+        case .readAccess, .removeAccess, .forgetSchedule, .readSchedule, .listSchedules: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
             .importNodes, .report:
@@ -292,6 +298,11 @@ struct Endpoint: Sendable {
         Endpoint(.patch, .token, .changeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.delete, .token, .removeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.post, .rotation, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.post, .schedule, .startRun, .inState(.locks, .write), [.timeout]),
+        Endpoint(.patch, .schedule, .finishRun, .inState(.locks, .write), [.timeout]),
+        Endpoint(.delete, .schedule, .forgetSchedule, .inState(.locks, .admin), [.timeout]),
+        Endpoint(.get, .schedule, .readSchedule, .inState(.locks, .read), [.timeout]),
+        Endpoint(.get, .schedules, .listSchedules, .inState(.locks, .read), [.prefix, .timeout]),
     ]
 
     /// The position of `GET /v1/kv/{path}` in `all`.

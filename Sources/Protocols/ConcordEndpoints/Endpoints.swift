@@ -130,7 +130,8 @@ package struct Endpoints: Sendable {
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
             .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
-            .report, .listServices, .watch, .watchMany:
+            .report, .listServices, .watch, .watchMany, .startRun, .finishRun, .forgetSchedule, .readSchedule,
+            .listSchedules:
             return try coordinate(endpoint.action, request, parameters)
         }
     }

@@ -36,6 +36,7 @@ package struct LocalMember: Sendable {
     package var readiness: Readiness { contents.readiness }
     /// The pre-encoded headers that every response has, and that rarely change.
     var headerLines: [UInt8] { contents.headerLines }
+    var wallSeconds: UInt64 { contents.wallSeconds ?? 0 }
 
     /// Whether the limit of concurrent backups has been reached.
     package var isAtBackupLimit: Bool {

@@ -14,6 +14,8 @@ package final class ScriptedMember {
     package struct Interference {
         /// The front ends' clock, if it is not the replica's.
         package var now: UInt64?
+        /// How far the wall clock is ahead of the cluster's.
+        package var wallOffset: UInt64 = 0
         /// While this is set, the front ends' requests collect in `heldRequests`.
         package var holdsRequests = false
         package var heldRequests: [ReplicaRequest] = []
@@ -138,7 +140,7 @@ package final class ScriptedMember {
 
     func turn(now: UInt64) throws -> ReplicaEffects {
         hasInput = false
-        core.beginTurn(now: now, wallMilliseconds: now, gatewayNow: interference.now)
+        core.beginTurn(now: now, wallMilliseconds: now + interference.wallOffset, gatewayNow: interference.now)
         port.runWaiting()
         for input in exchange(&inputs, with: []) {
             switch input {

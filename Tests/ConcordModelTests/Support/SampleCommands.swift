@@ -149,13 +149,32 @@ struct SampleCommands {
     }
 
     private mutating func lockOperation() -> LockOperation {
-        switch random.below(3) {
+        switch random.below(4) {
+        case 3: .schedule(scheduleOperation())
         case 0: .acquire(LockClaimRequest(lock: key(), lease: lease(), value: value(), waitMilliseconds: number()))
         case 1: .release(key(), lease(), token: random.chance(percent: 50) ? nil : Revision(number()))
         default:
             .expireWaits(
                 (0..<Int(random.below(4))).map { _ in LockWait(lock: key(), lease: lease(), deadline: number()) })
         }
+    }
+
+    private mutating func scheduleOperation() -> ScheduleOperation {
+        let lock = Key(bytes(0...40))
+        let length = random.chance(percent: 30) ? Schedule.Length.calendarMonth : .fixed(milliseconds: 5000)
+        guard let schedule = Schedule(length, offset: Int64(random.below(12_000)) - 6000) else { return .forget(lock) }
+        let (flag, hasOption) = (random.chance(percent: 50), random.chance(percent: 50))
+        guard random.chance(percent: 50) else {
+            let finish = RunFinish(
+                lock: lock, lease: lease(), token: Revision(number()), hasSucceeded: flag, exitCode: hasOption ? 7 : nil
+            )
+            return .finish(finish)
+        }
+        let time = Int64(random.below(1 << 48))
+        return .start(
+            RunStart(
+                lock: lock, lease: lease(), schedule: schedule, retries: flag, callerTime: hasOption ? time / 2 : nil,
+                leaderTime: time))
     }
 
     private mutating func serviceOperation() -> ServiceOperation {

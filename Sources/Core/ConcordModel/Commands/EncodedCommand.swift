@@ -7,7 +7,8 @@ package struct EncodedCommand: Equatable, Sendable {
     package private(set) var origin: Origin?
     /// Whether only the leader may propose this command. It is never forwarded, and clients cannot request it.
     package let isLeaderOnly: Bool
-    package let isAboutMembers: Bool
+    /// Whether the leader has more to do than to append it.
+    package let concernsProposer: Bool
     package let needsDiskSpace: Bool
     /// The feature level that must be active at this command's log position.
     package let formatFeatureLevel: UInt16
@@ -28,7 +29,7 @@ package struct EncodedCommand: Equatable, Sendable {
         else { return nil }
         self.bytes = bytes
         self.origin = origin
-        (isLeaderOnly, isAboutMembers, needsDiskSpace, extraWork) = (false, false, true, 0)
+        (isLeaderOnly, concernsProposer, needsDiskSpace, extraWork) = (false, false, true, 0)
         (formatFeatureLevel, requiredFeatureLevel) = (max(featureLevel, 1), max(featureLevel, 1))
     }
 
@@ -45,7 +46,7 @@ package struct EncodedCommand: Equatable, Sendable {
         self.bytes = bytes
         origin = command.origin
         isLeaderOnly = command.operation.isLeaderOnly || command.requiredEpoch != nil
-        isAboutMembers = command.operation.isAboutMembers
+        concernsProposer = command.operation.concernsProposer
         needsDiskSpace = command.operation.needsDiskSpace
         formatFeatureLevel = command.formatFeatureLevel
         requiredFeatureLevel = command.requiredFeatureLevel

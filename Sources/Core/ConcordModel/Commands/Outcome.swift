@@ -57,6 +57,14 @@ package struct OperationResult: Equatable, Sendable {
         case etcdChanged = 31
         /// An operation of a Consul client was applied. `number` is 0 if a step of its transaction failed, and otherwise 1.
         case consulChanged = 32
+        /// `number` is the leader's wall clock, here and in the next two. A second result has the fencing token.
+        case runStarted = 33
+        /// The period has had its run.
+        case runSkipped = 34
+        /// The period is due, but another lease holds the lock.
+        case runBlocked = 35
+        /// A run has got its result, or a schedule was forgotten.
+        case scheduleChanged = 36
     }
 
     package var status: Status
@@ -144,6 +152,12 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case serviceRule = 37
     /// `number` is the `EtcdRule`.
     case etcdRule = 38
+    /// The caller's wall clock is too far from the leader's, which is in `number`.
+    case clocksDisagree = 39
+    /// The latest run of a schedule is `number` milliseconds ahead of the leader's wall clock.
+    case runInFuture = 40
+    /// A schedule cannot be forgotten while its run holds the lock.
+    case runInProgress = 41
     /// The caller has no valid token. This outcome and the next are not stored under the client's idempotency token.
     case unauthenticated = 43
     case forbidden = 44

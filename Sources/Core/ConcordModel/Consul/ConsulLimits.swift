@@ -24,7 +24,8 @@ package enum ConsulLimits {
     package static let restoredMilliseconds: UInt64 = 60_000
 }
 
-/// The kinds of hidden nodes that hold Consul's data. The raw value is the second byte of their keys.
+/// The kinds of hidden nodes that hold Consul's data, machines and schedules. The raw value is the second byte of their
+/// keys.
 package enum ConsulSpace: UInt8, Sendable {
     /// Named by a machine and the lease of a session that ends with it.
     case binding = 0x62
@@ -35,6 +36,8 @@ package enum ConsulSpace: UInt8, Sendable {
     case machine = 0x6D
     /// Named by the node's name in lower case.
     case node = 0x6E
+    /// Named by the path of its lock.
+    case schedule = 0x72
     /// Named by the session's lease.
     case session = 0x73
 

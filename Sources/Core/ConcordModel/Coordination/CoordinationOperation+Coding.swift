@@ -61,6 +61,7 @@ extension LockOperation {
         case .acquire: 35
         case .release: 36
         case .expireWaits: 37
+        case .schedule(let operation): operation.kindByte
         }
     }
 
@@ -86,6 +87,7 @@ extension LockOperation {
                 writer.write(wait.lease.rawValue)
                 writer.write(wait.deadline)
             }
+        case .schedule(let operation): operation.encodeBody(into: &writer)
         }
     }
 

@@ -14,6 +14,9 @@ package enum CoordinationQuery: Equatable, Sendable {
     case registry
     /// The latest changes to a service's instances, as far as the history reaches.
     case serviceChanges(service: [UInt8], limit: Int)
+    case schedule(Key)
+    /// Lists the schedules at and below a path, each with its latest run.
+    case schedules(Key)
 }
 
 package enum CoordinationAnswer: Equatable, Sendable {
@@ -33,6 +36,8 @@ package enum CoordinationAnswer: Equatable, Sendable {
     case registry([RegisteredInstance])
     /// Newest first.
     case serviceChanges([InstanceChange])
+    case schedule(ScheduleRecord?)
+    case schedules([ScheduleRecord])
 }
 
 package struct LeaseView: Equatable, Sendable {

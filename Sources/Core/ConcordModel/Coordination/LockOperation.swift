@@ -5,6 +5,7 @@ package enum LockOperation: Equatable, Sendable {
     case release(Key, LeaseID, token: Revision?)
     /// Removes waiters whose deadline has passed on the cluster clock. Never proposed by a client.
     case expireWaits([LockWait])
+    indirect case schedule(ScheduleOperation)
 }
 
 /// A request to acquire a lock. A lease has at most one claim per lock, so a retry reuses the existing claim.

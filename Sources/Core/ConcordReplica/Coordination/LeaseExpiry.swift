@@ -8,6 +8,7 @@ import ConcordRaft
 /// - At most one expiry entry per term is proposed but not applied, and `expiring` holds its leases.
 /// - A lease in `expiring` is neither renewed nor proposed again.
 /// - A lease is in `prolonging` from the renewal that needs its deadline moved until that is applied.
+/// - No lease is renewed between the proposal of its eviction, which logs a deadline, and its application.
 struct LeaseExpiry: Sendable {
     /// `nil` unless this member is the leader and has applied the first entry of its term.
     private var term: Term?
@@ -19,6 +20,9 @@ struct LeaseExpiry: Sendable {
     private var prolonging: [LeaseID: (index: LogIndex, clock: UInt64)?] = [:]
     /// Those of `prolonging` that are not in the log yet.
     private(set) var toProlong: [LeaseID] = []
+    /// The latest entry that evicts each lease, until it is applied.
+    private var evicting: [LeaseID: (term: Term, index: LogIndex)] = [:]
+    private var toEvict: [LeaseID] = []
     private var lastProposal = (term: Term.zero, index: LogIndex.zero)
 
     // MARK: Terms and time
@@ -35,6 +39,7 @@ struct LeaseExpiry: Sendable {
         expiring = []
         prolonging = [:]
         toProlong = []
+        evicting = evicting.filter { $0.value.term == term }
     }
 
     /// Gives the next leases of earlier terms their full TTL, or the time until their logged deadlines if that is less,
@@ -104,6 +109,25 @@ struct LeaseExpiry: Sendable {
         for lease in leases where prolonging[lease]??.index == index { prolonging.removeValue(forKey: lease) }
     }
 
+    // MARK: Evictions
+
+    var hasUnproposedEvictions: Bool { !toEvict.isEmpty }
+
+    /// Records that the entry which is being built evicts a lease.
+    mutating func willEvict(_ lease: LeaseID) { toEvict.append(lease) }
+
+    mutating func proposedEvictions(_ result: ProposeResult) {
+        if case .accepted(let index, let term) = result {
+            for lease in toEvict { evicting[lease] = (term, index) }
+        }
+        toEvict = []
+    }
+
+    /// Records that an eviction in this entry has been applied or refused.
+    mutating func evicted(_ lease: LeaseID, by index: LogIndex) {
+        if let proposed = evicting[lease], proposed.index <= index { evicting[lease] = nil }
+    }
+
     // MARK: Expiry
 
     func mayPropose(in term: Term, applied: LogIndex) -> Bool {
@@ -128,8 +152,9 @@ struct LeaseExpiry: Sendable {
         expiring.formUnion(leases)
     }
 
-    /// Whether the expiry of one of the leases has yet to be applied, or its prolonging to be committed.
+    /// Whether the expiry or eviction of one of the leases has yet to be applied, or its prolonging to be committed.
     func awaitsEntry(forAnyOf leases: [LeaseID], committed: LogIndex) -> Bool {
+        if !evicting.isEmpty, leases.contains(where: { evicting[$0] != nil }) { return true }
         guard !expiring.isEmpty || !prolonging.isEmpty else { return false }
         return leases.contains { lease in
             guard let entry = prolonging[lease], !expiring.contains(lease) else { return expiring.contains(lease) }
@@ -147,7 +172,7 @@ struct LeaseExpiry: Sendable {
     var leftovers: [(name: String, size: Int)] {
         [
             ("expired leases", expiring.count), ("prolonged leases", prolonging.count),
-            ("deadlines of ended leases", deadlines.count),
+            ("evicted leases", evicting.count), ("deadlines of ended leases", deadlines.count),
         ]
     }
 }

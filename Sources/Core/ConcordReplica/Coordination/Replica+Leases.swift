@@ -75,6 +75,7 @@ extension Replica {
 
     /// Updates the deadlines after a lease command is applied.
     mutating func leasesChanged(_ operation: LeaseOperation, _ outcome: Outcome) {
+        if case .evict(let lease, _) = operation { leaseExpiry.evicted(lease, by: appliedIndex) }
         guard tracksLeases, case .applied = outcome.verdict else { return }
         switch operation {
         case .grant:

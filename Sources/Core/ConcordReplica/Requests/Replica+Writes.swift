@@ -83,17 +83,30 @@ extension Replica {
     ) {
         guard let origin = command.origin else { return }
         if isDiskFull, command.needsDiskSpace { return refuse(origin, .noSpace) }
-        batch.append(command)
+        if command.concernsProposer { batch.append(prepare(command)) } else { batch.append(command) }
         origins.append(origin)
-        if command.isAboutMembers { batchHasMembershipCommand = true }
         guard batch.isFull else { return }
         propose(exchange(&batch, with: CommandBatch()), of: origins)
         origins = []
     }
 
+    /// Takes note of a command that is about to be proposed, and returns it as it goes into the log.
+    @inline(never) private mutating func prepare(_ encoded: EncodedCommand) -> EncodedCommand {
+        var command = encoded.decoded
+        switch command.operation {
+        case .lock:
+            command.operation = command.operation.stamped(leaderTime: wallMilliseconds)
+            return EncodedCommand(command)
+        case .lease(.evict(let lease, _)): leaseExpiry.willEvict(lease)
+        default: batchHasMembershipCommand = true
+        }
+        return encoded
+    }
+
     private mutating func propose(_ batch: consuming CommandBatch, of origins: [Origin]) {
         let result = raft?.propose(batch.payload()) ?? .notLeader
         recordMembershipCommand(result)
+        if leaseExpiry.hasUnproposedEvictions { leaseExpiry.proposedEvictions(result) }
         switch result {
         case .accepted: break
         case .notLeader, .transferring, .overloaded:

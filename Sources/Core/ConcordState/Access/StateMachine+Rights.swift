@@ -96,6 +96,11 @@ extension StateMachine {
             missing(Right(.locks, .write, claim.lock), caller) ?? missing(toUse: claim.lease, caller)
         case .lock(.release(let lock, let lease, _)):
             missing(toEnd: Right(.locks, .write, lock), of: lease, caller)
+        case .lock(.schedule(.start(let start))):
+            missing(Right(.locks, .write, start.lock), caller) ?? missing(toUse: start.lease, caller)
+        case .lock(.schedule(.finish(let finish))):
+            missing(Right(.locks, .write, finish.lock), caller) ?? missing(toUse: finish.lease, caller)
+        case .lock(.schedule(.forget(let lock))): missing(Right(.locks, .admin, lock), caller)
         case .pathGuard(.set(let path, let lock)):
             missing(Right(.admin, node: path), caller) ?? missing(Right(.locks, .read, lock), caller)
         case .pathGuard(.remove(let path)): missing(Right(.admin, node: path), caller)
@@ -200,7 +205,8 @@ extension StateMachine {
         case .coordination(.lease(let lease)):
             missing(Right(.leases, .read), caller) ?? missing(.read, onContentsOf: lease, caller)
         case .coordination(.leases): missing(Right(.leases, .read), caller)
-        case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)):
+        case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)), .coordination(.schedule(let path)),
+            .coordination(.schedules(let path)):
             missing(Right(.locks, .read, path), caller)
         case .coordination(.pathGuard(let path)): missing(Right(.read, node: path), caller)
         case .coordination(.instances(let service)), .coordination(.serviceChanges(let service, _)):

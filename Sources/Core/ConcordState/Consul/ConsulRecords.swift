@@ -89,6 +89,7 @@ extension NodeRecord {
         case .delay: body.lifetime?.kind == .ttl && !body.hasLease
         case .machine: machine != nil && (body.hasLease || body.lifetime?.kind == .ttl)
         case .binding: body.hasLease
+        case .schedule: schedule() != nil && !body.hasLease
         case nil: false
         }
     }

@@ -143,9 +143,10 @@ struct LeaseTable: Sendable {
         return lease
     }
 
-    /// Also prolongs a lease that has been evicted since, because the renewal may have been answered by now.
+    /// Leaves a lease alone that has been evicted since, because the renewal has waited for that and is refused.
     mutating func prolong(_ lease: LeaseID, clock: UInt64) {
         update(lease) { record in
+            guard record.isRenewable else { return }
             let needed = clock + LeaseOperation.lifetime(ofTTL: record.ttlMilliseconds)
             let isShort = record.ttlMilliseconds <= ModelLimits.shortLeaseMillisecondsMax
             record.deadline = isShort ? 0 : needed + ModelLimits.leaseDeadlineSlackMilliseconds

@@ -60,6 +60,9 @@ extension Operation {
         case .lock(.acquire(let claim)): visit(.lease(claim.lease))
         case .lock(.release(_, let lease, _)): visit(.holder(lease))
         case .lock(.expireWaits(let waits)): for wait in waits { visit(.lease(wait.lease)) }
+        case .lock(.schedule(let operation)):
+            visit(.node(Key(ConsulSpace.schedule.stored(operation.lock.bytes)), valueBytes: 0))
+            if case .start(let start) = operation { visit(.lease(start.lease)) }
         case .pathGuard(let change): visit(.guards(change.path))
         case .service(let operation): operation.forEachTarget(visit)
         case .transaction(let transaction):

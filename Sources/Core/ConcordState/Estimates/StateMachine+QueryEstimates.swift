@@ -59,7 +59,8 @@ extension StateMachine {
         switch query {
         case .lease(let lease): return Int(tree.leases.record(lease)?.ownedCount ?? 0)
         case .leases(_, let limit): return min(limit, Int(leasesCount))
-        case .lock, .pathGuard: return 0
+        case .lock, .pathGuard, .schedule: return 0
+        case .schedules: return Int(schedulesCount) * StateMachine.nodesPerView
         case .locks(_, _, let limit):
             return min(limit, Int(locksCount)) * StateMachine.nodesPerView + Int(locks.waiters.count)
         case .instances(let service):

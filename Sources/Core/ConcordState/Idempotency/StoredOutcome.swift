@@ -87,7 +87,14 @@ extension Operation {
         return code == .parentNotFound ? target?.parent : target
     }
 
-    var stepsCount: Int { if case .transaction(let transaction) = self { transaction.stepsCount } else { 0 } }
+    /// The most results that follow the command's own.
+    var stepsCount: Int {
+        switch self {
+        case .transaction(let transaction): transaction.stepsCount
+        case .lock(.schedule(.start)): 1
+        default: 0
+        }
+    }
 
     /// Returns the key reported in a refusal, which for a transaction is that of the refused step.
     fileprivate func namedKey(refusal code: RefusalCode, step: UInt16?) -> Key? {
@@ -112,6 +119,7 @@ extension Operation {
         case .delete(let delete): delete.key
         case .lock(.acquire(let request)): request.lock
         case .lock(.release(let lock, _, _)): lock
+        case .lock(.schedule(let operation)): operation.lock
         case .pathGuard(let change): change.path
         case .service(let change): change.instance?.key
         case .topic(let change): change.topic
@@ -132,7 +140,7 @@ extension OperationResult.Status {
             .comparisonsHeld,
             .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
             .topicDeleted, .sessionResumed, .sessionWritten, .nodesImported, .nodesExpired, .healthChanged,
-            .etcdChanged, .consulChanged:
+            .etcdChanged, .consulChanged, .runStarted, .runSkipped, .runBlocked, .scheduleChanged:
             true
         }
     }
@@ -171,6 +179,12 @@ extension StateMachine {
             var steps: [OperationResult] = []
             if case .transaction(let transaction) = operation {
                 (steps, outcome.valuesOmitted) = replaySteps(stored, of: transaction)
+            } else if status == .runStarted {
+                steps = stored.stepResults.map {
+                    var grant = OperationResult(status: $0.status, key: .root, node: nil, number: $0.number)
+                    grant.step = $0.step
+                    return grant
+                }
             } else if !status.isWithoutNode {
                 (result.node, outcome.valuesOmitted) =
                     status == .deleted

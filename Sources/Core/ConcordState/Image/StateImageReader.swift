@@ -160,6 +160,9 @@ package struct StateImageReader: Sendable {
         guard
             state.featureLevel >= HealthLimits.featureLevel || InstanceSummary(node.body)?.healthRange.isEmpty != false
         else { throw .inconsistent("an instance that needs a higher feature level") }
+        guard state.featureLevel >= ScheduleLimits.featureLevel || ConsulSpace(of: node.body.bytes) != .schedule else {
+            throw .inconsistent("a schedule that needs a higher feature level")
+        }
         try state.tree.restore(node, after: lastNode, revision: state.revision)
         lastNode = node
     }

@@ -21,6 +21,10 @@ enum CoordinationReply: Equatable, Sendable {
     case service(name: [UInt8], InstanceFilter, ifNoneMatch: [[UInt8]])
     case services(ServicesFormat)
     case serviceChanges(name: [UInt8])
+    indirect case runStart(Schedule, callerTime: Int64?)
+    case changedSchedule
+    case schedule
+    case schedules
 }
 
 /// Selects the instances to include in a service listing.

@@ -36,10 +36,12 @@ extension ReplyWriter {
         case .releasedLock: write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
         case .pathGuard(let lock):
             write(200, GuardDocument(path: key.text, lock: lock?.text ?? "", revision: revision), into: &writer)
-        case .removedGuard: write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
+        case .removedGuard, .changedSchedule:
+            write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
         case .instance(let instance, let content, let lease):
             write(result, of: instance, content, lease, into: &writer)
-        case .keepAlive, .lease, .leases, .lock, .locks, .service, .services, .serviceChanges:
+        case .keepAlive, .lease, .leases, .lock, .locks, .service, .services, .serviceChanges, .runStart, .schedule,
+            .schedules:
             writeMismatch(into: &writer)
         }
     }
@@ -149,8 +151,10 @@ extension ReplyWriter {
             write(list, of: name, ifNoneMatch: known, into: &writer)
         case (.serviceChanges(let changes), .serviceChanges(let name)): write(changes, of: name, into: &writer)
         case (.lock(let view), .lock): write(200, LockDocument(view), into: &writer)
+        case (.schedule(let record), .schedule): write(record, key: key, into: &writer)
+        case (.schedules(let records), .schedules): write(records, into: &writer)
         case (.lease, _), (.leases, _), (.lock, _), (.locks, _), (.pathGuard, _), (.instances, _), (.services, _),
-            (.registry, _), (.serviceChanges, _):
+            (.registry, _), (.serviceChanges, _), (.schedule, _), (.schedules, _):
             writeMismatch(into: &writer)
         }
     }

@@ -173,6 +173,7 @@ extension Problem {
             self.init(ofCoordination: refusal, path: path)
         case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
         case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal, for: pending)
+        case .clocksDisagree, .runInFuture, .runInProgress: self.init(ofSchedule: refusal, for: pending)
         case .sessionMoved: self.init(.conflict, "the session has moved to another connection", path: path)
         case .memberInfoOutdated, .otherTerm, .etcdRule:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
@@ -233,6 +234,8 @@ extension Problem {
         switch pending.kind {
         case .coordination(.grantedLease): return "a cluster has at most \(number) leases"
         case .coordination(.lockClaim): return "a lock has at most \(number) waiters, and \(owned)"
+        case .coordination(.runStart):
+            return number == ScheduleLimits.schedulesMax ? "a cluster has at most \(number) schedules" : owned
         case .coordination(.pathGuard): return "a cluster has at most \(number) guards"
         case .coordination where number == StateLimits.instancesMax:
             return "a cluster has at most \(number) service instances"

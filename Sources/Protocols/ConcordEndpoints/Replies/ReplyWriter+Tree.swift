@@ -32,6 +32,9 @@ extension ReplyWriter {
             problem.valuesOmitted = outcome.valuesOmitted
             write(problem, into: &writer)
         case .applied(let results):
+            if case .coordination(.runStart(let schedule, _)) = pending.kind {
+                return write(start: results, schedule, key: pending.key, into: &writer)
+            }
             guard let result = results.first, results.count == 1 else { return writeMismatch(into: &writer) }
             if case .access(let reply) = pending.kind { return write(applied: reply, into: &writer) }
             if case .coordination(let reply) = pending.kind {

@@ -68,7 +68,27 @@ extension LogDump {
                 write(wait.lease, into: &writer)
                 writer.writeRaw("}")
             }
+        case .schedule(let operation): write(operation, into: &writer)
         }
+    }
+
+    private static func write(_ operation: ScheduleOperation, into writer: inout ByteWriter) {
+        switch operation {
+        case .start(let start):
+            begin(start.retries ? "start_or_retry_run" : "start_run", into: &writer)
+            write(start.lease, into: &writer)
+            writeText("period", Array(ScheduleText.text(start.schedule.length).utf8), into: &writer)
+            writeText("offset", Array(ScheduleText.text(milliseconds: start.schedule.offset).utf8), into: &writer)
+            writeNumber("leader_time_ms", UInt64(start.leaderTime), into: &writer)
+            if let time = start.callerTime { writeNumber("caller_time_ms", UInt64(time), into: &writer) }
+        case .finish(let finish):
+            begin(finish.hasSucceeded ? "complete_run" : "fail_run", into: &writer)
+            write(finish.lease, into: &writer)
+            writeNumber("token", finish.token.rawValue, into: &writer)
+            if let code = finish.exitCode { writeNumber("exit_code", UInt64(code), into: &writer) }
+        case .forget: begin("forget_schedule", into: &writer)
+        }
+        writeText("lock", operation.lock.bytes, into: &writer)
     }
 
     static func write(_ operation: GuardOperation, into writer: inout ByteWriter) {

@@ -58,6 +58,34 @@ extension RequestGenerator {
         return request
     }
 
+    func scheduleRequest() -> APIRequest {
+        var request = APIRequest("GET", "/v1/schedules/{path}", String(lockPath().dropFirst()))
+        switch below(20) {
+        case 0..<9:
+            request.method = "POST"
+            // The members' clocks begin at the first of these times.
+            request.document = [
+                "lease": lease(), "period": pick(["1s", "1s", "1s", "2s", "1h"]),
+                "offset": maybe(20, pick(["0s", "300ms", "-500ms"])), "retry": maybe(60, chance(80)),
+                "time_ms": maybe(30, pick([1_700_000_000_000, 1_700_000_000_000, 1_700_000_070_000, 0])),
+            ]
+        case 9..<15:
+            let grant = recent(known.tokens)
+            request = APIRequest(
+                "PATCH", "/v1/schedules/{path}", grant.map { String($0.token.lock.dropFirst()) } ?? request.names[0])
+            request.document = [
+                "lease": maybe(90, grant?.lease) ?? lease(), "token": maybe(90, grant?.token.token) ?? revision(),
+                "succeeded": chance(50), "exit_code": maybe(50, pick([0, 1, 255])),
+            ]
+        case 15: request.method = "DELETE"
+        case 16, 17:
+            request = APIRequest("GET", "/v1/schedules")
+            request.add("prefix", maybe(50, lockPath()))
+        default: break
+        }
+        return request
+    }
+
     func guardRequest() -> APIRequest {
         var request = APIRequest(
             pick(["PUT", "GET", "DELETE", "DELETE"]), "/v1/guards/{path}", pick(["a/b", "a/b", "b/a", "b"]))

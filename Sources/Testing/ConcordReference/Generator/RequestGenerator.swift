@@ -61,6 +61,8 @@ package final class RequestGenerator {
             let factors = position == 3 && isWide ? [4] : position == 0 || position == 5 ? [1, 1, 2] : [0, 1, 1, 3]
             return (family.0 * pick(factors), family.1)
         }
+        // This draws no number, so that the other seeds, some of which are recorded, keep their runs.
+        if [7, 8].contains(seed % 10) { families.append((25, { $0.scheduleRequest() })) }
     }
 
     // MARK: Drawing

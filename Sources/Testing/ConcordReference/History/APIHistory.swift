@@ -117,6 +117,8 @@ package struct LoggedCommand {
     let floor: Int
     /// The token with the digest that the command stores, if a client has received it.
     package var issuedToken: String?
+    /// The leader's wall clock, if the command starts a run.
+    package var leaderMilliseconds: Int?
 
     package init(_ action: Action, wallMilliseconds: UInt64, revision: UInt64, floor: UInt64) {
         self.action = action

@@ -67,7 +67,9 @@ extension Model {
             return (paths.isEmpty ? ["/"] : paths).allSatisfy { may("kv", "admin", $0) }
         case "watch": return request.watches.allSatisfy { may("kv", "read", $0.scope.path) }
         case "leases": return allows(caller, leases: request)
-        case "locks" where isRead: return may("locks", "read", request["prefix"] ?? path)
+        case "locks" where isRead, "schedules" where isRead: return may("locks", "read", request["prefix"] ?? path)
+        case "schedules":
+            return may("locks", request.method == "DELETE" ? "admin" : "write", path) && allows(caller, toUse: lease)
         case "services" where isRead: return may("services", "read", path)
         case "locks", "services":
             let scope = request.template.hasPrefix("/v1/locks") ? "locks" : "services"

@@ -13,6 +13,7 @@ struct Model {
     var nodes = ["/": Node(revision: 0, version: 0)]
     var leases: [Int: Lease] = [:]
     var locks = Locks()
+    var schedules: [String: ScheduledJob] = [:]
     /// The lock of each guarded path.
     var guards: [String: String] = [:]
     var instances: [InstanceName: Instance] = [:]
@@ -77,6 +78,7 @@ struct Model {
         case "import": try importNodes(request)
         case "leases": try serveLeases(request)
         case "locks": try serveLocks(request)
+        case "schedules": try serveSchedules(request)
         case "guards": try serveGuards(request)
         case "services": try serveServices(request)
         case "topics": try serveTopics(request)

@@ -111,7 +111,7 @@ extension [String: Node] {
 // MARK: - The three changes
 
 extension Model {
-    var nodesCount: Int { nodes.count - 1 + instances.count }
+    var nodesCount: Int { nodes.count - 1 + instances.count + schedules.count }
 
     var newAttributes: Node.Attributes {
         Node.Attributes(createdAt: wallMilliseconds, modifiedAt: wallMilliseconds, valueRevision: nextRevision)

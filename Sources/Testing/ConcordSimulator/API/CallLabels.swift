@@ -52,7 +52,9 @@ struct CallLabels {
             guard label.retry == command.retry, label.tokens == command.tokens,
                 label.principal.bytes == command.principal
             else { return false }
-            guard label.call.request.asksForSecret else { return label.operation == command.operation }
+            guard label.call.request.asksForSecret else {
+                return label.operation == command.operation.stamped(leaderTime: 0)
+            }
             return label.operation.issue?.rest == command.operation.issue?.rest
         }.map(\.call)
     }

@@ -59,6 +59,9 @@ extension ClusterSimulation {
             var logged = LoggedCommand(
                 action, wallMilliseconds: command.wallMilliseconds, revision: state.revision.rawValue,
                 floor: state.historyFloor.rawValue)
+            if case .lock(.schedule(.start(let start))) = command.operation {
+                logged.leaderMilliseconds = Int(start.leaderTime)
+            }
             if let digest = command.operation.issue?.digest {
                 logged.issuedToken = issued.first { SHA256.digest(ArraySlice($0.utf8)) == digest }
             }

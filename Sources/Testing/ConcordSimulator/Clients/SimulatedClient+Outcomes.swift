@@ -167,7 +167,8 @@ extension SimulatedClient {
             .memberNotFound, .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow,
             .memberInfoOutdated, .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken,
             .ownerNotSpecified, .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
-            .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule:
+            .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule, .clocksDisagree,
+            .runInFuture, .runInProgress:
             return .problem("\(operation) was refused: \(refusal)")
         }
         return .answered(HistoryTerm.refused(word), revision: outcome.revision, shown: shown)
@@ -315,7 +316,8 @@ extension ClientObservations.Answer {
                 .noVoterLeft, .noMemberChange, .memberChangeNotCancellable, .featureLevelTooLow, .memberInfoOutdated,
                 .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
                 .ownedByNewerLease, .parentIsEphemeral, .readsTooLarge, .tooMuchWork, .messageTooLarge,
-                .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule:
+                .unauthenticated, .forbidden, .accessRule, .sessionMoved, .serviceRule, .etcdRule, .clocksDisagree,
+                .runInFuture, .runInProgress:
                 .impossible
             }
     }

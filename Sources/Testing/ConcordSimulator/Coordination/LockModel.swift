@@ -53,6 +53,7 @@ struct LockModel {
                 remember(wait.lock, at: revision)
             }
             return waits.allSatisfy { $0.deadline <= clock } ? nil : "a wait expired before its deadline, at \(clock)"
+        case .schedule: return "a schedule was changed, which no simulated client asks for"
         }
     }
 

@@ -1,0 +1,66 @@
+/// An operation on the schedule of a lock. See docs/decisions/0057.
+package enum ScheduleOperation: Equatable, Sendable {
+    /// If the period is due, gives the lock to the lease and records a run.
+    case start(RunStart)
+    /// Records the result of the latest run, whose lease must still hold the lock.
+    case finish(RunFinish)
+    /// Removes the schedule with its runs.
+    case forget(Key)
+
+    package var lock: Key {
+        switch self {
+        case .start(let start): start.lock
+        case .finish(let finish): finish.lock
+        case .forget(let lock): lock
+        }
+    }
+}
+
+package struct RunStart: Equatable, Sendable {
+    package var lock: Key
+    package var lease: LeaseID
+    package var schedule: Schedule
+    /// Whether a period whose runs have all failed or were lost is due again.
+    package var retries: Bool
+    /// The caller's wall clock, which must roughly agree with the leader's.
+    package var callerTime: Int64?
+    /// The leader's wall clock. The leader fills it in when it proposes the command.
+    package var leaderTime: Int64
+
+    package init(
+        lock: Key, lease: LeaseID, schedule: Schedule, retries: Bool = false, callerTime: Int64? = nil,
+        leaderTime: Int64 = 0
+    ) {
+        self.lock = lock
+        self.lease = lease
+        self.schedule = schedule
+        self.retries = retries
+        self.callerTime = callerTime
+        self.leaderTime = leaderTime
+    }
+}
+
+package struct RunFinish: Equatable, Sendable {
+    package var lock: Key
+    package var lease: LeaseID
+    package var token: Revision
+    package var hasSucceeded: Bool
+    package var exitCode: UInt8?
+
+    package init(lock: Key, lease: LeaseID, token: Revision, hasSucceeded: Bool, exitCode: UInt8? = nil) {
+        self.lock = lock
+        self.lease = lease
+        self.token = token
+        self.hasSucceeded = hasSucceeded
+        self.exitCode = exitCode
+    }
+}
+
+extension Operation {
+    /// Returns the operation with the leader's wall clock in it, if it has a place for that.
+    package func stamped(leaderTime: UInt64) -> Operation {
+        guard case .lock(.schedule(.start(var start))) = self else { return self }
+        start.leaderTime = min(Int64(clamping: leaderTime), ScheduleLimits.timeMax)
+        return .lock(.schedule(.start(start)))
+    }
+}

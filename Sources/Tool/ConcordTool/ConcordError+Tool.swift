@@ -29,6 +29,7 @@ extension ConcordError {
             "write under 'concord lock', or use --fencing-token"
         ),
         ("Concord-Fencing-Token", "--fencing-token"),
+        ("forget the schedule", "use 'concord schedules forget'"),
         ("GET /v1/cluster", "'concord member list'"),
         ("POST /v1/leases grants one", "'concord lease list' shows the leases"),
         ("returned by POST /v1/leases", "shown by 'concord lease list'"),

@@ -169,6 +169,7 @@ package struct Tool: Sendable {
         case "snapshot": try await snapshot()
         case "watch": try await watch()
         case "locks": try await manageLocks()
+        case "schedules": try await manageSchedules()
         case "guard": try await changeGuard()
         case "lease": try await lease()
         case "service": try await service()
@@ -183,7 +184,7 @@ package struct Tool: Sendable {
     /// Runs a command that wraps the child command in `words`.
     private func run(_ words: [String]) async throws(ConcordError) -> Int32 {
         switch parsed.command.first {
-        case "lock": try await run(words, holding: .lock)
+        case "lock": try await run(words, holding: try lockClaim())
         case "elect": try await elect(words)
         case "semaphore": try await run(words, holding: .permit(limit: parsed[ToolDeclaration.permits]))
         default: try await register(words)

@@ -86,7 +86,8 @@ package enum ToolDeclaration {
             .init("--endpoints http://10.0.0.1:7400,http://10.0.0.2:7400 status", "Check a remote cluster"),
         ],
         subcommands: [
-            get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, locks, elect, semaphore,
+            get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, locks, schedules, elect,
+            semaphore,
             guardPath, lease, service, status, top, member, leader, snapshot,
             importFiles, importEtcd, importZooKeeper, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role,
             completion,

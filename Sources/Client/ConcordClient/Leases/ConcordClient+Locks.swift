@@ -64,7 +64,7 @@ extension ConcordClient {
         return try await run(lock, isolation: isolation, body)
     }
 
-    private func run<Result>(
+    func run<Result>(
         _ lock: ConcordLock, isolation: isolated (any Actor)?, _ body: (ConcordLock) async throws -> sending Result
     ) async throws -> sending Result {
         let scope = LeaseScope(lease: lock.lease, lock: lock, endpoints: endpoints)
@@ -77,16 +77,20 @@ extension ConcordClient {
 
     // MARK: Claim
 
-    /// Acquires the lock under its own lease. If the lease is lost while waiting, rejoins the queue with a new one.
-    private func claim(
-        _ path: String, _ value: ConcordValue?, _ ttl: Duration, wait: Duration?, triesOnce: Bool
-    ) async throws(ConcordError) -> ConcordLock? {
+    func checkMayClaim(_ path: String) throws(ConcordError) {
         _ = try RequestTarget("/v1/locks", path: path)
         guard !LeaseScope.locks(in: endpoints).contains(where: { $0.path == path }) else {
             throw ConcordError(
                 .invalidArgument, detail: "this task already holds the lock \(path) and would deadlock",
                 path: path)
         }
+    }
+
+    /// Acquires the lock under its own lease. If the lease is lost while waiting, rejoins the queue with a new one.
+    private func claim(
+        _ path: String, _ value: ConcordValue?, _ ttl: Duration, wait: Duration?, triesOnce: Bool
+    ) async throws(ConcordError) -> ConcordLock? {
+        try checkMayClaim(path)
         var patience = WaitPatience(ttl: ttl, wait: wait, executor.environment)
         let deadline = patience.deadline
         while true {

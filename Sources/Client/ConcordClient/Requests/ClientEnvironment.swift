@@ -1,3 +1,5 @@
+import Foundation
+
 /// The library's clock, random source and listening probe. Tests substitute their own.
 package struct ClientEnvironment: Sendable {
     /// A monotonic clock that keeps running while the machine is suspended.
@@ -14,6 +16,8 @@ package struct ClientEnvironment: Sendable {
     package var usesThreads = true
     /// Whether leases describe the real process, which would make runs in virtual time differ.
     package var hasProcess = false
+    /// Milliseconds since 1970, with which a scheduled run checks the leader's clock; `nil` takes that on trust.
+    package var wallMilliseconds: @Sendable () -> Int64? = { nil }
 
     package init(
         now: @escaping @Sendable () -> Duration, sleep: @escaping @Sendable (Duration) async -> Void,
@@ -38,6 +42,7 @@ package struct ClientEnvironment: Sendable {
                 return generator.next()
             })
         environment.hasProcess = true
+        environment.wallMilliseconds = { Int64(max(0, Date().timeIntervalSince1970 * 1000)) }
         return environment
     }()
 }

@@ -7,6 +7,8 @@ import Foundation
 /// What a child command holds while it runs.
 enum CommandClaim: Equatable {
     case lock
+    /// A lock that is taken only if its period is due.
+    case run(RunPeriod)
     /// A lock with a published value. After a loss, the command is started again once the lock is regained.
     case leadership(candidate: String)
     case permit(limit: Int)
@@ -48,7 +50,11 @@ extension Tool {
             if let launchError = launchError(about: ending, words[0]) { _ = fail(launchError) }
             return ending.code
         case .failure(let error) where error.code == .lockTimeout:
-            if parsed[ToolDeclaration.lockWait] != .zero { _ = fail(error.translated.description) }
+            if case .run = claim {
+                if console.errorIsTerminal { note(error.detail) }
+            } else if parsed[ToolDeclaration.lockWait] != .zero {
+                _ = fail(error.translated.description)
+            }
             return Int32(parsed[ToolDeclaration.skipCode])
         case .failure(let error): throw error
         }
@@ -69,6 +75,8 @@ extension Tool {
         var wait = parsed[ToolDeclaration.lockWait]
         var deadline = wait.map { clock.now + $0 }
         let notice = Task { [wait] in
+            // Cron would mail the notice from every machine that stands by.
+            if case .run = claim, !console.errorIsTerminal { return }
             guard wait != .zero, (try? await Task.sleep(for: .seconds(1))) != nil else { return }
             await announceWait(for: claim, path)
         }
@@ -78,7 +86,7 @@ extension Tool {
             do {
                 let left = deadline.map { max(.zero, $0 - clock.now) }
                 return .success(
-                    try await attempt(claim, path, triesOnce: wait == .zero, left) { lease, locks in
+                    try await attempt(claim, path, triesOnce: wait == .zero, left, process) { lease, locks in
                         notice.cancel()
                         held = lease
                         return try await supervise(words, process, lease, locks)
@@ -94,6 +102,8 @@ extension Tool {
                         "no longer the leader of \(path.text); stopped the command and campaigning again: \(cause)")
                     (wait, deadline) = (nil, nil)
                 }
+                // The library has tried for as long as the period allows, and may have used it up.
+                if case .run = claim { return .failure(error) }
                 guard error.isTransient, client.hasHadLease, process.interruption == nil,
                     deadline.map({ clock.now < $0 }) ?? true
                 else { return .failure(error) }
@@ -106,12 +116,23 @@ extension Tool {
 
     /// - Parameter body: gets the lease, and the locks that the child holds.
     private func attempt(
-        _ claim: CommandClaim, _ path: NodePath, triesOnce: Bool, _ wait: Duration?,
+        _ claim: CommandClaim, _ path: NodePath, triesOnce: Bool, _ wait: Duration?, _ process: CommandProcess,
         _ body: (ConcordLease, LockEnvironment) async throws -> CommandProcess.Ending
     ) async throws -> CommandProcess.Ending {
+        func entering(_ lock: ConcordLock) -> LockEnvironment {
+            var locks = locks
+            locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
+            return locks
+        }
         var value: ConcordValue?
         switch claim {
         case .lock: break
+        case .run(let period):
+            return try await runOnce(per: period, path, wait: wait, process) { run in
+                var locks = entering(run.lock)
+                locks.period = run.period.start.ISO8601Format()
+                return try await body(run.lock.lease, locks)
+            }
         case .leadership(let candidate): value = ConcordValue(candidate)
         case .permit(let limit):
             return try await client.withPermit(path.text, limit: limit, ttl: leaseTTL, wait: wait) {
@@ -119,9 +140,7 @@ extension Tool {
             }
         }
         func run(_ lock: ConcordLock) async throws -> CommandProcess.Ending {
-            var locks = locks
-            locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
-            return try await body(lock.lease, locks)
+            try await body(lock.lease, entering(lock))
         }
         guard triesOnce else {
             return try await client.withLock(path.text, value: value, ttl: leaseTTL, wait: wait) { try await run($0) }
@@ -144,12 +163,12 @@ extension Tool {
     private func lost(_ claim: CommandClaim, _ path: NodePath, _ cause: String) -> ConcordError {
         let subject =
             switch claim {
-            case .lock: "the lock"
+            case .lock, .run: "the lock"
             case .leadership: "the leadership of"
             case .permit: "the permit of"
             }
-        return ConcordError(
-            .leaseExpired, detail: "\(subject) \(path.text) was lost before the command finished: \(cause)")
+        let end = if case .run = claim { "the run's result was recorded" } else { "the command finished" }
+        return ConcordError(.leaseExpired, detail: "\(subject) \(path.text) was lost before \(end): \(cause)")
     }
 
     /// Starts the child, and ends it before `lease` can expire.

@@ -23,7 +23,8 @@ extension ToolDeclaration {
             + "tenth of the TTL.")
     static let skipCode = Flag(
         "skip-code", .integer(in: 0...255, "CODE"), default: "124",
-        help: "The exit code if the command does not run because others were in the way for all of --wait.")
+        help: "The exit code if the command does not run because others were in the way for all of --wait, or "
+            + "because the period of --once-per has had its run.")
 
     static let lock = CommandDeclaration(
         "lock", summary: "Runs a command while holding a lock.",
@@ -42,12 +43,17 @@ extension ToolDeclaration {
             cluster's id in CONCORD_LOCK_CLUSTER. 'concord put' and 'concord rm' send them automatically. \
             'concord locks' shows who holds a lock, and takes it away.
 
+            With --once-per, the command starts at most once in each period, on whichever machine asks first, and \
+            receives the period's beginning in CONCORD_PERIOD. The others exit with 124, silently unless standard \
+            error is a terminal. No wait outlasts the period. 'concord schedules' shows the latest runs.
+
             To reboot machines ten minutes apart: concord lock --hold 10m /reboots -- systemctl reboot
             """,
-        arguments: [lockPath, command], flags: [lockWait, ttl, hold, maxTime, skipCode],
+        arguments: [lockPath, command], flags: [lockWait, ttl, oncePer, periodOffset, retry, hold, maxTime, skipCode],
         examples: [
             .init("lock /deploy -- ./deploy.sh", "One deployment at a time"),
-            .init("lock --wait 0s --hold 50s /report -- ./report.sh", "From cron on several hosts: one run a minute"),
+            .init("lock --once-per 1d --skip-code 0 /report -- ./report.sh", "From cron on many hosts: one run a day"),
+            .init("lock --once-per month --retry /bills -- ./bills.sh", "Another host takes over if the run fails"),
             .init("lock -w 0s --skip-code 0 --max-time 1h /sync -- ./sync.sh", "Skip quietly, and never hang"),
             .init("lock --ttl 5m /backup -- ./backup.sh", "A long job that survives minutes without the cluster"),
         ])

@@ -9,9 +9,12 @@ struct LockEnvironment {
     static let lockName = "CONCORD_LOCK"
     static let tokenName = "CONCORD_FENCING_TOKEN"
     static let clusterName = "CONCORD_LOCK_CLUSTER"
+    static let periodName = "CONCORD_PERIOD"
 
     private(set) var tokens: [FencingTokenText]
     var cluster: String?
+    /// When the period of `--once-per` begins.
+    var period: String?
 
     /// Reads the inherited locks. They are ignored if the command line targets a different cluster.
     init(_ environment: [String: String], for parsed: ParsedArguments) throws(ConcordError) {
@@ -60,7 +63,7 @@ struct LockEnvironment {
             ),
             (LockEnvironment.tokenName, tokens.map { "\($0.token)" }.joined(separator: " ")),
             (LockEnvironment.clusterName, cluster ?? ""),
-        ]
+        ] + (period.map { [(LockEnvironment.periodName, $0)] } ?? [])
     }
 }
 

@@ -1,0 +1,71 @@
+import ConcordClient
+import Synchronization
+import Testing
+
+/// Scheduled runs whose requests or answers get lost.
+@Suite struct RunClaimTests {
+    let clock = ManualClock()
+    let cluster: MemberTransport
+
+    init() {
+        cluster = clock.member()
+    }
+
+    private func run(ttl: Duration = .seconds(10)) async throws -> (
+        result: Result<Int?, any Error>, runs: [RecordedRun.Result]
+    ) {
+        let client = try clock.client(of: cluster)
+        let result = await clock.pass(
+            until: Task { try await client.withLock("/job", oncePer: .day, ttl: ttl) { _ in 17 } })
+        cluster.setFault(nil)
+        await clock.pass(ttl * 2)
+        return (result, try await client.runs(of: "/job").map(\.result))
+    }
+
+    @Test(arguments: ["POST /v1/schedules/job", "PATCH /v1/schedules/job"])
+    func `a lost answer is pursued beyond the timeout of a call, and the job runs once`(line: String) async throws {
+        let left = Mutex(12)
+        cluster.setFault { request in
+            left.withLock { left in
+                guard request.line == line, left > 0 else { return nil }
+                left -= 1
+                return .answerLost
+            }
+        }
+        let (result, runs) = try await run()
+        #expect(try result.get() == 17 && runs == [.succeeded] && cluster.count(line) == 13)
+    }
+
+    @Test func `a start whose outcome stays unknown is an error and not a skip`() async throws {
+        let hasAsked = Mutex(false)
+        cluster.setFault { request in
+            hasAsked.withLock { hasAsked in
+                if hasAsked { return .lost }
+                hasAsked = request.line == "POST /v1/schedules/job"
+                return hasAsked ? .answerLost : nil
+            }
+        }
+        let (result, runs) = try await run()
+        let error = #expect(throws: ConcordError.self) { try result.get() }
+        #expect(error?.outcomeUnknown == true && error?.bodyOutcome == nil && runs == [.lost])
+    }
+
+    @Test func `a result that cannot be recorded ends the scope like a lost lease`() async throws {
+        cluster.setFault { $0.method == "PATCH" ? .answer(.problem(403, "forbidden")) : nil }
+        let (result, runs) = try await run()
+        let error = #expect(throws: ConcordError.self) { try result.get() }
+        #expect(
+            error?.code == .leaseExpired && error?.detail.contains("could not be recorded") == true && runs == [.lost])
+        guard case .returned = error?.bodyOutcome else { throw try #require(error) }
+    }
+
+    @Test(arguments: [404, 409])
+    func `a cluster that has no schedules yet runs nothing`(status: Int) async throws {
+        let reply: TransportReply =
+            status == 404 ? .problem(404, "not_found") : .problem(409, "conflict", retryable: true)
+        cluster.setFault { $0.line == "POST /v1/schedules/job" ? .answer(reply) : nil }
+        let (result, runs) = try await run()
+        let error = #expect(throws: ConcordError.self) { try result.get() }
+        #expect(error?.code == .conflict && error?.outcomeUnknown == false && runs.isEmpty)
+    }
+}

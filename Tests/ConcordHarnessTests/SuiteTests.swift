@@ -19,12 +19,13 @@ import Testing
         let picking = "clock"
         let lengthy = [
             "slow-syncs", "erratic-syncs", "narrow-link", "distant-link", "rollback", "rollback-new-leader", "grpc",
+            "schedule", "schedule-retry", "run-kill", "run-freeze",
         ]
         #expect(listed.subtracting(quick) == Set([picking] + lengthy))
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
-        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 78)
+        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 82)
     }
 
     @Test func `the seed decides the forty different pairs`() {
@@ -33,7 +34,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("124", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("130", []), ("upgrade", []),
         ("jobs-release", ["80"]),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {
@@ -43,7 +44,7 @@ import Testing
         #expect(lines.compactMap(\.last) == numbers && (outcome.code == .usage) == numbers.isEmpty)
     }
 
-    @Test(arguments: ["zookeeper", "zookeeper-watch", "reads", "rights", "lifetime", "grpc"])
+    @Test(arguments: ["zookeeper", "zookeeper-watch", "reads", "rights", "lifetime", "grpc", "schedule"])
     func `a workload that needs a new build never runs with old ones`(workload: String) throws {
         let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) + SuitePlan.runs(of: "quick", seed: $0) }
         #expect(!runs.contains { $0.workload == workload && $0.nemeses.contains("upgrade") })
@@ -58,6 +59,17 @@ import Testing
             let outcome = RunCommand(try parse("run --workload lock \(flags)")).run()
             #expect(outcome.code == .usage && outcome.error.contains("needs the workload 'jobs'"))
         }
+    }
+
+    @Test func `the full suite runs each schedule for five minutes, under faults of leaders, holders and clocks`()
+        throws
+    {
+        let lines = SuiteCommand(try parse("suite full --seed 1 --dry-run")).run().output.split(separator: "\n")
+        let long = lines.filter { $0.contains("--time 5m") }
+        #expect(long.map { $0.split(separator: " ")[3] } == ["schedule", "schedule-retry"])
+        #expect(long.allSatisfy { $0.contains("kill-one,leader-alone,clock-jump,run-kill,run-freeze") })
+        #expect(RunCommand(try parse("run --nemesis run-kill")).run().error.contains("needs the workload 'schedule'"))
+        #expect(RunCommand(try parse("run -w schedule --nemesis clock")).run().error.contains("only 'clock-jump'"))
     }
 
     @Test(arguments: ["rollback,kill", "pause,rollback-new-leader", "slow-syncs,erratic-syncs"])

@@ -64,6 +64,16 @@ extension TestedProperty {
                 .init("a resource refuses only jobs that were frozen or had lost their lock", coverage.refusedWrites),
             ]
         }
+        if Workloads.scheduled.contains(name), let coverage = ScheduleChecker.coverage(history.operations) {
+            let once =
+                name == "schedule"
+                ? [TestedProperty("no period has two starts", coverage.started)]
+                : [
+                    .init("no period has two recorded successes", coverage.succeeded),
+                    .init("a failed or lost run is tried again", coverage.retried),
+                ]
+            return once + [.init("an undisturbed period has a run", coverage.undisturbed)]
+        }
         let counted = rules.filter { $0.workload == name }.map { rule in
             TestedProperty(rule.name, answers.count { rule.functions.contains($0.function) && rule.isTest($0) })
         }

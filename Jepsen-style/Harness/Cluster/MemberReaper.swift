@@ -16,7 +16,7 @@ final class MemberReaper: Sendable {
             rm -f "/dev/shm/faketime_shm_$member" "/dev/shm/sem.faketime_sem_$member"
         done
         for scan in 1 2 3; do
-            for file in $(grep -lsF -e "\(JobHolder.marker)=${1%/}/" /proc/[0-9]*/environ); do
+            for file in $(grep -lsF -e "\(MarkedProcess.marker)=${1%/}/" /proc/[0-9]*/environ); do
                 file=${file%/environ}
                 kill -KILL "${file#/proc/}"
             done

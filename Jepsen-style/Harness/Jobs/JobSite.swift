@@ -102,7 +102,9 @@ final class JobSite: Sendable {
                     state.failures.append("no job of the shape \(shape.rawValue) worked; see holders.log")
                 }
             }
-            if !JobHolder.killAll(in: directory) { state.failures.append("some processes of jobs could not be killed") }
+            if !MarkedProcess.killAll(in: directory) {
+                state.failures.append("some processes of jobs could not be killed")
+            }
             for proxy in proxies { proxy.stop() }
             for fault in recorder.faults {
                 note("fault", ["name": .text(fault.name)], from: fault.start, to: fault.end)

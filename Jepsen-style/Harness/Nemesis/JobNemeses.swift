@@ -79,19 +79,19 @@ enum HolderNemesis: String, Nemesis {
         let jobs = victims.byLock.flatMap(\.jobs) + short.filter(\.holder.shape.isWrapped).prefix(1)
         guard !jobs.isEmpty else { return nil }
         let start = context.recorder.time
-        let frozen = self == .freeze ? jobs.flatMap { $0.holder.freeze() } : []
-        let hit = self == .freeze ? jobs : jobs.filter { $0.holder.signal(signal) }
+        let frozen = self == .freeze ? jobs.flatMap { $0.holder.process.freeze() } : []
+        let hit = self == .freeze ? jobs : jobs.filter { $0.holder.process.signal(signal) }
         let lasts = self == .stop || self == .freeze
         return InjectedFault(
             members: [], description: "\(rawValue): \(Victims.describe(hit))",
             // Most stops outlast the lease.
             duration: lasts ? random.duration(random.oneIn(4) ? 0.5...3 : 3.5...4.5) : .zero,
             heal: {
-                let stopped = hit.count(where: \.holder.isStopped)
+                let stopped = hit.count(where: \.holder.process.isStopped)
                 // The worst order is the one in which a job runs before the wrapper that would end it.
                 for process in frozen where Glibc.kill(process, SIGCONT) == 0 { Thread.sleep(forTimeInterval: 0.03) }
                 for job in hit {
-                    if self == .stop { job.holder.signal(SIGCONT) }
+                    if self == .stop { job.holder.process.signal(SIGCONT) }
                     site.note(
                         "strike", ["name": .text(rawValue), "holder": .int(Int64(job.holder.number))],
                         on: job.holder.lock, from: start, to: lasts ? nil : start)

@@ -52,18 +52,24 @@ final class FaultContext: Sendable {
     let jobs: JobSite?
     /// It is `nil` unless the run has agents.
     let agents: AgentSite?
+    /// It is `nil` unless the workload has a schedule.
+    let schedule: ScheduleSite?
     let judge: PromiseJudge
     let end = RunSignal()
     let start = ContinuousClock.now
     /// Held from the destruction of a member's data until its recovery, since only a minority may lose data.
     private let dataLoss = NSLock()
 
-    init(cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions, jobs: JobSite?, agents: AgentSite?) {
+    init(
+        cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions, jobs: JobSite?, agents: AgentSite?,
+        schedule: ScheduleSite?
+    ) {
         self.cluster = cluster
         self.recorder = recorder
         self.options = options
         self.jobs = jobs
         self.agents = agents
+        self.schedule = schedule
         judge = PromiseJudge(cluster: cluster)
     }
 
@@ -75,6 +81,7 @@ final class FaultContext: Sendable {
         try recorder.waitForStake { end.isSet }
         var extraStrikes = Self.extraStrikesMax
         while cluster.unexpectedEnds.isEmpty, judge.problems.isEmpty {
+            while schedule?.isCalm == true, !end.wait(for: .milliseconds(100)) {}
             if end.isSet {
                 guard extraStrikes > 0 else { return }
                 extraStrikes -= 1

@@ -10,6 +10,8 @@ struct NemesisKind: Sendable {
         case holderProxy
         /// The fault applies only to the agents of the workload `service`.
         case agents
+        /// The fault applies only to the workloads `schedule` and `schedule-retry`.
+        case schedules
     }
 
     let name: String
@@ -83,6 +85,8 @@ struct NemesisKind: Sendable {
         .init("agent-kill", AgentNemesis(fault: .kill), "service: SIGKILL of one agent, or of most", .agents),
         .init("agent-pause", AgentNemesis(fault: .pause), "service: SIGSTOP to one agent, or to most", .agents),
         .init("agent-cut", AgentNemesis(fault: .cut), "service: one agent, or most, reach no member", .agents),
+        .init("run-kill", RunNemesis.kill, "schedule: SIGKILL to all processes of a run", .schedules),
+        .init("run-freeze", RunNemesis.freeze, "schedule: SIGSTOP to all processes of a run", .schedules),
     ]
 
     static let names = all.map(\.name)
@@ -90,6 +94,8 @@ struct NemesisKind: Sendable {
     var destroysData: Bool { needs.contains(.spareMember) }
 
     var isForJobs: Bool { needs.contains(.jobs) }
+
+    var isForSchedules: Bool { needs.contains(.schedules) }
 
     var isForAgents: Bool { needs.contains(.agents) }
 
@@ -107,7 +113,8 @@ struct NemesisKind: Sendable {
                 return "needs a C compiler (apt install gcc)"
             case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
             case .prlimit where Machine.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
-            case .concord where adapter != nil, .jobs where adapter != nil, .agents where adapter != nil:
+            case .concord where adapter != nil, .jobs where adapter != nil, .agents where adapter != nil,
+                .schedules where adapter != nil:
                 return "works only with Concord"
             case .oldServer where !hasOldServer: return "needs --old-concordd"
             case .spareMember where membersCount < 3: return "needs three members"

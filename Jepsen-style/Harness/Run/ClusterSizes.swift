@@ -15,7 +15,7 @@ struct ClusterSizes: Sendable, CustomStringConvertible {
     /// Returns `nil` unless the harness starts Concord's members, all of this build. The jobs are timed too closely for
     /// small sizes.
     init?(_ options: RunOptions) {
-        guard options.target == "concord", options.remote == nil, options.workload != "jobs",
+        guard options.target == "concord", options.remote == nil, !Workloads.runsTool(options.workload),
             !options.kinds.contains(where: { $0.name == "upgrade" })
         else { return nil }
         var random = RunRandom(seed: options.seed, stream: 998)

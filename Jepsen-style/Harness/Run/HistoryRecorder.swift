@@ -131,7 +131,7 @@ package final class HistoryRecorder: Sendable {
 extension HistoryEvent {
     private static let changingFunctions: Set = [
         "write", "add", "enqueue", "put", "create-sequential", "acquire", "fenced-write", "publish", "register",
-        "session-create", "node-create", "token-change",
+        "session-create", "node-create", "token-change", "run-start",
     ]
 
     /// Whether this `ok` acknowledges something that the workload's checker would miss if it were lost.

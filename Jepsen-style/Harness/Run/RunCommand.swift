@@ -23,7 +23,7 @@ package struct RunCommand {
             guard skipped.isEmpty || !options.nemeses.isEmpty else {
                 throw RunError("no fault can be injected: " + skipped.joined(separator: "; "))
             }
-            if workload is JobsWorkload { _ = try Self.program("concord", at: options.tool) }
+            if Workloads.runsTool(options.workload) { _ = try Self.program("concord", at: options.tool) }
             let directory = try Self.store(arguments, name: options.name)
             for line in skipped { StandardStream.error.write("skipped     \(line.printable)\n") }
             var report = try TrialRun(options, target: target, workload: workload, directory: directory).run()
@@ -73,7 +73,8 @@ package struct RunCommand {
             throw RunError("--nemesis must not repeat a kind or combine 'none' with others")
         }
         let workload = arguments[RunDeclaration.workload]
-        let isTooNew = !Workloads.listeners(workload).isEmpty || workload == "lifetime"
+        let isTooNew =
+            !Workloads.listeners(workload).isEmpty || workload == "lifetime" || Workloads.scheduled.contains(workload)
         guard !isTooNew || !names.contains("upgrade") else {
             throw RunError("the workload '\(workload)' cannot run with 'upgrade', because old builds do not support it")
         }
@@ -82,6 +83,13 @@ package struct RunCommand {
                 throw RunError("the fault '\(kind.name)' needs the workload 'jobs'")
             }
             guard arguments[RunDeclaration.shapes] == nil else { throw RunError("--shapes needs the workload 'jobs'") }
+        }
+        if Workloads.scheduled.contains(workload) {
+            guard !names.contains("clock"), !names.contains("clock-rate") else {
+                throw RunError("'clock-rate' leaves a member an hour ahead, so '\(workload)' takes only 'clock-jump'")
+            }
+        } else if let kind = NemesisKind.all.first(where: { $0.isForSchedules && names.contains($0.name) }) {
+            throw RunError("the fault '\(kind.name)' needs the workload 'schedule' or 'schedule-retry'")
         }
         if let kind = NemesisKind.all.first(where: { $0.isForAgents && names.contains($0.name) }) {
             guard workload == "service" else { throw RunError("the fault '\(kind.name)' needs the workload 'service'") }

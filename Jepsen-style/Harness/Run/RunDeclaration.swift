@@ -26,12 +26,13 @@ enum RunDeclaration {
         "concordd", .path("PATH"), help: "The server to test; by default the one beside this program.")
     static let tool = OptionalFlag(
         "concord", .path("PATH"),
-        help: "The tool that runs the workload 'jobs'; by default the one beside this program.")
+        help: "The tool that runs the workloads 'jobs' and 'schedule'; by default the one beside this program.")
     static let shapes = OptionalFlag(
         "shapes", .list(of: .name(of: JobShape.allCases.map(\.rawValue))),
         help: "The shapes of job in the workload 'jobs', such as timeout,python; by default all.")
     static let clients = OptionalFlag(
-        "clients", .integer(in: 1...200), help: "How many clients; by default 10, 22 for jobs, or 30 for mix.")
+        "clients", .integer(in: 1...200),
+        help: "How many clients; by default 10, 22 for jobs, 5 for schedule, or 30 for mix.")
     static let rate = Flag(
         "rate", .integer(in: 1...100_000), default: "400",
         help: "Operations per second, across all clients.")

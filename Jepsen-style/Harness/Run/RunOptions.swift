@@ -22,7 +22,7 @@ struct RunOptions: Sendable {
     var remote: RemoteOptions?
 
     static func defaultClients(of workload: String) -> Int {
-        workload == "jobs" ? JobLock.seats.count : max(10, Workloads.clientsMin(workload) * 3 / 2)
+        Workloads.runsTool(workload) ? Workloads.clientsMin(workload) : max(10, Workloads.clientsMin(workload) * 3 / 2)
     }
 
     /// For example, `lock-kill+ring`.
@@ -43,7 +43,7 @@ struct RunOptions: Sendable {
             "seconds": checkSeconds == 60 ? nil : "\(checkSeconds)",
             "concordd": program,
             "old-concordd": nemeses.contains("upgrade") ? oldProgram : nil,
-            "concord": workload == "jobs" ? tool : nil,
+            "concord": Workloads.runsTool(workload) ? tool : nil,
             "shapes": shapes?.joined(separator: ","),
         ]
         return ["run"] + (remote?.arguments ?? [])

@@ -15,6 +15,7 @@ struct TrialRun {
     private let workload: any Workload
     private let jobs: JobSite?
     private let agents: AgentSite?
+    private let schedule: ScheduleSite?
 
     init(_ options: RunOptions, target: any Target, workload: any Workload, directory: String) throws {
         self.options = options
@@ -33,15 +34,24 @@ struct TrialRun {
             ? try AgentSite(
                 program: RunCommand.server(options.program), cluster: cluster, recorder: recorder, directory: directory)
             : nil
-        self.workload = jobs.map(JobsWorkload.init) ?? agents.map { ServiceWorkload(agents: $0) } ?? workload
+        let site = try (workload as? ScheduleWorkload).map { [cluster, recorder] in
+            try ScheduleSite(options, retries: $0.retries, cluster: cluster, recorder: recorder, directory: directory)
+        }
+        schedule = site
+        if let site {
+            self.workload = ScheduleWorkload(retries: site.retries, site: site)
+        } else {
+            self.workload = jobs.map(JobsWorkload.init) ?? agents.map { ServiceWorkload(agents: $0) } ?? workload
+        }
         guard needs.contains(.oldServer) else { return }
         for index in cluster.addresses.indices { cluster.configure(index) { $0.program = options.oldProgram } }
     }
 
     func run() -> RunReport {
-        Interruption.install { [cluster, recorder, directory, jobs, agents] in
+        Interruption.install { [cluster, recorder, directory, jobs, agents, schedule] in
             agents?.end()
             jobs?.end()
+            schedule?.end()
             cluster.end()
             cluster.removeFiles(includingData: true)
             _ = recorder.finish()
@@ -60,6 +70,7 @@ struct TrialRun {
         } catch {
             agents?.end()
             jobs?.end()
+            schedule?.end()
             cluster.end()
             report.failures += ["\(error)"] + unexpectedEnds
         }
@@ -107,7 +118,8 @@ struct TrialRun {
         report.began = recorder.time
         let clients = RunThreads()
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { client($0) }
-        let context = FaultContext(cluster: cluster, recorder: recorder, options: options, jobs: jobs, agents: agents)
+        let context = FaultContext(
+            cluster: cluster, recorder: recorder, options: options, jobs: jobs, agents: agents, schedule: schedule)
         for (name, error) in runNemeses(context) {
             if let failure = error as? RecoveryFailure {
                 report.problems.append(failure.message)
@@ -138,6 +150,7 @@ struct TrialRun {
         report.problems = context.judge.problems + report.problems + workload.problems
         if cluster.target is ConcordTarget, !options.nemeses.isEmpty { report.properties = context.judge.properties }
         report.failures += jobs?.end() ?? []
+        report.failures += schedule?.end() ?? []
     }
 
     private func client(_ index: Int) -> WorkloadClient {

@@ -42,13 +42,15 @@ package struct SuiteCommand {
         let oldProgram = try RunCommand.oldServer(arguments)
         let runs = plan.enumerated().map { index, run in
             let divisor = run.isBrief && arguments[SuiteDeclaration.time] == nil ? 2 : 1
+            // The periods set the number of operations, and the checker asks for enough of them.
+            let isPaced = Workloads.scheduled.contains(run.workload)
             let options = RunOptions(
                 target: arguments[RunDeclaration.target], workload: run.workload, nemeses: run.nemeses,
-                time: time / divisor,
+                time: run.isLong && arguments[SuiteDeclaration.time] == nil ? time * 5 : time / divisor,
                 seed: run.seed, membersCount: run.membersCount,
                 clientsCount: RunOptions.defaultClients(of: run.workload),
                 rate: arguments[SuiteDeclaration.rate],
-                operationsMin: arguments[RunDeclaration.operationsMin] / divisor,
+                operationsMin: isPaced ? 0 : arguments[RunDeclaration.operationsMin] / divisor,
                 checkSeconds: arguments[JepsenDeclaration.seconds],
                 program: arguments[RunDeclaration.program], oldProgram: oldProgram, tool: arguments[RunDeclaration.tool]
             )

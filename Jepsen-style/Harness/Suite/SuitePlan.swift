@@ -6,6 +6,8 @@ package enum SuitePlan {
         package let seed: UInt64
         /// Whether the run takes half of the suite's usual time, and needs half as many operations.
         var isBrief = false
+        /// Whether the run takes five times as long.
+        var isLong = false
 
         /// Among three members, these partitions only isolate one member or cut one direction.
         var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }
@@ -55,6 +57,12 @@ package enum SuitePlan {
     private static let fullAgents =
         agents + ["agent-kill agent-pause agent-cut", "agent-kill agent-cut partition", "agent-pause agent-cut kill"]
 
+    /// A period takes 5 s, so only the full suite has schedules. Each also gets one long run with all these faults.
+    private static let scheduled: KeyValuePairs = [
+        "schedule": "run-kill kill-one", "schedule-retry": "run-freeze pause",
+    ]
+    private static let scheduleFaults = ["kill-one", "leader-alone", "clock-jump", "run-kill", "run-freeze"]
+
     private static let pairsCount = 40
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {
@@ -74,7 +82,7 @@ package enum SuitePlan {
         for (workload, faults) in singles {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
-        let workloads = Workloads.names.filter { $0 != "jobs" && $0 != "grpc" }.shuffled(using: &random)
+        let workloads = Workloads.names.filter { !Workloads.runsTool($0) && $0 != "grpc" }.shuffled(using: &random)
         let faults = NemesisKind.all.prefix { $0.name != "slow-syncs" }
             .filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
         var pairs: Set<[String]> = []
@@ -87,6 +95,11 @@ package enum SuitePlan {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
         for faults in fullAgents { add("service", faults.split(separator: " ").map(String.init)) }
+        for (workload, faults) in scheduled {
+            for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
+            add(workload, scheduleFaults)
+            runs[runs.count - 1].isLong = true
+        }
         return runs
     }
 }

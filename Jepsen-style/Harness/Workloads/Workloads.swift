@@ -21,10 +21,16 @@ enum Workloads {
         "lifetime": "containers, TTL nodes and ephemeral nodes live and go",
         "zookeeper-watch": "ZooKeeper sessions set watches, write, and reconnect with setWatches",
         "grpc": "puts through etcd's API by gRPC, sent again when GOAWAY allows it",
+        "schedule": "five machines ask to run one job every 5 s, with concord lock --once-per",
+        "schedule-retry": "the same with --retry",
     ]
 
     static let names = summaries.map(\.key)
+    static let scheduled = ["schedule", "schedule-retry"]
     static let mixed = names.prefix { $0 != "mix" }.filter { $0 != "tree" && $0 != "zookeeper" }
+
+    /// Whether the clients are processes of `concord`.
+    static func runsTool(_ name: String) -> Bool { name == "jobs" || scheduled.contains(name) }
 
     /// What the members must serve for a workload, beside the HTTP API.
     static func listeners(_ name: String) -> Set<ConcordTarget.Listener> {
@@ -42,6 +48,7 @@ enum Workloads {
         switch name {
         case "mix": 2 * mixed.count
         case "jobs": JobLock.seats.count
+        case "schedule", "schedule-retry": ScheduleSite.machinesCount
         case "watch", "topic", "poll", "rights", "lifetime", "zookeeper-watch": 2
         case "reads": ReadsWorkload.Dialect.allCases.count
         default: 1
@@ -69,6 +76,7 @@ enum Workloads {
         case "lifetime": MixedWorkload(parts: [("node", LifetimeWorkload()), ("lease", LeaseWorkload(ttl: 1...1.5))])
         case "zookeeper-watch": NotificationWorkload()
         case "grpc": GRPCWorkload()
+        case "schedule", "schedule-retry": ScheduleWorkload(retries: name == "schedule-retry")
         default: RegisterWorkload()
         }
     }

@@ -44,11 +44,7 @@ final class JobSite: Sendable {
     static func route(of client: Int) -> Int { client % 2 }
 
     /// The ID that the first member to answer reports.
-    var clusterID: String? {
-        cluster.addresses.lazy.compactMap {
-            ConcordTarget.get("/v1/cluster", port: $0.clientPort)?.document["cluster_id"]?.text
-        }.first
-    }
+    var clusterID: String? { cluster.firstAnswer(to: "/v1/cluster")?.document["cluster_id"]?.text }
 
     func start() throws {
         guard let clusterID else { throw RunError("the cluster did not report its ID") }

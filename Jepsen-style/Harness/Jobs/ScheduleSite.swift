@@ -177,9 +177,7 @@ final class ScheduleSite: Sendable {
 
     /// Records each result that the cluster lists, when it is first seen.
     private func readRecords() {
-        let answer = cluster.addresses.shuffled().lazy.compactMap {
-            ConcordTarget.get("/v1/schedules\(Self.lock)", port: $0.clientPort)
-        }.first
+        let answer = cluster.firstAnswer(to: "/v1/schedules\(Self.lock)")
         for run in (answer?.document["runs"]?.list ?? []).reversed() where run["result"] != .text("running") {
             let fields: KeyValuePairs<String, HistoryValue?> = [
                 "token": run["token"], "period": run["period_start_ms"]?.int.map { .int($0 / 1000) },

@@ -68,8 +68,7 @@ extension FaultContext {
     func grants(of lock: JobLock) -> [Grant]? {
         let target =
             lock.kind == .semaphore ? "/v1/kv\(lock.path)?children&limit=\(lock.limit)" : "/v1/locks\(lock.path)"
-        guard let answer = cluster.addresses.lazy.compactMap({ ConcordTarget.get(target, port: $0.clientPort) }).first
-        else { return nil }
+        guard let answer = cluster.firstAnswer(to: target) else { return nil }
         let document = answer.document
         return (document["nodes"]?.list ?? [document["holder"] ?? .null]).compactMap { entry in
             entry["lease"]?.text.map {

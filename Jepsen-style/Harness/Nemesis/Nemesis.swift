@@ -179,6 +179,14 @@ extension LocalCluster {
 
     func names(_ members: [Int]) -> String { members.sorted().map { addresses[$0].name }.joined(separator: ", ") }
 
+    /// Asks one member after the other. A lazy `compactMap` would ask the last one twice, and trap if it then fails.
+    func firstAnswer(to target: String) -> Answer? {
+        for address in addresses {
+            if let answer = ConcordTarget.get(target, port: address.clientPort) { return answer }
+        }
+        return nil
+    }
+
     /// Whether a member is ready and a write through it commits.
     func isServing(_ index: Int) -> Bool {
         let port = addresses[index].clientPort

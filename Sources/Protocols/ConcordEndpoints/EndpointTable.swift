@@ -36,6 +36,7 @@ enum Resource: UInt8, Sendable {
     case topic
     case watch
     case usage, quotas, activity, doctor
+    case schedules, schedule
 
     var template: StaticString {
         switch self {
@@ -59,6 +60,8 @@ enum Resource: UInt8, Sendable {
         case .eviction: "/v1/leases/{id}/evict"
         case .locks: "/v1/locks"
         case .lock: "/v1/locks/{path}"
+        case .schedules: "/v1/schedules"
+        case .schedule: "/v1/schedules/{path}"
         case .pathGuard: "/v1/guards/{path}"
         case .services: "/v1/services"
         case .service: "/v1/services/{name}"
@@ -93,7 +96,7 @@ enum Resource: UInt8, Sendable {
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
             .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .usage, .quotas,
-            .activity, .doctor,
+            .activity, .doctor, .schedules,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -128,6 +131,8 @@ enum Resource: UInt8, Sendable {
             case 4 where names.dropLast().last?.equals("checks") == true: self = .check
             default: return nil
             }
+        } else if path.starts(with: "/v1/schedules/") {
+            self = .schedule
         } else {
             return nil
         }
@@ -183,12 +188,15 @@ enum Action: UInt8, Sendable {
     case watchMany
     case readAccess, changeAccess, removeAccess
     case readCapacity, setQuota, removeQuota, readActivity, diagnose
+    case startRun, finishRun, forgetSchedule, readSchedule, listSchedules
 
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
         case .changeAccess, .setQuota: true
         case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose: false
+        case .changeAccess, .startRun, .finishRun: true
+        case .readAccess, .removeAccess, .forgetSchedule, .readSchedule, .listSchedules: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
             .importNodes, .report:
@@ -305,6 +313,11 @@ struct Endpoint: Sendable {
         Endpoint(.patch, .token, .changeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.delete, .token, .removeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.post, .rotation, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.post, .schedule, .startRun, .inState(.locks, .write), [.timeout]),
+        Endpoint(.patch, .schedule, .finishRun, .inState(.locks, .write), [.timeout]),
+        Endpoint(.delete, .schedule, .forgetSchedule, .inState(.locks, .admin), [.timeout]),
+        Endpoint(.get, .schedule, .readSchedule, .inState(.locks, .read), [.timeout]),
+        Endpoint(.get, .schedules, .listSchedules, .inState(.locks, .read), [.prefix, .timeout]),
     ]
 
     /// The position of `GET /v1/kv/{path}` in `all`.

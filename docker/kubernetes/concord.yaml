@@ -42,6 +42,9 @@ spec:
   serviceName: concord-peers
   # No member is ready without a quorum, so none may wait for another to start.
   podManagementPolicy: Parallel
+  # With that policy, a rolling update deletes a ready member even while another is down, and ignores the disruption
+  # budget. docker/kubernetes/update replaces the pods instead. The null clears the default of an earlier installation.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   minReadySeconds: 5
   selector:
     matchLabels: {app.kubernetes.io/name: concord}

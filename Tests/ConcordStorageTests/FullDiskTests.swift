@@ -56,6 +56,17 @@ import Testing
         #expect(recovered.entries.count == 9 && recovered.hardState == vote)
     }
 
+    @Test func `a member with a spare starts on a full disk, and the new boot number is durable`() throws {
+        let disk = SimulatedDisk(seed: 1)
+        var opened = try openDirectory(disk, segmentBytes: bytes)
+        opened.member.reserveSpare()
+        disk.fill(leaving: 0)
+        #expect(try openDirectory(disk, segmentBytes: bytes).member.record.boot == 2)
+        disk.cutPower()
+        disk.restart()
+        #expect(try MemberStore.open(disk)?.record.boot == 2)
+    }
+
     @Test func `a partly written batch reports its last fully durable write`() throws {
         let disk = SimulatedDisk(seed: 1)
         var opened = try openDirectory(disk, segmentBytes: bytes)

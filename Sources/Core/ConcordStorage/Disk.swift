@@ -50,6 +50,8 @@ package protocol Disk {
     mutating func releaseCache(of file: DiskFile, count: Int)
     /// Renames a file, replacing `newName` if it exists.
     mutating func rename(_ name: String, to newName: String) throws(DiskError)
+    /// Like `rename`, but where the file system can, the replaced file takes the old name and so keeps its blocks.
+    mutating func exchange(_ name: String, with other: String) throws(DiskError)
     mutating func remove(_ name: String) throws(DiskError)
     /// The names in the directory, sorted.
     mutating func list() throws(DiskError) -> [String]
@@ -58,4 +60,6 @@ package protocol Disk {
 
 extension Disk {
     package mutating func releaseCache(of file: DiskFile, count: Int) {}
+
+    package mutating func exchange(_ name: String, with other: String) throws(DiskError) { try rename(name, to: other) }
 }

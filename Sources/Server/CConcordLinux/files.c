@@ -134,6 +134,15 @@ int concord_rename_at(int directory, const char *name, const char *new_name) {
     return answer(renameat(directory, name, directory, new_name));
 }
 
+int concord_exchange_at(int directory, const char *name, const char *other) {
+    if (renameat2(directory, name, directory, other, RENAME_EXCHANGE) == 0) return 0;
+    return errno == EINVAL || errno == ENOSYS ? concord_rename_at(directory, name, other) : -errno;
+}
+
+int concord_is_denied(const char *path) {
+    return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) < 0 && errno == EACCES;
+}
+
 int concord_unlink_at(int directory, const char *name) { return answer(unlinkat(directory, name, 0)); }
 int concord_make_directory(const char *path) { return answer(mkdir(path, 0700)); }
 int concord_lock(int descriptor) { return answer(flock(descriptor, LOCK_EX | LOCK_NB)); }

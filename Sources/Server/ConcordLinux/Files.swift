@@ -66,6 +66,15 @@ package struct Directory: ~Copyable, Sendable {
         _ = try checked(result, "rename \(path)/\(name) to \(newName)")
     }
 
+    /// Swaps two files atomically. On a file system that cannot, it renames the first to the second.
+    package func exchange(_ name: String, with other: String) throws(SystemError) {
+        let result = unsafe concord_exchange_at(descriptor.number, name, other)
+        _ = try checked(result, "exchange \(path)/\(name) and \(other)")
+    }
+
+    /// Whether its owner and mode keep this user from reading or writing the file or directory at `path`.
+    package static func isDenied(_ path: String) -> Bool { unsafe concord_is_denied(path) != 0 }
+
     package func remove(_ name: String) throws(SystemError) {
         _ = try checked(unsafe concord_unlink_at(descriptor.number, name), "remove \(path)/\(name)")
     }

@@ -46,6 +46,12 @@ package struct DataDirectory<Storage: Disk> {
 }
 
 extension DataDirectory {
+    /// Whether a member opens the file of this name for writing.
+    package static func writes(_ name: String) -> Bool {
+        [MemberRecord.fileName, VoteFile.name, StateDivergedMark.fileName].contains(name)
+            || SegmentName.sequence(of: name) != nil || SnapshotName.position(of: name) != nil
+    }
+
     /// Whether a listing has the files that a running member never lacks.
     package static func hasEssentialFiles(_ names: [String]) -> Bool {
         names.contains(MemberRecord.fileName) && names.contains(VoteFile.name)

@@ -10,6 +10,7 @@ package struct MemberStore<Storage: Disk> {
     private var disk: Storage
     /// Cleared permanently by the first failure.
     private var isUsable = true
+    private var hasSpare = false
 
     private init(disk: Storage, record: MemberRecord) {
         self.disk = disk
@@ -26,7 +27,9 @@ package struct MemberStore<Storage: Disk> {
             defer { disk.close(file) }
             return try disk.read(file, at: 0, count: StorageLimits.memberFileBytesMax + 1)
         }
-        return MemberStore(disk: disk, record: try MemberRecord(verifying: bytes))
+        var store = MemberStore(disk: disk, record: try MemberRecord(verifying: bytes))
+        store.hasSpare = names.contains(MemberRecord.spareFileName)
+        return store
     }
 
     /// Writes a new member's record. The record marks the directory as complete, so the vote file and log must already
@@ -55,17 +58,46 @@ package struct MemberStore<Storage: Disk> {
         isUsable = false
         let bytes = newRecord.encoded()
         try onDisk { () throws(DiskError) in
-            let temporary = MemberRecord.fileName + temporarySuffix
-            if try disk.list().contains(temporary) { try disk.remove(temporary) }
-            let file = try disk.open(temporary, creating: true)
-            try disk.write(bytes, to: file, at: 0)
-            try disk.synchronize(file)
-            disk.close(file)
-            try disk.rename(temporary, to: MemberRecord.fileName)
+            do throws(DiskError) {
+                try replaceThroughNewFile(with: bytes)
+            } catch {
+                guard hasSpare, error.kind == .full else { throw error }
+                try overwriteSpare(with: bytes)
+                try disk.exchange(MemberRecord.spareFileName, with: MemberRecord.fileName)
+                hasSpare = try disk.list().contains(MemberRecord.spareFileName)
+            }
             try disk.synchronizeDirectory()
         }
         record = newRecord
         isUsable = true
+    }
+
+    /// Allocates the space in which the next record is written if the disk is full by then. A failure costs only that.
+    package mutating func reserveSpare() {
+        hasSpare = (try? overwriteSpare(with: [UInt8](repeating: 0, count: record.encoded().count))) != nil
+    }
+
+    private mutating func replaceThroughNewFile(with bytes: [UInt8]) throws(DiskError) {
+        let temporary = MemberRecord.fileName + temporarySuffix
+        if try disk.list().contains(temporary) { try disk.remove(temporary) }
+        let file = try disk.open(temporary, creating: true)
+        try disk.write(bytes, to: file, at: 0)
+        try disk.synchronize(file)
+        disk.close(file)
+        try disk.rename(temporary, to: MemberRecord.fileName)
+    }
+
+    /// A record never shrinks, so only a file that someone else has written can be too long.
+    private mutating func overwriteSpare(with bytes: [UInt8]) throws(DiskError) {
+        var spare = try disk.open(MemberRecord.spareFileName, creating: true)
+        if try disk.size(of: spare) > bytes.count {
+            disk.close(spare)
+            try disk.remove(MemberRecord.spareFileName)
+            spare = try disk.open(MemberRecord.spareFileName, creating: true)
+        }
+        defer { disk.close(spare) }
+        try disk.write(bytes, to: spare, at: 0)
+        try disk.synchronize(spare)
     }
 }
 
@@ -76,6 +108,7 @@ let temporarySuffix = ".new"
 
 extension MemberRecord {
     static let fileName = "member"
+    static let spareFileName = "spare"
 
     /// The magic number, `CMEM` in ASCII.
     private static let tag: UInt32 = 0x4D45_4D43

@@ -82,6 +82,9 @@ void concord_drop_pages(int descriptor, int64_t count);
 int concord_fallocate(int descriptor, int64_t offset, int64_t count);
 int concord_truncate(int descriptor, int64_t size);
 int concord_rename_at(int directory, const char *name, const char *new_name);
+int concord_exchange_at(int directory, const char *name, const char *other);
+// Whether permissions keep this process from reading or writing `path`.
+int concord_is_denied(const char *path);
 int concord_unlink_at(int directory, const char *name);
 int concord_make_directory(const char *path);
 int concord_lock(int descriptor);

@@ -45,6 +45,10 @@ package struct FileDisk: Disk, Sendable {
         try files.withDirectory { directory throws(SystemError) in try directory.rename(name, to: newName) }
     }
 
+    package mutating func exchange(_ name: String, with other: String) throws(DiskError) {
+        try files.withDirectory { directory throws(SystemError) in try directory.exchange(name, with: other) }
+    }
+
     package mutating func remove(_ name: String) throws(DiskError) {
         try files.withDirectory { directory throws(SystemError) in try directory.remove(name) }
     }

@@ -24,7 +24,9 @@ int concord_bind_datagrams(const uint8_t *address, int length) {
     if (descriptor < 0) return -errno;
     int one = 1;
     if (storage.ss_family == AF_INET6) {
-        setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof one);
+        // "::" also takes IPv4. The return path then holds IPv4-mapped addresses.
+        int is_only = !IN6_IS_ADDR_UNSPECIFIED(&((struct sockaddr_in6 *)&storage)->sin6_addr);
+        setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &is_only, sizeof is_only);
         setsockopt(descriptor, IPPROTO_IPV6, IPV6_RECVPKTINFO, &one, sizeof one);
     } else {
         setsockopt(descriptor, IPPROTO_IP, IP_PKTINFO, &one, sizeof one);

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "CConcordLinux.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -59,6 +60,10 @@ int concord_listen(const uint8_t *address, int length, int backlog) {
     int descriptor = stream_socket(address);
     if (descriptor < 0) return descriptor;
     memcpy(&storage, address, (size_t)length);
+    // "::" also takes IPv4, whatever net.ipv6.bindv6only says.
+    int zero = 0;
+    if (storage.ss_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&((struct sockaddr_in6 *)&storage)->sin6_addr))
+        setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
     // Accepted sockets inherit this limit. Without it, the kernel queues megabytes for a client that never reads, and
     // producing them delays everyone else. Failure only loses that protection.
     int unsent_max = 64 << 10;
@@ -128,6 +133,10 @@ int concord_remote_host(int descriptor, uint8_t *text, int capacity) {
     socklen_t length = sizeof storage;
     if (getpeername(descriptor, (struct sockaddr *)&storage, &length) < 0) return -errno;
     if (storage.ss_family != AF_INET && storage.ss_family != AF_INET6) return -EAFNOSUPPORT;
+    // An IPv4 client has the same address on every kind of listener.
+    struct in6_addr *host = &((struct sockaddr_in6 *)&storage)->sin6_addr;
+    if (storage.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(host))
+        return inet_ntop(AF_INET, &host->s6_addr[12], (char *)text, (socklen_t)capacity) ? 0 : -errno;
     int error = getnameinfo((struct sockaddr *)&storage, length, (char *)text, (socklen_t)capacity, NULL, 0, NI_NUMERICHOST);
     return error ? -EINVAL : 0;
 }

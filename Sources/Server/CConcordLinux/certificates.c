@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "concord_tls.h"
 
+#include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -105,6 +106,21 @@ int concord_certificate_host_names(concord_certificates *list, uint8_t *names, i
 
 int concord_certificate_is_for_servers(concord_certificates *list) {
     return X509_check_purpose(sk_X509_value(list, 0), X509_PURPOSE_SSL_SERVER, 0) == 1;
+}
+
+int concord_certificate_has_common_key(concord_certificates *list) {
+    EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(list, 0));
+    if (!key) return 0;
+    if (EVP_PKEY_is_a(key, "RSA") || EVP_PKEY_is_a(key, "ED25519")) return 1;
+    // TLS negotiates a curve by its name, so a key that spells out its parameters has none in common.
+    char curve[32] = "";
+    int is_explicit = 0;
+    if (EVP_PKEY_is_a(key, "EC")) {
+        EVP_PKEY_get_group_name(key, curve, sizeof curve, NULL);
+        EVP_PKEY_get_int_param(key, OSSL_PKEY_PARAM_EC_DECODED_FROM_EXPLICIT_PARAMS, &is_explicit);
+    }
+    ERR_clear_error();
+    return !is_explicit && (strcmp(curve, "prime256v1") == 0 || strcmp(curve, "secp384r1") == 0);
 }
 
 int concord_certificate_is_issued_by(concord_certificates *list, int index, concord_certificates *issuers, int issuer) {

@@ -68,6 +68,19 @@ class CertificateTests(unittest.TestCase):
         self.assertEqual(self.get('/readyz').status, 200)
         self.assertEqual(self.member.events('certificate_unusable'), [])
 
+    def test_a_key_that_clients_cannot_negotiate_never_replaces_a_working_one(self):
+        self.start(self.own + self.middle)
+        curve = ['EC', '-pkeyopt']
+        for kind, is_usable in [
+            ([*curve, 'ec_paramgen_curve:secp256k1'], False), ([*curve, 'ec_paramgen_curve:brainpoolP256r1'], False),
+            ([*curve, 'ec_paramgen_curve:P-256', '-pkeyopt', 'ec_param_enc:explicit'], False), (['ED448'], False),
+            ([*curve, 'ec_paramgen_curve:P-384'], True), (['ED25519'], True), (['RSA'], True),
+        ]:
+            run('openssl', 'genpkey', '-algorithm', *kind, '-out', 'new.key')
+            refusal = self.renew(issue('a', 'a', 'middle', extensions=SERVER, key='new') + self.middle)
+            self.assertEqual('its key is not' in refusal, not is_usable, f'{kind}: {refusal}')
+            self.assertEqual(self.get('/readyz').status, 200)
+
     def test_a_member_that_starts_with_such_files_says_so_and_takes_better_ones(self):
         self.start(self.own + self.expired)
         until(lambda: self.member.events('certificate_unusable', reason="the certificate 'Middle' has expired"), 'it')

@@ -37,6 +37,8 @@ int64_t concord_certificate_not_after(concord_certificates *list, int index);
 int concord_certificate_host_names(concord_certificates *list, uint8_t *names, int capacity);
 // Whether the usages of the first certificate allow a TLS server.
 int concord_certificate_is_for_servers(concord_certificates *list);
+// Whether the key of the first certificate is P-256, P-384, Ed25519 or RSA.
+int concord_certificate_has_common_key(concord_certificates *list);
 // Compares the names and verifies the signature, but ignores the periods of validity.
 int concord_certificate_is_issued_by(concord_certificates *list, int index, concord_certificates *issuers, int issuer);
 // Without an issuer, makes a self-signed authority. `usage` and `hosts` have the syntax of x509v3_config(5) for

@@ -61,11 +61,18 @@ struct CertificateChain {
         return expiry
     }
 
+    /// Returns why the other side might find no way to use the certificate's key in a handshake.
+    var keyDefect: String? {
+        unsafe concord_certificate_has_common_key(list.handle) != 0
+            ? nil : "its key is not P-256, P-384, Ed25519 or RSA, so handshakes with it can fail"
+    }
+
     /// Returns why a client that trusts only the root would refuse this chain.
     func defect(now: Int64) -> String? {
         guard unsafe concord_certificate_is_for_servers(list.handle) != 0 else {
             return "the certificate is not for servers: it lacks the usage serverAuth"
         }
+        if let keyDefect { return keyDefect }
         if path.count == 1, list.certificates.count > 1, !path[0].isIssued(by: path[0]) {
             return "none of the other certificates in the file has issued the first"
         }

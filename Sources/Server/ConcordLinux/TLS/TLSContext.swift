@@ -52,6 +52,8 @@ internal import CConcordLinux
         chain?.defect(now: now) ?? old?.chain.flatMap { chain?.omission(since: $0, now: now) }
     }
 
+    var keyDefect: String? { chain?.keyDefect }
+
     private func trust(_ list: CertificateList?, in file: PEMFile?, needsCertificate: Bool) throws(SystemError) {
         guard unsafe concord_tls_context_trust(handle, list?.handle, needsCertificate ? 1 : 0) == 0 else {
             throw OpenSSL.failure("load \(file?.path ?? "the system's authorities")")

@@ -60,6 +60,9 @@ package final class TLSContextSource: Sendable {
         {
             throw file.failure("clients could not verify it: \(defect)")
         }
+        if let file = contents.identity?.certificate, let defect = context.keyDefect, current.keyDefect == nil {
+            throw file.failure(defect)
+        }
         loaded.withLock { $0 = (contents, context) }
         return true
     }

@@ -134,6 +134,13 @@ paths:
             ZooKeeper multi changed the node several times.
           schema: {type: boolean}
           allowEmptyValue: true
+        - name: time
+          in: query
+          description: |
+            With `history`, in place of `revision`: the revision that was current at this time, in milliseconds since
+            1970. The response names it in `revision_at_time`, also for a node that never existed. The status is 410 if
+            the history does not reach back that far. Times are those of the members that received the writes.
+          schema: {type: integer, minimum: 0}
         - $ref: "#/components/parameters/raw"
         - $ref: "#/components/parameters/revision"
         - $ref: "#/components/parameters/consistency"
@@ -1422,6 +1429,33 @@ paths:
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/guards:
+    get:
+      tags: [locks]
+      operationId: listGuards
+      summary: List guards, sorted by path
+      parameters:
+        - name: prefix
+          in: query
+          description: Only the guard at this path and those below it.
+          schema: {type: string, default: /}
+          example: /billing
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/next"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: A page of guards.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GuardList"}
+              example: {revision: 1010, guards: [{path: /billing, lock: /billing/run}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /v1/guards/{path}:
     parameters:
       - $ref: "#/components/parameters/guardPath"
@@ -2806,6 +2840,7 @@ components:
         path: {type: string}
         revision: {type: integer}
         oldest_revision: {type: integer, description: "Earlier changes have been compacted."}
+        revision_at_time: {type: integer, description: "With `time`, the revision that was current then."}
         events: {type: array, items: {allOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/EventTime"}]}}
         next: {type: string}
     EventTime:
@@ -3140,6 +3175,20 @@ components:
         path: {type: string}
         lock: {type: string}
         revision: {type: integer, description: "The revision of the change, or of the state that was read."}
+    GuardList:
+      type: object
+      required: [revision, guards]
+      properties:
+        revision: {type: integer}
+        guards:
+          type: array
+          items:
+            type: object
+            required: [path, lock]
+            properties:
+              path: {type: string}
+              lock: {type: string}
+        next: {type: string, description: The cursor of the next page; absent on the last.}
     PathAndRevision:
       type: object
       required: [path, revision]
@@ -3413,6 +3462,7 @@ components:
         state_bytes_max: {type: integer, description: The setting that limits `state_bytes`.}
         state_nodes_max: {type: integer, description: The setting that limits `nodes_count`.}
         waiting_requests: {type: integer}
+        anonymous_writes: {type: boolean, description: Whether this member accepts any write without a token.}
         agreement:
           type: string
           enum: [unknown, agreed, undecided, divided, diverged]
@@ -3830,7 +3880,8 @@ components:
     NoSpace:
       description: >-
         `no_space`: the state has reached its size limit, or no quorum of members has free disk space. In the latter
-        case the response includes `retry_after_ms` and the request had no effect. Deletions are still allowed.
+        case the response includes `retry_after_ms` and the request had no effect. In the former, a write with
+        `Idempotency-Key` or `Concord-Client` is not `retryable`, because its refusal is stored. Deletions are still allowed.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

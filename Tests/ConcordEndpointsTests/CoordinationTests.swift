@@ -21,6 +21,7 @@ extension EndpointFixture {
         case .lock(let path): return .lock(lock(path))
         case .locks: return .locks([lock(key("/x"))], hasMore: true)
         case .pathGuard: return .pathGuard(lock: key("/x"))
+        case .guards: return .guards([GuardView(path: key("/g"), lock: key("/x"))], hasMore: true)
         case .instances: return .instances([])
         case .services: return .services([ServiceView(name: Array("web".utf8), instancesCount: 2)])
         case .serviceChanges: return .serviceChanges([])

@@ -176,7 +176,7 @@ import Testing
         member.step(.peerConnected(peer))
         member.step(.peerMessage(from: MemberID(2), .formed(cluster, old)))
         let effects = member.takeEffects()
-        #expect(effects.halt == .notAMember(peer: peer))
+        #expect(effects.halt == .notAMember(peer: peer, hasFoundersName: true))
         #expect(effects.memberRecord == nil)
     }
 

@@ -66,6 +66,7 @@ import Testing
         "GET /v1/locks": ["?prefix=/a"],
         "PUT /v1/guards/{path}": [Sample(#"/h {"lock":"/a"}"#, needs: [Right(.kv, .admin, path), readLock])],
         "GET /v1/guards/{path}": ["/guarded"],
+        "GET /v1/guards": ["?prefix=/a"],
         "DELETE /v1/guards/{path}": [Sample("/unguarded", status: 404)],
         "PUT /v1/services/{name}/{instance}": [
             Sample(instance, needs: service),

@@ -142,6 +142,7 @@ private func answer(_ query: CoordinationQuery) -> CoordinationAnswer {
     case .lock(let key): return .lock(lock(key))
     case .locks(let key, _, let limit): return .locks([lock(key)], hasMore: limit == 1)
     case .pathGuard(let key): return .pathGuard(lock: key)
+    case .guards(let key, _, let limit): return .guards([GuardView(path: key, lock: key)], hasMore: limit == 1)
     case .instances: return .instances([instance])
     case .services: return .services([ServiceView(name: [0x73], instancesCount: 1)])
     case .serviceChanges: return .serviceChanges([])

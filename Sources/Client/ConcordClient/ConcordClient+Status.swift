@@ -42,8 +42,11 @@ public struct MemberStatus: Hashable, Sendable {
     public let build: String
     /// The cluster's feature level in this member's applied state; `nil` if its build predates feature levels.
     public let featureLevel: Int?
+    /// Whether the member accepts any write without a token; `nil` if its build does not report it.
+    public let acceptsAnonymousWrites: Bool?
 
     init(_ document: StatusDocument) {
+        acceptsAnonymousWrites = document.anonymousWrites
         member = document.member
         name = document.name
         cluster = document.clusterID

@@ -13,7 +13,7 @@ package struct ReplicaGauges: Sendable {
     package var polls: Int
     package var unappliedEntries: Int
     /// The other members as the leader sees them; empty on a follower.
-    package var peers: [(name: String, lag: UInt64, silentMilliseconds: UInt64)] = []
+    package var peers: [(name: String, lag: UInt64, silentMilliseconds: UInt64, stalledMilliseconds: UInt64)] = []
 }
 
 /// What a member's health checks have done since it started, for monitoring.
@@ -44,7 +44,8 @@ extension Replica {
             let lag = lastIndex.rawValue - min(lastIndex, peer.matchIndex).rawValue
             // A member and its replacement can have the same name for a while.
             let name = name(of: peer.id).flatMap { name in gauges.peers.contains { $0.name == name } ? nil : name }
-            gauges.peers.append((name ?? "\(peer.id)", lag, peer.silentMilliseconds))
+            let stalled = lag == 0 ? 0 : stalls.milliseconds(of: peer.id, now: now)
+            gauges.peers.append((name ?? "\(peer.id)", lag, peer.silentMilliseconds, stalled))
         }
         return gauges
     }

@@ -230,8 +230,8 @@ package enum Notice: Equatable, Sendable {
 /// Why a member must halt.
 package enum HaltReason: Equatable, Sendable {
     /// This member's id is not in a formed peer's initial configuration. Either its volume was wiped, or it never
-    /// belonged to that cluster.
-    indirect case notAMember(peer: PeerIdentity)
+    /// belonged to that cluster, in which case no founder has its name.
+    indirect case notAMember(peer: PeerIdentity, hasFoundersName: Bool)
     /// The cluster is at a feature level that this build does not support.
     case buildTooOld(featureLevel: UInt16)
     /// A committed entry that this build cannot read.

@@ -13,6 +13,9 @@ struct StallWatch: Sendable {
     private var behind: [MemberID: Member] = [:]
     private(set) var nextCheck: UInt64 = 0
 
+    /// How long a member has been behind without progress; 0 if it is not behind.
+    func milliseconds(of id: MemberID, now: UInt64) -> UInt64 { behind[id].map { now - min(now, $0.since) } ?? 0 }
+
     /// - Parameter positions: for each member that is behind, a number that changes when it makes progress.
     /// - Returns: the members to report now, and for how many milliseconds each has stood still.
     mutating func check(_ positions: [(id: MemberID, position: UInt64)], now: UInt64) -> [(MemberID, UInt64)] {

@@ -30,6 +30,12 @@ extension StateMachine {
             }
             return .locks(records.map { lockView(Key($0.key)) }, hasMore: hasMore)
         case .pathGuard(let path): return .pathGuard(lock: guards.lock(guarding: path))
+        case .guards(let path, let after, let limit):
+            let start = after.map { $0.bytes + [0] } ?? path.bytes
+            let page = try guards.records.page(from: start, limit: limit, &budget) {
+                $0.key.starts(with: path.bytes) ? Key($0.key) == path || Key($0.key).isBelow(path) : nil
+            }
+            return .guards(page.records.map { GuardView(path: Key($0.key), lock: $0.lock) }, hasMore: page.hasMore)
         case .instances(let service):
             let prefix = ServiceInstanceKey.prefix(of: service)
             return .instances(try instances(below: prefix, &budget).map { $0.instance })
@@ -71,6 +77,8 @@ extension StateMachine {
     }
 
     package var leasesCount: UInt64 { tree.leases.records.count }
+
+    package var ephemeralsCount: Int { tree.leases.ephemeralsCount }
 
     /// The TTLs of all leases that clients were granted.
     package var leaseTTLs: [(lease: LeaseID, ttlMilliseconds: UInt64)] {

@@ -319,6 +319,7 @@ extension StateMachine {
             case .coordination(let query): return .coordination(try answer(query, &budget))
             case .topic(let query): return .topic(try topics.answer(query, &budget))
             case .history(let query):
+                if let time = query.wallMilliseconds { return try changes(query, until: time, &budget) }
                 if let refusal = refusal(of: query.at) { return refusal }
                 return try tree.changes(query, &budget).map { .history($0) } ?? .notFound
             case .access(let query):

@@ -23,6 +23,7 @@ enum Resource: UInt8, Sendable {
     case eviction
     case locks
     case lock
+    case guards
     case pathGuard
     case services
     case service
@@ -58,6 +59,7 @@ enum Resource: UInt8, Sendable {
         case .eviction: "/v1/leases/{id}/evict"
         case .locks: "/v1/locks"
         case .lock: "/v1/locks/{path}"
+        case .guards: "/v1/guards"
         case .pathGuard: "/v1/guards/{path}"
         case .services: "/v1/services"
         case .service: "/v1/services/{name}"
@@ -87,7 +89,7 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .guards,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -166,6 +168,7 @@ enum Action: UInt8, Sendable {
     case listLocks
     case setGuard
     case readGuard
+    case listGuards
     case removeGuard
     case register
     case drain
@@ -190,7 +193,7 @@ enum Action: UInt8, Sendable {
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .evictLease,
             .releaseLock,
             .readLock, .listLocks, .readGuard, .removeGuard, .readTopic, .deleteTopic, .listTopics, .deregister,
-            .readService, .listServices, .readMetrics,
+            .readService, .listServices, .readMetrics, .listGuards,
             .watch:
             false
         }
@@ -262,6 +265,7 @@ struct Endpoint: Sendable {
             [.wait, .after, .watch, .progress, .consistency, .minRevision, .timeout]),
         Endpoint(.delete, .lock, .releaseLock, .inState(.locks, .write), [.lease, .token, .timeout]),
         Endpoint(.get, .locks, .listLocks, .inState(.locks, .read), [.prefix, .limit, .next, .timeout]),
+        Endpoint(.get, .guards, .listGuards, .inState(.kv, .read), [.prefix, .limit, .next, .timeout]),
         Endpoint(.put, .pathGuard, .setGuard, .inState(.kv, .admin), [.timeout]),
         Endpoint(.get, .pathGuard, .readGuard, .inState(.kv, .read), [.timeout]),
         Endpoint(.delete, .pathGuard, .removeGuard, .inState(.kv, .admin), [.timeout]),

@@ -99,7 +99,9 @@ package struct Endpoints: Sendable {
         }
         switch endpoint.action {
         case .readNode:
-            if parameters.flags.contains(.history) { return try readHistory(request, parameters) }
+            if parameters.flags.contains(.history) || parameters.present.contains(.time) {
+                return try readHistory(request, parameters)
+            }
             return parameters.flags.contains(.children)
                 ? try list(request, parameters) : try readNode(request, parameters, &scratch)
         case .putNode: return try put(request, parameters, &scratch)
@@ -130,7 +132,7 @@ package struct Endpoints: Sendable {
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
             .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
-            .report, .listServices, .watch, .watchMany:
+            .report, .listGuards, .listServices, .watch, .watchMany:
             return try coordinate(endpoint.action, request, parameters)
         }
     }

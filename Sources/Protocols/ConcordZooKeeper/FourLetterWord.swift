@@ -105,9 +105,13 @@ extension ZooKeeperFrontEnd {
             ("packets_received", "\(counters.packetsReceived)"), ("packets_sent", "\(counters.packetsSent)"),
             ("num_alive_connections", "\(connections.count)"), ("outstanding_requests", "\(outstandingCount)"),
             ("znode_count", "\(state.nodesCount + 1)"), ("watch_count", "\(watches.count)"),
+            ("ephemerals_count", "\(state.ephemeralsCount)"),
             ("approximate_data_size", "\(state.stateBytes)"), ("uptime", "\(now - min(startedAt, now))"),
             ("quorum_size", "\(state.members.members.count { $0.role != .learner })"),
         ]
+        if let (open, limit) = descriptors?() {
+            values += [("open_file_descriptor_count", "\(open)"), ("max_file_descriptor_count", "\(limit)")]
+        }
         if mode == "leader" { values += followerCounts(among: members).map { ($0, "\($1)") } }
         return values.map { "zk_\($0)\t\($1)\n" }.joined()
     }

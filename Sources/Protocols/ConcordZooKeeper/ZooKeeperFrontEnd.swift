@@ -19,6 +19,8 @@ package final class ZooKeeperFrontEnd: FrontEnd {
 
     package let settings: ZooKeeperSettings
     package internal(set) var counters = ZooKeeperCounters()
+    /// Returns the process's open file descriptors and their limit, for `mntr`.
+    package var descriptors: (() -> (open: Int, limit: Int))?
     let gateway: Gateway
     let startedAt: UInt64
     let metrics = RequestMetrics(routesCount: ZooKeeperFrontEnd.operations.count + 1)

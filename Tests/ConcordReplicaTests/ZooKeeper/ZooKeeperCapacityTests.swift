@@ -58,6 +58,20 @@ import Testing
         #expect(harness.cluster.state.nodesCount == 1)
     }
 
+    @Test func `mntr counts the ephemeral nodes that exist`() {
+        let owner = harness.connect(at: harness.leader)
+        for (path, flags) in [("/a", Int32(1)), ("/b", 1), ("/c", 0)] {
+            _ = harness.call(owner, .create(path, flags: flags))
+        }
+        _ = harness.call(owner, multi([.create("/undone", flags: 1), .create("/a")]))
+        let client = harness.open(at: harness.leader)
+        client.send(bytes: Array("mntr".utf8))
+        harness.pass(10)
+        #expect(String(decoding: client.takeOutput(), as: UTF8.self).contains("zk_ephemerals_count\t2\n"))
+        _ = harness.call(owner, ZooKeeperClient.Request(code: .closeSession) { _ in })
+        #expect(harness.cluster.state.ephemeralsCount == 0)
+    }
+
     @Test func `the leader's mntr counts its followers`() {
         let client = harness.open(at: harness.leader)
         client.send(bytes: Array("mntr".utf8))

@@ -67,6 +67,7 @@ class AccessTests(BrowserTest):
         self.assertEqual(self.member.ask('PUT', '/v1/kv/caf%C3%A9', b'x').status, 403)
         self.open('guards/caf%C3%A9/menu', '/café', 'Set guard')
         self.check_layout('guards')
+        self.open('guards', '/café')
         lease = self.member.lease()
         self.member.call('POST', '/v1/locks/caf%C3%A9', {'lease': lease})
         self.open('guards/caf%C3%A9', 'Remove guard')

@@ -41,6 +41,22 @@ extension ConcordClient {
         }
     }
 
+    /// Returns the guards at and below `path`, sorted by path. More than 1,000 are read at several revisions.
+    /// - Throws: a common error (see `ConcordClient`).
+    public func guardRules(below path: String = "/") async throws(ConcordError) -> [GuardRule] {
+        var rules: [GuardRule] = []
+        var cursor: String?
+        repeat {
+            var target = RequestTarget("/v1/guards")
+            target.add("prefix", path)
+            if let cursor { target.add("next", cursor) }
+            let page = try await read(target).decode(GuardListDocument.self)
+            rules += page.guards.map { GuardRule(GuardDocument(path: $0.path, lock: $0.lock, revision: page.revision)) }
+            cursor = page.next
+        } while cursor != nil
+        return rules
+    }
+
     /// Removes the guard at `path`.
     /// - Returns: the removed guard.
     /// - Throws: `notFound`; `guarded` or `staleToken` unless the current task holds the guard's lock; or a common

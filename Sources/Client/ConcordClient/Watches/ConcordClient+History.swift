@@ -22,6 +22,24 @@ public struct NodeHistory: Hashable, Sendable {
 }
 
 extension ConcordClient {
+    /// Returns the revision that was current at a time, by the clocks of the members that received the writes.
+    /// - Parameter path: any path that the caller may read. The result does not depend on it.
+    /// - Throws: `compacted` if the history does not reach back that far, or a common error.
+    public func revision(at time: Date, reading path: String = "/") async throws(ConcordError) -> UInt64 {
+        guard let milliseconds = UInt64(exactly: (time.timeIntervalSince1970 * 1000).rounded()) else {
+            throw ConcordError(.invalidArgument, detail: "the time must not be before 1970")
+        }
+        var target = try RequestTarget(node: path)
+        target.add("history")
+        target.add("time", "\(milliseconds)")
+        target.add("limit", "1")
+        target.add("values", "false")
+        guard let revision = try await read(target).decode(HistoryDocument.self).revisionAtTime else {
+            throw ConcordError(.invalidReply, detail: "the response names no revision for the time")
+        }
+        return revision
+    }
+
     /// Returns up to `limit` changes of a node, newest first. The node may have been deleted.
     /// - Parameters:
     ///   - revision: the newest revision to include; `nil` for the latest.

@@ -7,6 +7,8 @@ package enum CoordinationQuery: Equatable, Sendable {
     /// Lists the locks at and below a path, sorted by path.
     case locks(Key, after: Key?, limit: Int)
     case pathGuard(Key)
+    /// Lists the guards at and below a path, sorted by path.
+    case guards(Key, after: Key?, limit: Int)
     /// All instances of a service, including those that are not listed.
     case instances(service: [UInt8])
     case services
@@ -27,12 +29,23 @@ package enum CoordinationAnswer: Equatable, Sendable {
     case locks([LockView], hasMore: Bool)
     /// The lock of the guard set on exactly this path, if any.
     case pathGuard(lock: Key?)
+    case guards([GuardView], hasMore: Bool)
     case instances([ServiceInstanceView])
     case services([ServiceView])
     /// Sorted by service name.
     case registry([RegisteredInstance])
     /// Newest first.
     case serviceChanges([InstanceChange])
+}
+
+package struct GuardView: Equatable, Sendable {
+    package var path: Key
+    package var lock: Key
+
+    package init(path: Key, lock: Key) {
+        self.path = path
+        self.lock = lock
+    }
 }
 
 package struct LeaseView: Equatable, Sendable {

@@ -7,6 +7,8 @@ package struct HistoryQuery: Equatable, Sendable {
     package var limit: Int
     /// The page ends with the event that reaches this total size.
     package var bytesMax: Int
+    /// In place of `at`, the time whose revision is the newest to include, in milliseconds since 1970.
+    package var wallMilliseconds: UInt64?
 
     package init(key: Key, at: Revision? = nil, withValues: Bool = true, limit: Int, bytesMax: Int) {
         self.key = key
@@ -23,6 +25,8 @@ package struct HistoryPage: Equatable, Sendable {
     package var oldestRevision: Revision
     /// The revision of the first event of the next page, if there is one.
     package var next: Revision?
+    /// For a query by time, the revision that was current then.
+    package var revisionAtTime: Revision?
 
     package init(events: [Event], oldestRevision: Revision, next: Revision?) {
         self.events = events

@@ -85,7 +85,7 @@ extension Replica {
         if configuration.member(record.id) != nil || start.joins {
             form(cluster, configuration)
         } else if let peer = peers[sender] {
-            effects.halt = .notAMember(peer: peer)
+            effects.halt = .notAMember(peer: peer, hasFoundersName: configuration.names(record.name))
         }
     }
 }

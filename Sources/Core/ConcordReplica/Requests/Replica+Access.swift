@@ -22,6 +22,9 @@ package struct AccessGate: Sendable {
     /// Changes whenever a token or role does.
     package fileprivate(set) var version: UInt128 = 0
 
+    /// Whether the roles let a caller without a token write anything.
+    package var allowsAnonymousWrites: Bool { table?.allowsAnonymousWrites ?? true }
+
     package func denial(of right: Right, to principal: Principal) -> AccessDenial? {
         table?.denial(of: right, to: principal, clock: clock)
     }

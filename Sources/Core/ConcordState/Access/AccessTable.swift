@@ -64,6 +64,11 @@ package struct AccessTable: Sendable {
         return (identity.token?.roles ?? [AccessRole.anonymous]).flatMap { roles.record($0)?.role.rights ?? [] }
     }
 
+    /// Whether a caller without a token may write anything.
+    package var allowsAnonymousWrites: Bool {
+        !isEnabled || roles.record(AccessRole.anonymous)?.role.rights.contains { $0.level != .read } == true
+    }
+
     private func role(_ name: [UInt8], grants right: Right) -> Bool {
         roles.record(name)?.role.rights.contains { $0.includes(right) } ?? false
     }

@@ -203,6 +203,7 @@ extension StateMachine {
         case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)):
             missing(Right(.locks, .read, path), caller)
         case .coordination(.pathGuard(let path)): missing(Right(.read, node: path), caller)
+        case .coordination(.guards(let prefix, _, _)): missing(Right(.read, node: prefix), caller)
         case .coordination(.instances(let service)), .coordination(.serviceChanges(let service, _)):
             missing(Right(.read, service: service), caller)
         case .coordination(.services), .coordination(.registry): missing(Right(.services, .read), caller)

@@ -72,6 +72,8 @@ struct LeaseTable: Sendable {
     static let pathOffset = 9
 
     private(set) var records = OrderedIndex<LeaseRecord>()
+    /// The owned nodes of the tree, without hidden ones. Derived, so neither hashed nor serialized.
+    private(set) var ephemeralsCount = 0
     private(set) var owned = OrderedIndex<OwnedRecord>()
     @Indirect private(set) var etcdNames = OrderedIndex<EtcdLeaseName>()
     private(set) var digest: UInt128 = 0
@@ -209,7 +211,7 @@ struct LeaseTable: Sendable {
     }
 
     mutating func attach(_ kind: Kind, _ path: Key, to lease: LeaseID, position: UInt64 = 0, revision: UInt64) {
-        owned.insert(OwnedRecord(key: LeaseTable.key(lease, kind, path), position: position))
+        link(kind, path, to: lease, position: position)
         update(lease) { record in
             record.ownedCount += 1
             record.changeRevision = revision
@@ -220,6 +222,7 @@ struct LeaseTable: Sendable {
         guard owned.remove(LeaseTable.key(lease, kind, path)) != nil else {
             preconditionFailure("detached a path from a lease that does not own it")
         }
+        if LeaseTable.isEphemeral(kind, path) { ephemeralsCount -= 1 }
         update(lease) { record in
             record.ownedCount -= 1
             record.changeRevision = revision
@@ -235,9 +238,14 @@ struct LeaseTable: Sendable {
         if let lease { attach(.node, body.key, to: lease, revision: revision) }
     }
 
-    /// Adds an ownership entry while loading an image. The lease itself need not be loaded yet.
+    /// Adds an ownership entry. While an image is loaded, the lease itself need not exist yet.
     mutating func link(_ kind: Kind, _ path: Key, to lease: LeaseID, position: UInt64 = 0) {
         owned.insert(OwnedRecord(key: LeaseTable.key(lease, kind, path), position: position))
+        if LeaseTable.isEphemeral(kind, path) { ephemeralsCount += 1 }
+    }
+
+    private static func isEphemeral(_ kind: Kind, _ path: Key) -> Bool {
+        kind == .node && !path.isRoot && path.storage[0] == Key.separator
     }
 
     /// Computes each lease's `ownedCount` after loading an image. Returns false if an entry refers to a missing lease.

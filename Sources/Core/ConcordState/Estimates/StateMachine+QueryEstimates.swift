@@ -15,7 +15,8 @@ extension StateMachine {
         case .node(let query): eventsCount(after: query.at) / StateLimits.stepsPerNode
         case .list(let query): eventsCount(after: query.at) + listedCount(query, limit: limit)
         case .history(let query):
-            eventsCount(after: query.at) / StateLimits.stepsPerNode + min(query.limit, Int(tree.history.events.count))
+            eventsCount(after: query.wallMilliseconds == nil ? query.at : .zero) / StateLimits.stepsPerNode
+                + min(query.limit, Int(tree.history.events.count))
         case .coordination(let query): estimatedWork(of: query)
         case .topic(.list(_, _, let limit)): min(limit, Int(topics.topicsCount)) * StateMachine.nodesPerView
         case .topic(.messages), .access, .settings: 0
@@ -60,6 +61,7 @@ extension StateMachine {
         case .lease(let lease): return Int(tree.leases.record(lease)?.ownedCount ?? 0)
         case .leases(_, let limit): return min(limit, Int(leasesCount))
         case .lock, .pathGuard: return 0
+        case .guards(_, _, let limit): return min(limit, Int(guards.records.count))
         case .locks(_, _, let limit):
             return min(limit, Int(locksCount)) * StateMachine.nodesPerView + Int(locks.waiters.count)
         case .instances(let service):

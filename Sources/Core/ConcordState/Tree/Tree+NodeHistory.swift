@@ -1,5 +1,31 @@
 import ConcordModel
 
+extension StateMachine {
+    /// Answers a query by time. Its page exists even for an unknown node, because it tells the revision.
+    func changes(
+        _ query: HistoryQuery, until wallMilliseconds: UInt64, _ budget: inout StepBudget
+    ) throws(StepBudgetExceeded) -> QueryResult {
+        let history = tree.history
+        // The members' clocks differ a little, so this finds one of the revisions within that difference.
+        var (low, high) = (history.events.first, history.events.next)
+        while low < high {
+            let middle = low + (high - low) / 2
+            let isLater = history.events.read(middle) { $0.wallMilliseconds > wallMilliseconds }
+            if isLater { high = middle } else { low = middle + 1 }
+        }
+        guard low > history.events.first || history.floor <= 1 else {
+            return .compacted(firstAvailable: Swift.min(historyFloor, revision))
+        }
+        var query = query
+        query.at = low == history.events.next ? revision : Revision(history.events.read(low) { $0.revision } - 1)
+        var page =
+            try tree.changes(query, &budget)
+            ?? HistoryPage(events: [], oldestRevision: Swift.max(historyFloor, Revision(1)), next: nil)
+        page.revisionAtTime = query.at
+        return .history(page)
+    }
+}
+
 extension Tree {
     /// Returns one page of a node's changes, or `nil` if the node neither exists nor appears in the history.
     func changes(_ query: HistoryQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> HistoryPage? {

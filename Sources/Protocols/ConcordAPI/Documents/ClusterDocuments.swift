@@ -112,6 +112,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
     package var featureLevel: UInt16?
     /// Always `local`.
     package var consistency: String
+    /// Whether this member accepts any write without a token; absent in replies from older builds.
+    package var anonymousWrites: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case featureLevel = "feature_level"
@@ -130,6 +132,7 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         case stateBytesMax = "state_bytes_max"
         case stateNodesMax = "state_nodes_max"
         case waitingRequests = "waiting_requests"
+        case anonymousWrites = "anonymous_writes"
     }
 
     package init(

@@ -224,6 +224,30 @@ package struct GuardDocument: Codable, Equatable, Sendable {
     }
 }
 
+/// The response to `GET /v1/guards`.
+package struct GuardListDocument: Codable, Equatable, Sendable {
+    package struct Entry: Codable, Equatable, Sendable {
+        package var path: String
+        package var lock: String
+
+        package init(path: String, lock: String) {
+            self.path = path
+            self.lock = lock
+        }
+    }
+
+    package var revision: UInt64
+    package var guards: [Entry]
+    /// The cursor of the next page; absent on the last.
+    package var next: String?
+
+    package init(revision: UInt64, guards: [Entry], next: String?) {
+        self.revision = revision
+        self.guards = guards
+        self.next = next
+    }
+}
+
 // MARK: Fencing
 
 /// One token in the `Concord-Fencing-Token` header, such as `500; lock="/x"`. Commas separate multiple tokens.

@@ -128,10 +128,13 @@ package struct HistoryDocument: Decodable, Equatable, Sendable {
     package var events: [Entry]
     /// Changes before this revision have been compacted.
     package var oldestRevision: UInt64
+    /// With `time`, the revision that was current then.
+    package var revisionAtTime: UInt64?
     package var next: String?
 
     private enum CodingKeys: String, CodingKey {
         case events, next
         case oldestRevision = "oldest_revision"
+        case revisionAtTime = "revision_at_time"
     }
 }

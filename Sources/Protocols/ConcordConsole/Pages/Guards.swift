@@ -54,8 +54,15 @@ let guardsJS: StaticString = #"""
       const path = view.subject;
       const search = searchBox('Guards of a /path', '', (input) => location.assign(address('guards', input)));
       if (path === '/') {
-        return [heading(['Guards'], search),
-          card(null, empty('A guard lets only the holder of a lock write at or below a path. Enter a path.'))];
+        const intro = 'A guard lets only the holder of a lock write at or below a path. Enter a path.';
+        if (!may('kv', 'read', '/')) return [heading(['Guards'], search), card(null, empty(intro))];
+        async function list() {
+          const { guards, next } = await view.get('v1/guards');
+          const rows = guards.map((guard) => [link('guards', guard.path), link('locks', guard.lock)]);
+          return card(null, table(['Path', 'Lock'], rows, intro),
+            next && h('p.muted', 'There are more, which "concord guards" lists.'));
+        }
+        return [heading(['Guards'], search), view.live(list, 2000)];
       }
       const paths = path.split('/').slice(1).map((_, index, names) => '/' + names.slice(0, index + 1).join('/'))
         .filter((one) => may('kv', 'read', one));

@@ -15,6 +15,7 @@ enum CoordinationReply: Equatable, Sendable {
     case releasedLock
     /// `lock` is the lock being set as the guard, or `nil` for a read.
     case pathGuard(lock: Key?)
+    case guards
     case removedGuard
     case instance(ServiceInstanceKey, InstanceContent?, LeaseID?)
     /// `ifNoneMatch` holds the entity tags that the client has cached.

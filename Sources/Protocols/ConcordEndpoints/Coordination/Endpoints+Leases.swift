@@ -24,6 +24,7 @@ extension Endpoints {
         case .listLocks: return try listLocks(request, parameters)
         case .setGuard: return try setGuard(request, parameters)
         case .readGuard: return try readGuard(request, parameters)
+        case .listGuards: return try listGuards(request, parameters)
         case .removeGuard: return try removeGuard(request, parameters)
         case .register: return try register(request, parameters)
         case .drain: return try drain(request, parameters)
@@ -115,7 +116,7 @@ extension Endpoints {
 
     private func evictLease(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let lease = try lease(of: request)
-        let ttl = parameters.evictionMilliseconds ?? ModelLimits.leaseTTLMillisecondsMax
+        let ttl = parameters.milliseconds ?? ModelLimits.leaseTTLMillisecondsMax
         return try write(
             .lease(.evict(lease, ttlMilliseconds: ttl)), .coordination(.endedLease(lease)), .root, request, parameters)
     }

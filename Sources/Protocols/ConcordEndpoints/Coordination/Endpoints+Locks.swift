@@ -102,6 +102,15 @@ extension Endpoints {
             PendingReply(.coordination(.pathGuard(lock: nil)), path, request))
     }
 
+    func listGuards(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+        let path = try parameters.prefix.map { bytes throws(Problem) in try Endpoints.key(decoded: bytes) } ?? .root
+        let query = CoordinationQuery.guards(
+            path, after: try parameters.cursor(within: path), limit: try pageLimit(parameters))
+        return .submit(
+            .read(.coordination(query), .linearizable, minimum: .zero),
+            timeoutMilliseconds: parameters.timeoutMilliseconds, PendingReply(.coordination(.guards), .root, request))
+    }
+
     func removeGuard(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let path = try key(of: request, after: "/v1/guards")
         return try write(.pathGuard(.remove(path)), .coordination(.removedGuard), path, request, parameters)

@@ -39,7 +39,7 @@ extension ReplyWriter {
         case .removedGuard: write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
         case .instance(let instance, let content, let lease):
             write(result, of: instance, content, lease, into: &writer)
-        case .keepAlive, .lease, .leases, .lock, .locks, .service, .services, .serviceChanges:
+        case .keepAlive, .lease, .leases, .lock, .locks, .guards, .service, .services, .serviceChanges:
             writeMismatch(into: &writer)
         }
     }
@@ -140,6 +140,12 @@ extension ReplyWriter {
                 return write(Problem(.notFound, "the path itself has no guard", path: key.text), into: &writer)
             }
             write(200, GuardDocument(path: key.text, lock: lock.text, revision: revision.rawValue), into: &writer)
+        case (.guards(let views, let hasMore), .guards):
+            let guards = views.map { GuardListDocument.Entry(path: $0.path.text, lock: $0.lock.text) }
+            let next = (hasMore ? views.last : nil).map {
+                String(decoding: Base64URL.encode($0.path.bytes), as: UTF8.self)
+            }
+            write(200, GuardListDocument(revision: revision.rawValue, guards: guards, next: next), into: &writer)
         case (.services(let views), .services): write(views, into: &writer)
         case (.registry(let instances), .services(let format)):
             begin(200, into: &writer)
@@ -150,7 +156,7 @@ extension ReplyWriter {
         case (.serviceChanges(let changes), .serviceChanges(let name)): write(changes, of: name, into: &writer)
         case (.lock(let view), .lock): write(200, LockDocument(view), into: &writer)
         case (.lease, _), (.leases, _), (.lock, _), (.locks, _), (.pathGuard, _), (.instances, _), (.services, _),
-            (.registry, _), (.serviceChanges, _):
+            (.registry, _), (.serviceChanges, _), (.guards, _):
             writeMismatch(into: &writer)
         }
     }

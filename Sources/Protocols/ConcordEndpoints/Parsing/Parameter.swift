@@ -36,6 +36,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
     case container
     case all
     case changes
+    case time
     // This name is reserved.
     case kind
 
@@ -78,6 +79,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
         case .progress: "progress"
         case .all: "all"
         case .changes: "changes"
+        case .time: "time"
         }
     }
 }
@@ -127,11 +129,12 @@ struct ParameterSet: OptionSet, Sendable {
     static let follow = ParameterSet(.follow)
     static let all = ParameterSet(.all)
     static let changes = ParameterSet(.changes)
+    static let time = ParameterSet(.time)
 
     /// The parameters accepted when reading a node or listing its children.
     static let reading: ParameterSet = [
         .raw, .revision, .consistency, .minRevision, .children, .values, .recursive, .count, .limit, .next, .timeout,
-        .wait, .after, .history,
+        .wait, .after, .history, .time,
     ]
     /// The parameters of a read that needs only the current version of one node.
     static let plainReading = ParameterSet(

@@ -19,8 +19,8 @@ struct QueryParameters {
     /// The `lease`, `ttl` and `container` parameters of a write.
     private(set) var owner = NodeOwner.unspecified
     private var lifetime = LifetimeOptions()
-    /// The `ttl` parameter of an eviction.
-    private(set) var evictionMilliseconds: UInt64?
+    /// The `ttl` of an eviction, or the `time` of a history. Every request copies this value, so they share a field.
+    private(set) var milliseconds: UInt64?
     private(set) var waitMilliseconds: UInt64?
     private(set) var after: Revision?
     private(set) var token: Revision?
@@ -102,6 +102,7 @@ struct QueryParameters {
         case .wait: try setWait(value)
         case .after: after = Revision(try QueryParameters.number(value, parameter))
         case .token: token = Revision(try QueryParameters.number(value, parameter))
+        case .time: milliseconds = try QueryParameters.number(value, parameter)
         case .prefix: prefix = [UInt8](value ?? [])
         case .tag: tag = [UInt8](value ?? [])
         case .zone: zone = [UInt8](value ?? [])
@@ -157,7 +158,7 @@ struct QueryParameters {
         guard let milliseconds = DurationText.milliseconds(value),
             (1...ModelLimits.leaseTTLMillisecondsMax).contains(milliseconds)
         else { throw QueryParameters.malformed(.ttl, "a duration from 1ms to 24h") }
-        evictionMilliseconds = milliseconds
+        self.milliseconds = milliseconds
     }
 
     private mutating func setWait(_ value: ArraySlice<UInt8>?) throws(Problem) {

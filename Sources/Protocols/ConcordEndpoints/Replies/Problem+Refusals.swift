@@ -146,11 +146,7 @@ extension Problem {
                 .clientExpired, "this client is not known any more; begin again with a new id and seq=1")
         case .conflict:
             self.init(.conflict, Problem.conflictDetail(refusal, pending), path: path)
-        case .noSpace:
-            self.init(
-                .noSpace,
-                "the cluster has reached its storage quota; delete something, or raise the setting"
-                    + (refusal.setting.map { " " + $0.name } ?? ""), path: visiblePath)
+        case .noSpace: self.init(ofQuota: refusal, for: pending, path: visiblePath)
         case .tooLarge: self.init(.tooLarge, Problem.limitDetail(refusal), path: visiblePath)
         case .invalidRequest: self.init(.invalidRequest, Problem.invalidDetail(refusal), path: path)
         case .superseded:
@@ -177,6 +173,17 @@ extension Problem {
         case .memberInfoOutdated, .otherTerm, .etcdRule:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
         }
+    }
+
+    /// The refusal is stored under a write's idempotency token, so the same request would only replay it.
+    private init(ofQuota refusal: Refusal, for pending: PendingReply, path: String?) {
+        let isStored = pending.hasIdempotencyToken && !pending.isLockClaim
+        self.init(
+            .noSpace,
+            "the cluster has reached its storage quota; delete something, or raise the setting"
+                + (refusal.setting.map { " " + $0.name } ?? "")
+                + (isStored ? "; then send the write with a new Idempotency-Key or seq" : ""),
+            retryable: !isStored, path: path)
     }
 
     /// The error for a transaction or a message that is too large.

@@ -38,6 +38,7 @@ extension QueryResult {
         case .coordination(.leases(let views, _)): 4 * size(of: views) { $0.process.count }
         case .coordination(.lock(let view)): view.bytesCount
         case .coordination(.locks(let views, _)): 4 * size(of: views) { $0.bytesCount }
+        case .coordination(.guards(let views, _)): 4 * size(of: views) { $0.path.count + $0.lock.count }
         case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }
         case .access(.roles(let roles, _)): size(of: roles) { size(of: $0.rights) { _ in 0 } }
         case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0

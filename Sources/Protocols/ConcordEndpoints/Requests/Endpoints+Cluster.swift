@@ -52,7 +52,7 @@ extension Endpoints {
             case .ready: nil
             case .notReady(let reason): reason
             }
-        return ImmediateReply(
+        var document =
             StatusDocument(
                 member: view.memberText, name: view.name, boot: view.boot, clusterID: view.clusterText,
                 role: view.roleName, term: view.termNumber, leader: view.leaderText, leaderURL: view.leaderClientURL,
@@ -62,8 +62,10 @@ extension Endpoints {
                 nodesCount: view.nodesCount, waitingRequests: UInt64(clamping: view.waitingRequests),
                 agreement: view.agreement.rawValue, comparedIndex: view.comparedNumber, ready: reason == nil,
                 reason: reason, version: settings.version, build: settings.build, featureLevel: view.featureLevel,
-                stateBytes: view.stateBytes, stateBytesMax: view.stateBytesMax, stateNodesMax: view.stateNodesMax),
-            to: request)
+                stateBytes: view.stateBytes, stateBytesMax: view.stateBytesMax, stateNodesMax: view.stateNodesMax)
+        let access = localMember.access
+        document.anonymousWrites = access.allowsAnonymousWrites && (access.isEnabled || !settings.requiresTokens)
+        return ImmediateReply(document, to: request)
     }
 
     func version(_ request: HTTPRequest, _ localMember: LocalMember) -> ImmediateReply {

@@ -8,6 +8,9 @@ import ConcordReplica
 
 extension Endpoints {
     func readHistory(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+        guard parameters.flags.contains(.history) else {
+            throw Problem(.invalidRequest, "time needs history: send ?history&time")
+        }
         if let misplaced = parameters.present.intersection([.raw, .children, .recursive, .count]).members.first {
             throw Problem(.invalidRequest, "history and \(misplaced.name) exclude each other; send one")
         }
@@ -17,6 +20,13 @@ extension Endpoints {
         var query = HistoryQuery(
             key: key, at: parameters.revision, withValues: withValues, limit: try pageLimit(parameters),
             bytesMax: settings.pageBytesMax)
+        if let time = parameters.milliseconds {
+            guard parameters.revision == nil, parameters.waitMilliseconds == nil else {
+                throw Problem(.invalidRequest, "time selects a revision; leave out revision and wait")
+            }
+            // The cursor of a later page already names a revision.
+            if parameters.next == nil { query.wallMilliseconds = time }
+        }
         var minimum = parameters.minRevision
         if let next = parameters.next {
             guard parameters.revision == nil, parameters.waitMilliseconds == nil else {
@@ -45,6 +55,10 @@ extension ReplyWriter {
             writer.writeJSONNumber(revision.rawValue)
             writer.writeRaw(",\"oldest_revision\":")
             writer.writeJSONNumber(page.oldestRevision.rawValue)
+            if let found = page.revisionAtTime {
+                writer.writeRaw(",\"revision_at_time\":")
+                writer.writeJSONNumber(found.rawValue)
+            }
             writer.writeRaw(",\"events\":[")
             for (index, event) in page.events.enumerated() {
                 if index > 0 { writer.writeRaw(",") }

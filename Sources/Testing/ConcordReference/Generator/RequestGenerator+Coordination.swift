@@ -59,6 +59,12 @@ extension RequestGenerator {
     }
 
     func guardRequest() -> APIRequest {
+        if chance(25) {
+            var request = APIRequest("GET", "/v1/guards")
+            request.add("prefix", maybe(40, pick(["/a", "/a/b", "/b"])))
+            request.add("limit", maybe(60, 1))
+            return request
+        }
         var request = APIRequest(
             pick(["PUT", "GET", "DELETE", "DELETE"]), "/v1/guards/{path}", pick(["a/b", "a/b", "b/a", "b"]))
         if request.method == "PUT" { request.document = ["lock": lockPath()] }

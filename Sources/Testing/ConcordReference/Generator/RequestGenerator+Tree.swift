@@ -72,6 +72,9 @@ extension RequestGenerator {
         }
         addWait(25, to: &request)
         if request["wait"] == nil { request.add("revision", maybe(30, revision())) }
+        if request.flag("history"), request["wait"] == nil, request["revision"] == nil {
+            request.add("time", maybe(40, 1 << 50))
+        }
         addConsistency(to: &request)
         return request
     }

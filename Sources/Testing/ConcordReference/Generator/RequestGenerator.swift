@@ -228,7 +228,8 @@ package final class RequestGenerator {
         next.isFatal = false
         next.query.removeAll { ["next", "revision", "wait", "after", "timeout"].contains($0.name) }
         if let cursor = document["next"]?.string {
-            let last = (document["nodes"] ?? document["locks"] ?? document["topics"])?.elements.last
+            let last = (document["nodes"] ?? document["locks"] ?? document["guards"] ?? document["topics"])?.elements
+                .last
             let after = last?["path"]?.string ?? "/" + (last?["name"]?.string ?? "")
             next.cursor = APIRequest.Cursor(revision: document["revision"]?.number ?? 0, after: after)
             next.add("next", cursor)

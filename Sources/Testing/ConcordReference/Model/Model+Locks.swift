@@ -154,6 +154,14 @@ extension Model {
     // MARK: Guards
 
     mutating func serveGuards(_ request: APIRequest) throws(Reply) -> Reply {
+        if request.route == "GET /v1/guards" {
+            let all = guards.keys.filter {
+                $0.isAtOrBelow(request["prefix"] ?? "/") && $0 > request.cursor?.after ?? ""
+            }
+            let (page, hasMore) = all.sorted().page(limit: request.number("limit"))
+            let entries = page.map { path -> JSON in ["path": path, "lock": guards[path]] }
+            return Reply(200, ["revision": revision, "guards": entries, "next": hasMore ? JSON.any : nil])
+        }
         let path = request.path
         if request.method == "PUT" || request.method == "DELETE" {
             try check(request.fencingTokens, needing: locks(guarding: path, andBelow: true))

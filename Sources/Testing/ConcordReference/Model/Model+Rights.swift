@@ -75,7 +75,7 @@ extension Model {
             if request["lease"] != nil, may(scope, "admin", path) { return true }
             return may(scope, "write", path) && (request.names.count == 3 || allows(caller, toUse: lease))
         case "guards":
-            return may("kv", isRead ? "read" : "admin", path)
+            return may("kv", isRead ? "read" : "admin", request["prefix"] ?? path)
                 && request.body["lock"].map { may("locks", "read", $0.string) } ?? true
         case "topics":
             return may(

@@ -51,7 +51,9 @@ extension Model {
         let retained = archive.revisions(after: floor - 1, through: revision).flatMap { number, revision in
             revision.events.filter { $0.path == request.path }.map { (number: number, event: $0) }
         }
-        guard nodes[request.path] != nil || !retained.isEmpty else {
+        // The generator names only a time after all changes.
+        let isByTime = request["time"] != nil && request["next"] == nil
+        guard nodes[request.path] != nil || !retained.isEmpty || isByTime else {
             throw .problem("not_found", ["path": request.path])
         }
         let all = retained.filter { $0.number <= at }.reversed()
@@ -63,11 +65,14 @@ extension Model {
             ]
         }
         let next = all.first { $0.number < oldest }.map { "\($0.number)" }
-        return Reply(
+        var reply = Reply(
             200,
             [
                 "path": request.path, "revision": revision, "oldest_revision": max(floor, 1), "events": events,
-                "next": next,
+                "next": next, "revision_at_time": isByTime ? revision : nil,
             ])
+        // An empty history cannot tell whether its compacted changes came after that time.
+        if isByTime, floor > 1, retained.isEmpty { reply.otherStatuses = [410] }
+        return reply
     }
 }

@@ -29,7 +29,7 @@ struct Retries {
             guard keys.count < model.setting("idempotency_keys_max") else {
                 return Retries.refusal("overloaded", model)
             }
-            let reply = model.serve(request)
+            let reply = Retries.stored(model.serve(request))
             keys[key] = Outcome(operation: operation, reply: reply)
             return reply
         }
@@ -49,9 +49,14 @@ struct Retries {
         guard client.outcomes.count < model.setting("client_open_max") else {
             return Retries.refusal("overloaded", model)
         }
-        let reply = model.serve(request)
+        let reply = Retries.stored(model.serve(request))
         client.outcomes[sequence] = Outcome(operation: operation, reply: reply)
         return reply
+    }
+
+    /// Sending the request again would only replay a stored refusal.
+    private static func stored(_ reply: Reply) -> Reply {
+        reply.status == 507 ? reply.adding(["retryable": false]) : reply
     }
 
     private static func refusal(_ code: String, _ model: Model) -> Reply {

@@ -46,7 +46,9 @@ extension ReplicaScenario {
         try expect(waiting, "applied", after: 0...1500)
         cluster.paused = []
         cluster.connect(wiped, members[1])
-        try expect("the halt", in: 0...0) { wiped.halt == .notAMember(peer: members[1].identity) }
+        try expect("the halt", in: 0...0) {
+            wiped.halt == .notAMember(peer: members[1].identity, hasFoundersName: true)
+        }
     }
 
     private func listOtherMembers() throws {

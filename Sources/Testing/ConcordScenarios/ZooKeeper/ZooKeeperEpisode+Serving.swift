@@ -124,7 +124,7 @@ extension ZooKeeperEpisode {
                 ("version", version), ("server_state", mode), ("avg_latency", average), ("max_latency", high),
                 ("min_latency", low), ("packets_received", received), ("packets_sent", sent),
                 ("num_alive_connections", 2),
-                ("outstanding_requests", 0), ("znode_count", 3), ("watch_count", 2),
+                ("outstanding_requests", 0), ("znode_count", 3), ("watch_count", 2), ("ephemerals_count", 0),
                 ("approximate_data_size", cluster.state.stateBytes), ("uptime", waits.reduce(0, +)),
                 ("quorum_size", cluster.membersCount), ("learners", 2), ("followers", 2), ("synced_followers", 2),
                 ("synced_observers", 0), ("pending_syncs", 0),

@@ -1,5 +1,5 @@
-# Tests of the alerts about health checks and failing requests, for `promtool test rules`. Member a has trouble, and b
-# stays just short of it.
+# Tests of the alerts about health checks, failing requests and stalls, for `promtool test rules`. Member a has trouble,
+# and b stays just short of it.
 rule_files: [../../docs/monitoring/alerts.yml]
 tests:
   - interval: 1m
@@ -48,3 +48,18 @@ tests:
           - {labels: '{alertname="ConcordConsulRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordZooKeeperRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordDNSQueriesFailing",instance="a"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'concord_raft_apply_stalled_seconds{job="c",instance="a"}', values: 0+60x5}
+      - {series: 'concord_raft_apply_stalled_seconds{job="c",instance="b"}', values: 30x5}
+      - {series: 'concord_raft_peer_stalled_seconds{job="c",instance="b",peer="hung"}', values: 0+60x5}
+      - {series: 'concord_raft_peer_silence_seconds{job="c",instance="b",peer="hung"}', values: 0x5}
+      - {series: 'concord_raft_peer_stalled_seconds{job="c",instance="b",peer="dead"}', values: 0+60x5}
+      - {series: 'concord_raft_peer_silence_seconds{job="c",instance="b",peer="dead"}', values: 0+60x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance, peer) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="ConcordAppliesNothing",instance="a"}', value: 1}
+          - {labels: '{alertname="ConcordPeerStalled",instance="b",peer="hung"}', value: 1}
+          - {labels: '{alertname="ConcordPeerSilent",instance="b",peer="dead"}', value: 1}

@@ -42,6 +42,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is far ahead of {{ $labels.peer }}. Check its disk and network."
+      - alert: ConcordPeerStalled
+        expr: concord_raft_peer_stalled_seconds > 30 and concord_raft_peer_silence_seconds <= 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} answers {{ $labels.instance }}, but stores none of its entries. Check its disk."
+      - alert: ConcordAppliesNothing
+        expr: concord_raft_apply_stalled_seconds > 30
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} applies none of its committed entries. Read its log, or restart it."
       - alert: ConcordStateNearlyFull
         expr: concord_state_bytes / concord_state_limit_bytes > 0.8 or concord_nodes / concord_nodes_limit > 0.8
         for: 5m

@@ -1,6 +1,10 @@
 internal import ConcordRaft
 
 package enum ServerLimits {
+    /// Applying nothing for this long is reported. It exceeds the time that the largest entry takes.
+    package static let applyStalledMilliseconds: UInt64 = 10_000
+    /// A joiner that the leader has not heard from for this long says so. The leader redials it every second.
+    static let joinerUnheardMilliseconds: UInt64 = 5_000
     /// How often a member with a full disk checks whether space has been freed.
     static let fullDiskRetryMilliseconds: Int32 = 500
     /// How often a member checks that its data directory is still there.

@@ -17,6 +17,7 @@ final class Ingress {
     /// A front end without a port gets no turns, but still has its metrics.
     private(set) var frontEnds: [any FrontEnd] = []
     private var adminListener: Listener?
+    private var descriptorsAtStart = 0
     /// The numbers of the TCP ports.
     private(set) var portNumbers: [UInt16] = []
 
@@ -59,6 +60,7 @@ final class Ingress {
         let zooKeeper = ZooKeeperFrontEnd(settings: settings, gateway)
         if let (opened, text) = opened {
             serve("zookeeper", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax)
+            zooKeeper.descriptors = { [weak self] in (self?.descriptorsCount ?? 0, ProcessEnvironment.descriptorLimit) }
             gateway.add(zooKeeper)
             log.info("zookeeper_listening", [("address", .text(text))])
         }
@@ -78,6 +80,7 @@ final class Ingress {
 
         adminListener = try Server.openAdminSocket(configuration.access, kind: .port(ports.count), listener.poller)
         if let adminListener { serve("admin", http, on: adminListener, connectionsMax: .max) }
+        descriptorsAtStart = (try? Directory("/proc/self/fd").list().count) ?? 0
     }
 
     /// Returns the address with the port that the kernel has chosen.
@@ -143,6 +146,9 @@ final class Ingress {
     }
 
     var streamPorts: [StreamPort] { ports.compactMap { $0 as? StreamPort } }
+
+    /// Listing all descriptors would stall the event loop, so this adds the clients' to those that were open at the start.
+    private var descriptorsCount: Int { streamPorts.reduce(descriptorsAtStart) { $0 + $1.count } }
 
     var nextDeadline: UInt64 { ports.reduce(.max) { min($0, $1.nextDeadline) } }
 

@@ -10,6 +10,17 @@ internal import Synchronization
 // Locks, validates and reads the data directory at startup.
 
 extension Server {
+    /// Refuses a directory that another user has written, as after one start with `sudo`. It changes nothing.
+    static func checkPermissions(in path: String) throws(StartFailure) {
+        let names = ((try? Directory(path).list()) ?? []).filter {
+            $0 == DirectoryLock.name || DataDirectory<FileDisk>.writes($0)
+        }
+        guard let denied = ([path] + names.map { "\(path)/\($0)" }).first(where: Directory.isDenied) else { return }
+        throw StartFailure(
+            exit: .configuration, reason: "this user may not read and write \(denied)",
+            advice: "if concordd has run here as another user, give the files back with 'chown -R USER \(path)'")
+    }
+
     static func lockedDirectory(_ path: String, log: Logger) throws(StartFailure) -> DirectoryLock {
         let (lock, isOurs): (DirectoryLock, Bool)
         do throws(SystemError) {
@@ -92,11 +103,12 @@ extension Server {
             (try MemberStore.open(disk)?.record, try hasNoFiles(disk))
         }
         if present != nil || isEmpty { try checkCluster(of: present, against: configuration) }
-        let directory = try reading(configuration) { () throws(StorageError) in
+        var directory = try reading(configuration) { () throws(StorageError) in
             try DataDirectory.open(
                 disk, newMember: MemberID(SystemRandom.uint128()), name: configuration.name,
                 payloadBytes: StorageLimits.startupPayloadBytes, verified: verified)
         }
+        directory.member.reserveSpare()
         for note in directory.recovered.notes { log.warning("recovered", [("what", "\(note)")]) }
         return directory
     }

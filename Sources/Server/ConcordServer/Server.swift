@@ -36,6 +36,7 @@ package enum Server {
             warnIfUnoptimized(log: log)
             checkSecrets(configuration, log: log)
             checkIgnoredSettings(configuration, log: log)
+            try checkPermissions(in: configuration.dataDirectory)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             guard !RollbackMark.exists(in: configuration.dataDirectory) else {
                 let reason = "the data directory is an older copy, as its file \(RollbackMark.fileName) says"
@@ -90,6 +91,9 @@ package enum Server {
                     ("name", .text(variable.name)),
                     ("advice", "it has no effect; the nearest known variable is \(variable.nearest)"),
                 ])
+        }
+        if let problem = configuration.access.unneededJoinTokenProblem {
+            log.info("join_token_ignored", [("reason", .text(problem))])
         }
         for host in configuration.allowedHosts where HostName(host) == nil {
             log.warning(
@@ -162,6 +166,7 @@ package enum Server {
                 snapshots: try SnapshotThread(
                     directory.snapshots, on: snapshotDisk, watch: watch, waking: poller.wakeup, log: log),
                 directoryWatch: watch, dataDirectory: configuration.dataDirectory,
+                isExposed: configuration.isExposed && configuration.allowsUnauthenticated,
                 peers: try PeerNetwork(
                     poller: poller,
                     credentials: PeerCredentials(

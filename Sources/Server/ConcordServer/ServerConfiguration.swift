@@ -104,7 +104,10 @@ package struct ServerConfiguration: Sendable {
     var advertisedFeatureLevel: UInt16 { min(ModelLimits.featureLevel, featureLevelMax ?? .max) }
 
     /// Whether clients are refused until the cluster has its first token.
-    package var requiresTokens: Bool { literal(listen)?.isLoopback != true && !allowsUnauthenticated }
+    package var requiresTokens: Bool { isExposed && !allowsUnauthenticated }
+
+    /// Whether other machines can reach the client port.
+    var isExposed: Bool { literal(listen)?.isLoopback != true }
 
     /// Checks the constraints that involve several settings.
     /// - Returns: the problem and its fix, as a sentence without a full stop, or `nil` if the configuration is valid.

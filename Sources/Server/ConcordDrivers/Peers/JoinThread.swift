@@ -62,6 +62,8 @@ package final class JoinThread: Sendable {
         case formerMember
         /// This member belongs to `own`, but `target` belongs to `theirs`.
         case otherCluster(target: HostAndPort, theirs: ClusterID, own: ClusterID)
+        /// This member's peer address is on loopback, and the member at `other` is on another machine.
+        case loopbackAddress(own: String, other: String)
     }
 
     private static let answerMilliseconds: UInt64 = 5_000
@@ -136,9 +138,17 @@ package final class JoinThread: Sendable {
                 try checkCluster(of: target)
                 guard end == nil, joins else { return }
                 let cluster = try self.cluster(of: target)
-                guard !isKnown(by: cluster) else { return }
+                guard !isKnown(by: cluster) else { return explainWait(in: cluster, target) }
                 if let level = cluster.featureLevel, level > ModelLimits.featureLevel {
                     end = .buildTooOld(level)
+                } else if let other = memberOutOfReach(in: cluster) {
+                    end = .loopbackAddress(own: request.addition.peer, other: other.peerAddress)
+                } else if request.ownCluster == nil, let namesake = namesake(in: cluster) {
+                    complain(
+                        target, "the name \(namesake.name) belongs to the member at \(namesake.peerAddress)",
+                        advice:
+                            "if this one replaces it, run 'concord member remove \(namesake.id)', and this one then "
+                            + "joins by itself; otherwise start this one with another --name and an empty directory")
                 } else {
                     try requestJoin(target)
                 }
@@ -181,6 +191,35 @@ package final class JoinThread: Sendable {
         private func isKnown(by cluster: ClusterDocument) -> Bool {
             let id = request.addition.id
             return cluster.members.contains { $0.id == id } || cluster.change?.add.contains { $0.id == id } == true
+        }
+
+        /// Returns a member on another machine if this one's peer address is on loopback. Adding this one would then
+        /// block all other changes.
+        private func memberOutOfReach(in cluster: ClusterDocument) -> ClusterDocument.Member? {
+            guard HostAndPort(request.addition.peer).flatMap(SocketAddress.literal)?.isLoopback == true else {
+                return nil
+            }
+            return cluster.members.first { member in
+                guard let found = try? HostAndPort(member.peerAddress).map(SocketAddress.resolve) else { return false }
+                return found.allSatisfy { !$0.isLoopback && (try? $0.isOfThisMachine()) == false }
+            }
+        }
+
+        /// The cluster itself refuses a member at the same address.
+        private func namesake(in cluster: ClusterDocument) -> ClusterDocument.Member? {
+            cluster.members.first { $0.name == request.addition.name && $0.peerAddress != request.addition.peer }
+        }
+
+        /// Says why a member that the cluster is adding gets no further.
+        private mutating func explainWait(in cluster: ClusterDocument, _ target: HostAndPort) {
+            guard let own = cluster.members.first(where: { $0.id == request.addition.id }), own.role == "learner",
+                own.silentMilliseconds ?? 0 >= ServerLimits.joinerUnheardMilliseconds
+            else { return }
+            let moved = own.peerAddress == request.addition.peer ? "" : ", and it is now at \(request.addition.peer)"
+            complain(
+                target, "the leader does not reach this member at \(own.peerAddress)\(moved)",
+                advice: "this blocks other changes of members; check the firewall and the cluster secret, or for "
+                    + "another address run 'concord member cancel' and start this member with an empty directory")
         }
 
         /// Finds out why the cluster says that this member exists. Either another member has its address, or its id is

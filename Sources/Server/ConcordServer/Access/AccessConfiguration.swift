@@ -2,6 +2,8 @@ internal import ConcordAPI
 internal import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordLinux
+internal import ConcordRaft
+internal import ConcordStorage
 
 /// A member's own settings for access control. The tokens and roles are replicated state.
 package struct AccessConfiguration: Sendable {
@@ -9,6 +11,8 @@ package struct AccessConfiguration: Sendable {
     package var auditLog: String?
     /// The token that `--join` sends.
     package var joinToken: String?
+    /// What is wrong with `--join-token-file`, if the member has joined and needs it no more.
+    package var unneededJoinTokenProblem: String?
 
     static let socketName = "admin.sock"
 }
@@ -25,18 +29,28 @@ extension ServerFlags {
         help: "a file with a token for --join, which needs the right cluster:admin")
 
     static func access(from arguments: ParsedArguments, hasTLS: Bool) throws(UsageError) -> AccessConfiguration {
+        try checkExpanded(arguments[adminSocket], flag: "admin-socket")
+        try checkExpanded(arguments[auditLog], flag: "audit-log")
         var access = AccessConfiguration(adminSocket: arguments[adminSocket], auditLog: arguments[auditLog])
         if hasTLS, access.adminSocket == nil {
             access.adminSocket = "\(arguments[data])/\(AccessConfiguration.socketName)"
         }
         guard let path = arguments[joinTokenFile] else { return access }
+        var problem = "--join-token-file '\(path)' \(TokenText.fileRule)"
         do throws(SystemError) {
             access.joinToken = try TokenText.token(atPath: path)
         } catch {
-            throw usageError("--join-token-file cannot be read: \(error)")
+            problem = "--join-token-file cannot be read: \(error)"
         }
-        guard access.joinToken != nil else { throw usageError("--join-token-file '\(path)' \(TokenText.fileRule)") }
+        guard access.joinToken == nil else { return access }
+        guard belongsToCluster(arguments[data]) else { throw usageError(problem) }
+        access.unneededJoinTokenProblem = problem
         return access
+    }
+
+    /// A cluster tells a joiner its id only after it has added it.
+    private static func belongsToCluster(_ directory: String) -> Bool {
+        (try? MemberStore.open(ReadOnlyDisk(path: directory)))?.record.clusterID != nil
     }
 }
 

@@ -16,9 +16,7 @@ enum RestoreCommand {
         var peerAddress: String
         var revisionRaise: UInt64
         var epochRaise: UInt64
-        /// The `concordd serve` flags suggested for starting the restored member.
-        var start: [String]
-        var clientURL: String
+        var start: RestoredStart
     }
 
     static func run(_ options: Options) -> ServerExit {
@@ -31,8 +29,9 @@ enum RestoreCommand {
                 ? try StoppedDirectory.content(of: options.file) : try read(options.file)
             let lock = try lockedDirectory(options.directory)
             let id = MemberID(SystemRandom.uint128())
+            let security = RestoredSecurity(state)
             let summary = try make(state, position, id, options)
-            withExtendedLifetime(lock) { report(summary, id, options) }
+            withExtendedLifetime(lock) { report(summary, id, options, security) }
             return .success
         } catch {
             StandardStream.error.write("concordd restore: \(error.message)\n")
@@ -154,18 +153,17 @@ enum RestoreCommand {
         }
     }
 
-    private static func report(_ summary: BackupSummary, _ id: MemberID, _ options: Options) {
-        let lines = [
+    private static func report(
+        _ summary: BackupSummary, _ id: MemberID, _ options: Options, _ security: RestoredSecurity
+    ) {
+        var lines = [
             "restored \(summary.state?.nodes ?? 0) nodes into \(options.directory)",
             "cluster   \(summary.cluster)",
             "member    \(id) \(options.name) \(options.peerAddress)",
             "revision  \(summary.state?.revision ?? 0)",
             "epoch     \(summary.state?.epoch ?? 0)",
-            "Start it with: concordd serve --cluster-id \(summary.cluster) \(options.start.joined(separator: " "))",
-            "Do not restore again for the other members: each restore is a cluster of its own.",
-            "Then let others join, each with its own addresses: concordd serve --cluster-id \(summary.cluster) --name NAME "
-                + "--data EMPTY --join \(options.clientURL)",
         ]
+        lines += options.start.lines(cluster: summary.cluster, security)
         StandardStream.output.write(lines.joined(separator: "\n") + "\n")
     }
 }

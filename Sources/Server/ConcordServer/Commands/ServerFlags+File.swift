@@ -10,7 +10,8 @@ extension ServerFlags {
         help: "a file of NAME=VALUE lines with the variables below; it overrides the environment, and flags override it"
     )
     static let checkOnly = Switch(
-        "check", help: "check the settings, secrets and certificates, and exit without opening a port or --data")
+        "check",
+        help: "check the settings, secrets, certificates and the permissions of --data, and exit without starting")
 
     /// Returns `environment` with the variables of the file that `--config` names, if any.
     package static func environment(
@@ -75,11 +76,26 @@ extension ServerFlags {
         }
     }
 
+    /// Refuses to create a path that begins with a `~` or a variable that no shell has expanded. One that exists stays
+    /// valid, because a member may already keep its data there.
+    static func checkExpanded(_ path: String?, flag: String, command: String = "serve") throws(UsageError) {
+        guard let path, path.hasPrefix("~") || path.hasPrefix("$") else { return }
+        let first = String(path.prefix { $0 != "/" })
+        do throws(SystemError) {
+            _ = try Descriptor.reading(first)
+        } catch {
+            let rule = "--\(flag) is '\(path)', but only a shell expands '\(first)': write the full path"
+            throw UsageError(command: "concordd \(command)", .rule(rule))
+        }
+    }
+
     /// Loads the certificates as a start would, and reports the member that the settings describe.
     static func check(_ configuration: ServerConfiguration) -> ServerExit {
         let tls = configuration.tls
         do throws(SystemError) {
-            if let port = tls.clients { _ = try TLSContextSource(.server, files: port.files) }
+            if let port = tls.clients, let defect = try TLSContextSource(.server, files: port.files).current.defect() {
+                StandardStream.error.write("clients will probably refuse the certificate: \(defect)\n")
+            }
             if let port = tls.peers { _ = try TLSContextSource(.peer(name: configuration.name), files: port.files) }
             if !tls.joinTargets.isEmpty {
                 _ = try TLSContextSource(.client, files: TLSFiles(authorities: tls.joinAuthorities))
@@ -87,6 +103,12 @@ extension ServerFlags {
         } catch {
             StandardStream.error.write("concordd serve: \(error)\n")
             return .configuration
+        }
+        do throws(StartFailure) {
+            try Server.checkPermissions(in: configuration.dataDirectory)
+        } catch {
+            StandardStream.error.write("concordd serve: \(error.reason): \(error.advice)\n")
+            return error.exit
         }
         for variable in configuration.unknownVariables {
             StandardStream.error.write("\(variable.name) has no effect; did you mean \(variable.nearest)?\n")

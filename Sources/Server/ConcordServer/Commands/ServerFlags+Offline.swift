@@ -84,47 +84,12 @@ extension ServerFlags {
                     "--peer-listen '\(listen)' is not an IP address: a member listens on an address of its own "
                         + "machine; to advertise a host name, use --advertise-peer HOST:PORT"))
         }
-        let (start, clientURL) = startOfRestored(
+        try checkExpanded(arguments[data], flag: "data", command: "restore")
+        let start = RestoredStart(
             listen: listen, advertised: arguments[advertisePeer], name: arguments[newName], data: arguments[data])
         return RestoreCommand.Options(
             file: arguments[from], directory: arguments[data], name: arguments[newName], peerAddress: "\(address)",
-            revisionRaise: UInt64(arguments[raiseRevision]), epochRaise: UInt64(arguments[raiseEpoch]), start: start,
-            clientURL: clientURL)
-    }
-
-    /// Returns the `concordd serve` flags and the client URL for a restored member. If only `--advertise-peer` was
-    /// given, the member listens on that address, or on all interfaces if it is a host name.
-    private static func startOfRestored(
-        listen: HostPort, advertised: HostPort?, name: String, data: String
-    ) -> (flags: [String], clientURL: String) {
-        func literal(_ address: HostPort) -> SocketAddress? {
-            SocketAddress.literal(HostAndPort(host: address.host, port: address.port))
-        }
-        var peer = listen
-        if let advertised, literal(listen)?.isLoopback != false {
-            peer = literal(advertised) == nil ? HostPort(host: "0.0.0.0", port: advertised.port) : advertised
-        }
-        let shown = advertised ?? listen
-        let clientPort: UInt16 = peer.port == 7400 ? 7401 : 7400
-        let client = HostPort(host: peer.host, port: clientPort)
-        let clientURL = "http://\(HostPort(host: shown.host, port: clientPort))"
-        var flags = [
-            "--name \(quoted(name))", "--data \(quoted(data))", "--listen \(quoted("\(client)"))",
-            "--peer-listen \(quoted("\(peer)"))",
-        ]
-        if shown != peer { flags.append("--advertise-peer \(quoted("\(shown)"))") }
-        if shown.host != peer.host { flags.append("--advertise-client \(clientURL)") }
-        if literal(peer)?.isLoopback != true { flags.append("--allow-unauthenticated --cluster-secret-file FILE") }
-        return (flags, clientURL)
-    }
-
-    /// Quotes an argument for the shell, if necessary.
-    private static func quoted(_ word: String) -> String {
-        let isPlain = word.utf8.allSatisfy { byte in
-            UInt8(ascii: "a")...UInt8(ascii: "z") ~= byte | 0x20 || UInt8(ascii: "-")...UInt8(ascii: ":") ~= byte
-                || byte == UInt8(ascii: "_") || byte >= 0x80
-        }
-        return isPlain ? word : "'\(word.replacing("'", with: "'\\''"))'"
+            revisionRaise: UInt64(arguments[raiseRevision]), epochRaise: UInt64(arguments[raiseEpoch]), start: start)
     }
 
     static func verifyOptions(from arguments: ParsedArguments) -> VerifyCommand.Options {

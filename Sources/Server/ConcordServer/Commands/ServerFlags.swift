@@ -16,7 +16,7 @@ package enum ServerFlags {
         help: "where this member keeps its data; created if missing")
     static let listen = Flag(
         "listen", environment: "CONCORD_LISTEN", .hostPort(allowsPortZero: true), default: "127.0.0.1:7400",
-        help: "address for clients; port 0 takes a free one")
+        help: "address for clients; [::] means all addresses of IPv6 and IPv4, and port 0 takes a free one")
     static let peerListen = Flag(
         "peer-listen", environment: "CONCORD_PEER_LISTEN", .hostPort(allowsPortZero: true), default: "127.0.0.1:7401",
         help: "address for the other members")
@@ -108,7 +108,7 @@ package enum ServerFlags {
             .init(
                 "serve --name a --data /var/lib/concord --cluster a=10.0.0.1:7401,b=10.0.0.2:7401,c=10.0.0.3:7401 "
                     + "--listen 10.0.0.1:7400 --peer-listen 10.0.0.1:7401 --cluster-secret-file /etc/concord/secret "
-                    + "--allow-unauthenticated",
+                    + "--tls-dir /etc/concord/tls",
                 "member a of a cluster of three; b and c likewise, with their own names and addresses"),
             .init(
                 "serve --name d --data ./d --listen 127.0.0.1:7430 --peer-listen 127.0.0.1:7431 "
@@ -217,6 +217,7 @@ package enum ServerFlags {
         from arguments: ParsedArguments, environment: [String: String] = [:]
     ) throws(UsageError) -> ServerConfiguration {
         try checkQuotes(aroundData: arguments)
+        try checkExpanded(arguments[data], flag: "data")
         let (heartbeat, timeout) = (
             UInt64(arguments[heartbeat].wholeMilliseconds), UInt64(arguments[electionTimeout].wholeMilliseconds)
         )
@@ -330,6 +331,7 @@ extension ServerFlags {
     }
 
     private static func devOptions(from arguments: ParsedArguments) throws(UsageError) -> DevCluster.Options {
+        try checkExpanded(arguments[data], flag: "data", command: "dev")
         let (base, count) = (arguments[port], arguments[members])
         let offsets = [(devDNS, DevCluster.dnsPortOffset), (devConsul, DevCluster.consulPortOffset), (devZooKeeper, 2)]
         let highestOffset = Int(offsets.first { arguments[$0.0] }?.1 ?? 1)

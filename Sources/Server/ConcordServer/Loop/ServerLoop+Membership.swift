@@ -37,6 +37,17 @@ extension ServerLoop {
         switch end {
         case .buildTooOld(let level): halt(.buildTooOld(featureLevel: level))
         case .formerMember: haltFormer()
+        case .loopbackAddress(let own, let other):
+            log.error(
+                "join_refused",
+                [
+                    (
+                        "reason",
+                        "the member at \(other) is on another machine, and cannot reach the peer address \(own)"
+                    ),
+                    ("advice", "give --peer-listen an address of this machine that the other members can reach"),
+                ])
+            exit = .configuration
         case .otherCluster(let target, let theirs, let own):
             log.error(
                 "other_cluster",
@@ -96,7 +107,8 @@ extension ServerLoop {
 
     func halt(_ reason: HaltReason) {
         switch reason {
-        case .notAMember(let peer):
+        case .notAMember(let peer, hasFoundersName: false): haltAsLatecomer(peer)
+        case .notAMember(let peer, _):
             log.error(
                 "not_a_member",
                 [
@@ -150,6 +162,17 @@ extension ServerLoop {
             exit = .failed
         case .rolledBack(let evidence): haltAfterRollback(evidence)
         }
+    }
+
+    private func haltAsLatecomer(_ peer: PeerIdentity) {
+        log.error(
+            "not_a_member",
+            [
+                ("peer", .text(peer.name)), ("peer_url", .text(peer.clientURL)), ("id", "\(replica.record.id)"),
+                ("reason", "\(peer.name) belongs to a cluster that is already formed, and --cluster adds no members"),
+                ("advice", "start this member with --join \(peer.clientURL) in place of --cluster"),
+            ])
+        exit = .configuration
     }
 
     private func haltAfterRollback(_ evidence: RollbackEvidence) {

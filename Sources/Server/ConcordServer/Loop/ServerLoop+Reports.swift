@@ -1,4 +1,5 @@
 internal import ConcordDrivers
+internal import ConcordGateway
 internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
@@ -84,6 +85,29 @@ extension ServerLoop {
                 ("member", .text(name(of: progress.id))), ("milliseconds", .number(milliseconds)),
                 ("reason", isSilent ? "it does not answer" : "it answers, but has stored \(lacks)"),
                 ("advice", "check that member's log, its disk and its link"),
+            ])
+    }
+
+    func reportApplyStall(_ milliseconds: UInt64) {
+        log.warning(
+            "apply_stalled",
+            [
+                ("milliseconds", .number(milliseconds)), ("reason", "no committed entry has been applied"),
+                ("advice", "its clients get no answers: read this log for the cause, or restart this member"),
+            ])
+    }
+
+    /// Warns once in a run.
+    func warnIfOpen() {
+        guard exchange(&mayWarnOfOpenAccess, with: false), !gateway.member.access.isEnabled else { return }
+        log.warning(
+            "open_to_anyone",
+            [
+                (
+                    "reason",
+                    "the cluster has no tokens, so whoever reaches the client port may read and write everything"
+                ),
+                ("advice", "run 'concord token init', and remove --allow-unauthenticated once TLS is required"),
             ])
     }
 

@@ -34,6 +34,7 @@ final class ServerLoop: MemberOwner {
     let metrics = Metrics()
     private let signals: StopSignals
     let peerListener: Listener
+    var mayWarnOfOpenAccess: Bool
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
     private var hasJoined = false
@@ -61,6 +62,8 @@ final class ServerLoop: MemberOwner {
         var snapshots: SnapshotThread
         var directoryWatch: DirectoryWatch
         var dataDirectory: String
+        /// Whether other machines reach the client port before there are tokens.
+        var isExposed: Bool
         var peers: PeerNetwork
         var ingress: Ingress
         var peerListener: Listener
@@ -77,6 +80,7 @@ final class ServerLoop: MemberOwner {
         snapshots = components.snapshots
         directoryWatch = components.directoryWatch
         dataDirectory = components.dataDirectory
+        mayWarnOfOpenAccess = components.isExposed
         peers = components.peers
         ingress = components.ingress
         gateway = ingress.gateway
@@ -291,7 +295,12 @@ final class ServerLoop: MemberOwner {
     func observeStatus() {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
-        if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
+        if isReady && !wasReady {
+            log.info("ready", [("revision", .number(status.revision.rawValue))])
+            warnIfOpen()
+        }
+        let stall = metrics.applyStall.update(applied: status.appliedIndex, committed: status.commitIndex, now: now)
+        if let stall { reportApplyStall(stall) }
         let leads = status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }

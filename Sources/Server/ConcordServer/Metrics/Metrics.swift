@@ -10,6 +10,7 @@ final class Metrics {
     let startSeconds = SystemClock.wallMilliseconds() / 1000
     var snapshotsWritten: UInt64 = 0
     var isDiskFull = false
+    var applyStall = ApplyStall()
     var turns = DurationHistogram()
     /// The CPU time of turns, which unlike their duration does not depend on the machine's other work.
     var turnWork = DurationHistogram()

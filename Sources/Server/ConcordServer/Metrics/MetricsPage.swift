@@ -81,6 +81,12 @@ struct MetricsPage {
         for peer in gauges.peers { page.sample(peer.lag, [("peer", peer.name)]) }
         page.begin(.gauge, "concord_raft_peer_silence_seconds", "Time since this leader heard from a member.")
         for peer in gauges.peers { page.sample(Double(peer.silentMilliseconds) / 1000, [("peer", peer.name)]) }
+        page.begin(.gauge, "concord_raft_peer_stalled_seconds", "Time that a member has trailed without progress.")
+        for peer in gauges.peers { page.sample(Double(peer.stalledMilliseconds) / 1000, [("peer", peer.name)]) }
+        page.add(
+            .gauge, "concord_raft_apply_stalled_seconds",
+            Double(metrics.applyStall.milliseconds(now: SystemClock.monotonicMilliseconds())) / 1000,
+            "Time that this member has applied none of its committed entries.")
         page.begin(.histogram, "concord_raft_commit_duration_seconds", "Time from a leader's append to its commit.")
         page.sample(metrics.commits)
         page.begin(.histogram, "concord_log_fsync_duration_seconds", "Time to write and sync a batch of the log.")

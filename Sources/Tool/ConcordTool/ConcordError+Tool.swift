@@ -41,6 +41,7 @@ extension ConcordError {
         ("; use min_revision to wait for one", ""),
         ("send it again with the same key to learn the outcome", "read before you try again"),
         (", or send writes with an Idempotency-Key", ""),
+        ("; then send the write with a new Idempotency-Key or seq", ""),
         (" (the root is /v1/kv itself)", ""),
         ("/v1/kv has the methods GET, HEAD, POST only", "the root cannot be written or deleted"),
     ]

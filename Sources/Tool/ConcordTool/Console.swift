@@ -16,6 +16,7 @@ package struct Console: Sendable {
     package var errorStyle: TerminalStyle
     package var outputIsTerminal: Bool
     package var errorIsTerminal: Bool
+    package var inputIsTerminal = false
 
     package init(
         write: @escaping @Sendable ([UInt8]) -> Void, writeError: @escaping @Sendable (String) -> Void,
@@ -44,6 +45,7 @@ package struct Console: Sendable {
             errorStyle: .of(.error, environment: environment),
             outputIsTerminal: StandardStream.output.isTerminal,
             errorIsTerminal: StandardStream.error.isTerminal)
+        console.inputIsTerminal = isatty(STDIN_FILENO) == 1
         console.endWithReader = { Foundation.Thread.detachNewThread(Console.awaitEndOfReader) }
         return console
     }

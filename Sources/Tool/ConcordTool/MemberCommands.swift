@@ -15,9 +15,13 @@ struct MemberOutput: Encodable {
         var build: String?
         /// The highest feature level that the member supports, capped by its `--feature-level-max`.
         var featureLevel: Int?
+        /// `ready`, or what is wrong.
+        var state: String
+        var silentMilliseconds: UInt64?
 
         private enum CodingKeys: String, CodingKey {
-            case id, name, role, leader, peer, url, lag, build
+            case id, name, role, leader, peer, url, lag, build, state
+            case silentMilliseconds = "silent_ms"
             case featureLevel = "feature_level"
         }
     }
@@ -86,21 +90,24 @@ extension Tool {
 
     private func listMembers() async throws(ConcordError) -> ExitCode {
         let cluster = try await client.cluster()
+        let conditions = await conditions(of: cluster, asksSilent: false)
+        defer { warn(about: conditions) }
         if isJSON {
-            console.print(ToolJSON.text(of: MemberOutput(cluster)))
+            console.print(ToolJSON.text(of: MemberOutput(cluster, conditions)))
             return .success
         }
         var table = TextTable([
             ("ID", .left), ("NAME", .left), ("ROLE", .left), ("PEER", .left), ("URL", .left), ("LAG", .right),
-            ("BUILD", .left), ("LEVEL", .right),
+            ("BUILD", .left), ("LEVEL", .right), ("STATE", .left),
         ])
-        for member in cluster.members {
+        for condition in conditions {
+            let member = condition.member
             let cells: [String] = [
                 member.id, member.name, member.isLeader ? "leader" : member.role, member.peerAddress,
-                member.clientURL ?? "?", member.lag.map { "\($0)" } ?? "-", member.build ?? "?",
-                member.featureLevel.map { "\($0)" } ?? "-",
+                member.clientURL ?? "?", condition.shownLag.map { "\($0)" } ?? "-", member.build ?? "?",
+                member.featureLevel.map { "\($0)" } ?? "-", condition.state,
             ]
-            table.append(cells.map(Tool.sanitized))
+            table.append(cells.map(Tool.sanitized), lastCell: condition.trouble == nil ? nil : .red)
         }
         console.write([UInt8](table.text(console.style).utf8))
         if let change = cluster.change {
@@ -161,13 +168,15 @@ extension Tool {
 }
 
 extension MemberOutput {
-    init(_ status: ClusterStatus) {
+    init(_ status: ClusterStatus, _ conditions: [MemberCondition]) {
         self.init(
             cluster: status.id, featureLevel: status.featureLevel,
-            members: status.members.map {
-                Member(
-                    id: $0.id, name: $0.name, role: $0.role, leader: $0.isLeader, peer: $0.peerAddress,
-                    url: $0.clientURL, lag: $0.lag, build: $0.build, featureLevel: $0.featureLevel)
+            members: conditions.map { condition in
+                let one = condition.member
+                return Member(
+                    id: one.id, name: one.name, role: one.role, leader: one.isLeader, peer: one.peerAddress,
+                    url: one.clientURL, lag: one.lag, build: one.build, featureLevel: one.featureLevel,
+                    state: condition.state, silentMilliseconds: one.silentMilliseconds)
             },
             change: status.change.map {
                 Change(

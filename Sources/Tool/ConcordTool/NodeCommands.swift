@@ -122,7 +122,9 @@ extension Tool {
         let path = parsed[ToolDeclaration.path]
         let isRecursive = parsed[ToolDeclaration.recursive]
         do throws(ConcordError) {
-            show(try await client.delete(path, if: matchCondition, recursive: isRecursive), created: nil)
+            let result = try await client.delete(path, if: matchCondition, recursive: isRecursive)
+            show(result, created: nil)
+            if isRecursive { noteRemoval(of: path, count: result.deletedCount ?? 1, from: result.position.revision) }
         } catch {
             guard isRecursive, error.code == .limitExceeded else { throw error }
             try await removeInBatches(path)
@@ -134,17 +136,21 @@ extension Tool {
     private func removeInBatches(_ path: String) async throws(ConcordError) {
         var progress = ProgressLine(isShown: console.errorIsTerminal)
         var count: UInt64 = 0
+        var firstRevision: UInt64 = 0
+        defer { if count > 0 { noteRemoval(of: path, count: count, from: firstRevision) } }
         do throws(ConcordError) {
             var reply = try await removeBatch(path)
+            firstRevision = reply.position.revision
             while let partial = try? Tool.decode(PartialDeletionDocument.self, reply), partial.more {
                 count &+= partial.deletedCount
                 progress.show("deleted \(count) nodes")
                 reply = try await removeBatch(path)
             }
             let last = try Tool.decode(DeletionDocument.self, reply)
+            count &+= last.deletedCount
             let output = WriteOutput(
                 revision: reply.position.revision, epoch: reply.position.epoch, created: nil,
-                deletedCount: count &+ last.deletedCount, node: last.node)
+                deletedCount: count, node: last.node)
             progress.clear()
             console.print(isJSON ? ToolJSON.text(of: output) : "\(output.revision)")
         } catch {
@@ -159,6 +165,13 @@ extension Tool {
                 error.code, status: error.status, detail: "\(error.detail); earlier batches deleted \(count) nodes",
                 path: path, outcomeUnknown: count > 0 || error.exitCode == .unavailable)
         }
+    }
+
+    /// - Parameter revision: that of the first deletion.
+    private func noteRemoval(of path: String, count: UInt64, from revision: UInt64) {
+        guard !isJSON, revision > 0 else { return }
+        let nodes = count == 1 ? "1 node; to bring it back" : "\(count) nodes; to bring them back"
+        note("deleted \(nodes): \(Tool.undoCommand(path, to: revision - 1))")
     }
 
     private func removeBatch(_ path: String) async throws(ConcordError) -> TransportReply {

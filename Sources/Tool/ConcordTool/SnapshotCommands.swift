@@ -7,6 +7,9 @@ extension ToolDeclaration {
     static let snapshotFile = Argument(
         "FILE", .pathOrStream, help: "The snapshot file, or '-' for standard output (save) or input (inspect).")
     static let force = Switch("force", short: "f", help: "Replace FILE if it exists and is a regular file.")
+    static let onlyClusterID = Switch(
+        "cluster-id",
+        help: "Print only the id of the cluster. This verifies the checksums, but does not load the state.")
 
     static let snapshot = CommandDeclaration(
         "snapshot", summary: "Saves and inspects backups of the cluster's state.",
@@ -45,7 +48,7 @@ extension ToolDeclaration {
             Verifies every checksum, loads the state into memory and recomputes its hash. A file that passes can be \
             used to restore a cluster. This command does not contact any member.
             """,
-        arguments: [snapshotFile],
+        arguments: [snapshotFile], flags: [onlyClusterID],
         examples: [
             .init("snapshot inspect monday.snapshot", "Verify and summarise a snapshot"),
             .init("snapshot inspect monday.snapshot --json", "Print the result as JSON"),
@@ -131,15 +134,32 @@ extension Tool {
 
     private func inspectSnapshot() -> ExitCode {
         let file = parsed[ToolDeclaration.snapshotFile]
-        var reader = BackupReader(.state)
+        let isBrief = parsed[ToolDeclaration.onlyClusterID]
+        do throws(FileReadError) {
+            let summary = try readBackup(file, isBrief ? .checksums : .state).summary
+            if isBrief {
+                console.print(isJSON ? ToolJSON.text(of: ["cluster": summary.cluster]) : summary.cluster)
+            } else {
+                printInspected(InspectOutput(file: file, summary))
+            }
+            return .success
+        } catch {
+            return fail(error.message)
+        }
+    }
+
+    func readBackup(
+        _ file: String, _ depth: BackupReader.Depth
+    ) throws(FileReadError) -> (content: BackupContent, summary: BackupSummary) {
+        var reader = BackupReader(depth)
         do {
             try console.read(file) { try reader.take($0) }
-            printInspected(InspectOutput(file: file, try reader.finish().summary()))
-            return .success
+            let content = try reader.finish()
+            return (content, try content.summary())
         } catch let fault as BackupError {
-            return fail("\(Console.inputName(file)) \(fault)")
+            throw FileReadError(message: "\(Console.inputName(file)) \(fault)")
         } catch {
-            return fail("\(Console.inputName(file)) cannot be read: \(Tool.reason(error))")
+            throw FileReadError(message: "\(Console.inputName(file)) cannot be read: \(Tool.reason(error))")
         }
     }
 

@@ -7,12 +7,14 @@ extension Tool {
     func status() async throws(ConcordError) -> ExitCode {
         var output = StatusOutput(cluster: nil, leader: nil, members: [])
         var failure: ConcordError?
+        var conditions: [MemberCondition] = []
         do throws(ConcordError) {
             let cluster = try await client.cluster()
             output.cluster = cluster.id
             output.leader = cluster.leader
             output.featureLevel = cluster.featureLevel
-            for member in cluster.members { output.members.append(await row(of: member)) }
+            conditions = await self.conditions(of: cluster, asksSilent: true)
+            output.members = conditions.map(row(of:))
             await addForeignMembers(to: &output)
         } catch {
             failure = error
@@ -25,6 +27,7 @@ extension Tool {
         } else {
             printTable(output)
         }
+        warn(about: conditions)
         if let failure {
             console.writeError("concord status: \(Tool.sanitized(failure.description))\n")
         }
@@ -36,22 +39,32 @@ extension Tool {
         return output.leader == nil ? .failure : .success
     }
 
-    private func row(of member: ClusterStatus.Member) async -> StatusOutput.Member {
+    private func row(of condition: MemberCondition) -> StatusOutput.Member {
+        let member = condition.member
         var row = StatusOutput.Member(
             id: member.id, name: member.name, url: member.clientURL, role: member.role, leader: member.isLeader,
             ready: false, lag: member.lag, build: member.build, featureLevel: member.featureLevel)
-        guard let endpoint = member.clientURL.flatMap({ ConcordEndpoint($0) }) else {
-            row.error = "its address is not known"
-            return row
+        row.silentMilliseconds = member.silentMilliseconds
+        row.isSilent = condition.isSilent
+        switch condition.answer {
+        case nil: row.error = "its address is not known"
+        case .failure(let error): row.error = error.code.rawValue
+        case .success(let status): fill(&row, with: status)
         }
-        // Without credentials, members behind a proxy that terminates TLS are still asked directly.
-        await fill(&row, from: hasCredentials ? endpoint.secured(like: client.endpoints) : endpoint)
+        if row.error == nil, let trouble = condition.trouble {
+            row.error = trouble
+            row.ready = false
+        }
         return row
     }
 
     private func row(at endpoint: ConcordEndpoint) async -> StatusOutput.Member {
         var row = StatusOutput.Member(url: endpoint.description, leader: false, ready: false)
-        await fill(&row, from: endpoint)
+        do throws(ConcordError) {
+            fill(&row, with: try await client.status(of: endpoint))
+        } catch {
+            row.error = error.code.rawValue
+        }
         return row
     }
 
@@ -83,23 +96,19 @@ extension Tool {
             + "of the wrong cluster and rejoin them with empty data directories"
     }
 
-    private func fill(_ row: inout StatusOutput.Member, from endpoint: ConcordEndpoint) async {
-        do throws(ConcordError) {
-            let status = try await client.status(of: endpoint)
-            row.id = status.member
-            row.name = status.name
-            row.cluster = status.cluster
-            row.role = row.role == "voter" || row.role == nil ? status.role : row.role
-            row.ready = status.isReady
-            row.usage = StateUsage(status)
-            row.term = status.term
-            row.revision = status.position.revision
-            row.epoch = status.position.epoch
-            row.build = status.build
-            if !status.isReady { row.error = status.reason }
-        } catch {
-            row.error = error.code.rawValue
-        }
+    private func fill(_ row: inout StatusOutput.Member, with status: MemberStatus) {
+        row.id = status.member
+        row.name = status.name
+        row.cluster = status.cluster
+        row.role = row.role == "voter" || row.role == nil ? status.role : row.role
+        row.ready = status.isReady
+        row.usage = StateUsage(status)
+        row.term = status.term
+        row.revision = status.position.revision
+        row.epoch = status.position.epoch
+        row.build = status.build
+        row.anonymousWrites = status.acceptsAnonymousWrites
+        if !status.isReady { row.error = status.reason }
     }
 
     private func printTable(_ output: StatusOutput) {
@@ -112,7 +121,7 @@ extension Tool {
             let cells: [String] = [
                 member.name ?? "?", member.leader ? "leader" : member.role ?? "?", member.url ?? "?",
                 Tool.number(member.term), Tool.number(member.revision), Tool.number(member.epoch),
-                Tool.number(member.lag), member.build ?? "?", Tool.number(member.featureLevel),
+                Tool.number(member.isSilent ? nil : member.lag), member.build ?? "?", Tool.number(member.featureLevel),
                 isForeign ? "other cluster" : member.error ?? (member.ready ? "ready" : "not ready"),
             ]
             table.append(cells.map(Tool.sanitized), lastCell: cells.last == "ready" ? .green : .red)
@@ -120,7 +129,9 @@ extension Tool {
         let level = output.featureLevel.map { ", feature level \($0)" } ?? ""
         let heading = output.cluster.map { "cluster \($0)\(level)\n" } ?? ""
         let usage = output.members.first(where: \.leader)?.usage ?? output.members.compactMap(\.usage).first
-        let footer = usage?.line ?? ""
+        let isOpen = output.members.contains { $0.anonymousWrites == true }
+        let access = isOpen ? "access: open; whoever reaches a client port can write without a token\n" : ""
+        let footer = access + (usage?.line ?? "")
         // A second write could find the pipe closed by `head -n 1`.
         console.write([UInt8]((heading + table.text(console.style) + footer).utf8))
     }

@@ -86,14 +86,15 @@ package enum ToolDeclaration {
             .init("--endpoints http://10.0.0.1:7400,http://10.0.0.2:7400 status", "Check a remote cluster"),
         ],
         subcommands: [
-            get, put, remove, list, tree, transaction, history, diff, topic, watch, lock, locks, elect, semaphore,
-            guardPath, lease, service, status, top, member, leader, snapshot,
+            get, put, remove, list, tree, transaction, history, diff, undoChanges, topic, watch, lock, locks, elect,
+            semaphore,
+            guardPath, guards, lease, service, status, top, member, leader, snapshot,
             importFiles, importEtcd, importZooKeeper, exportFiles, tls, AccessDeclaration.token, AccessDeclaration.role,
             completion,
         ],
         advice: [
             "set": "put", "create": "put", "write": "put", "del": "rm", "delete": "rm", "remove": "rm", "list": "ls",
-            "cat": "get", "read": "get",
+            "cat": "get", "read": "get", "revert": "undo", "rollback": "undo",
         ].mapValues { "did you mean '\($0)'?" })
 
     private static let get = CommandDeclaration(
@@ -128,7 +129,8 @@ package enum ToolDeclaration {
         "rm", summary: "Deletes a node.",
         discussion: """
             A subtree is deleted atomically if it fits into one revision (10,000 nodes by default). A larger one is \
-            deleted in batches, leaves first.
+            deleted in batches, leaves first. With -r, standard error says how many nodes went, and how 'concord undo' \
+            brings them back.
             """,
         arguments: [path], flags: [recursive, ifMatch, fencingTokens],
         examples: [

@@ -112,9 +112,15 @@ struct StatusOutput: Encodable {
         /// Why the member could not be queried or is not ready.
         var error: String?
         var usage: StateUsage?
+        /// The time since the leader last heard from the member.
+        var silentMilliseconds: UInt64?
+        var anonymousWrites: Bool?
+        var isSilent = false
 
         private enum CodingKeys: String, CodingKey {
             case id, name, url, role, cluster, leader, ready, term, revision, epoch, lag, build, error, usage
+            case silentMilliseconds = "silent_ms"
+            case anonymousWrites = "anonymous_writes"
             case featureLevel = "feature_level"
         }
     }

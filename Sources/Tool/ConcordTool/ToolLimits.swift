@@ -16,6 +16,16 @@ enum ToolLimits {
     static let memberRefreshMilliseconds = 10_000
     /// How long that may delay the start of a child command.
     static let memberLookupMilliseconds = 500
+    /// A member that the leader has not heard from for this long has missed 40 heartbeats at the default interval.
+    static let memberSilentMilliseconds: UInt64 = 2000
+    /// How long `status` and `member list` watch a member that is behind, to see whether it applies anything.
+    static let applyPatienceMilliseconds = 1000
+    /// The lines for each kind of change in the preview of `undo`, which should fit a terminal. `--dry-run` lists all.
+    static let undoPreviewLines = 10
+    /// The JSON of one transaction of `undo`, safely below the API's 4 MiB.
+    static let undoBatchBytes = 3 << 20
+    /// The concurrent reads with which `undo` collects a past that is too large to list.
+    static let undoReadsInFlight = 32
     /// A command that is about to finish gets this long to do so after the reader of its output has left.
     static let brokenOutputMilliseconds: Int32 = 200
 }

@@ -19,10 +19,11 @@ struct ToolRun: Sendable {
         let output = Mutex<[UInt8]>([])
         let errorOutput = Mutex("")
         let unread = Mutex<[UInt8]?>(input)
-        let console = Console(
+        var console = Console(
             write: { bytes in output.withLock { $0 += bytes } },
             writeError: { text in errorOutput.withLock { $0 += text } },
             readInput: { unread.withLock { $0.take() ?? [] } }, outputIsTerminal: isTerminal)
+        console.inputIsTerminal = isTerminal
         (transport as? MemberTransport)?.reopen()
         let code = await Tool.run(arguments, environment: environment, console: console, transport: transport)
         let bytes = output.withLock { $0 }

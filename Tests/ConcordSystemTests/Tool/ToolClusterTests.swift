@@ -49,6 +49,34 @@ import Testing
         #expect(members.count == 2 && members.compactMap { $0["term"] as? Int } == [7])
     }
 
+    @Test(arguments: [["status"], ["member", "list"]])
+    func `a member that is silent or applies nothing is shown and named`(words: [String]) async throws {
+        let transport = MemberTransport { request in
+            var (cluster, status) = (cluster([other, id, id, id], changing: false), status())
+            for (position, name) in ["leads", "dead", "stuck", "behind"].enumerated() {
+                cluster.members[position].name = name
+                cluster.members[position].clientURL = "http://a:\(position + 1)"
+                cluster.members[position].lag = 0
+                cluster.members[position].silentMilliseconds = name == "dead" ? 12_345 : 20
+            }
+            if request.port == 2 { return .failure(.notSent("refused")) }
+            status.name = cluster.members[Int(request.port) - 1].name
+            status.ready = true
+            status.commitIndex = 1000
+            status.appliedIndex = request.port == 1 ? 1000 : request.port == 3 ? 5 : UInt64(request.index)
+            return try? .answer((request.path == "/v1/cluster" ? reply(cluster) : reply(status)).get())
+        }
+        let run = await ToolRun.run(["--endpoints", "http://a:1"] + words, on: transport)
+        let rows = run.output.split(separator: "\n").map { $0.split(separator: " ").joined(separator: " ") }
+        #expect(run.code == .success && rows.count { $0.hasSuffix(" ready") } == 2, "\(run.output)")
+        #expect(rows.contains { $0.contains("stuck") && $0.hasSuffix("applies nothing") })
+        #expect(rows.contains { $0.contains("dead") && !$0.contains(" 0 ") })
+        let command = "concord " + words.joined(separator: " ")
+        #expect(
+            run.errorOutput == "\(command): member dead needs attention: silent for 12s\n"
+                + "\(command): member stuck needs attention: applies nothing\n")
+    }
+
     @Test func `status prints no table if no member responds`() async throws {
         let transport = MemberTransport.answering { _, _ in .failure(.notSent("refused")) }
         let run = await ToolRun.run(["--endpoints", "http://a:1", "--timeout", "50ms", "status"], on: transport)

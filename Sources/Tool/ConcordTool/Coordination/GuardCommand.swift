@@ -16,6 +16,13 @@ extension ToolDeclaration {
             .init("guard /billing", "Show the guard"),
             .init("guard /billing --remove", "Remove the guard (requires holding the lock)"),
         ])
+
+    static let guardsPrefix = OptionalArgument(
+        "PATH", .text.named("PATH"), help: "List only the guards at and below this path.")
+
+    static let guards = CommandDeclaration(
+        "guards", summary: "Lists the guards, each with its lock.", arguments: [guardsPrefix],
+        examples: [.init("guards", "Show all guards"), .init("guards /billing", "Show those at and below /billing")])
 }
 
 extension Tool {
@@ -30,7 +37,7 @@ extension Tool {
         case (let lock?, false): rule = try await client.guardPath(path, by: lock)
         case (nil, let removes):
             guard let found = try await client.guardRule(of: path) else {
-                let code = fail("\(path) itself has no guard")
+                let code = fail("\(path) itself has no guard; 'concord guards' lists all")
                 // Removal is idempotent, so a missing guard counts as success.
                 return removes ? .success : code
             }
@@ -42,6 +49,19 @@ extension Tool {
         } else {
             console.print("\(Tool.sanitized(rule.path))  lock \(Tool.sanitized(rule.lock))  revision \(rule.revision)")
         }
+        return .success
+    }
+
+    func listGuards() async throws(ConcordError) -> ExitCode {
+        let rules = try await client.guardRules(below: parsed[ToolDeclaration.guardsPrefix] ?? "/")
+        guard !isJSON else {
+            let guards = rules.map { GuardOutput(path: $0.path, lock: $0.lock, revision: $0.revision) }
+            console.print(ToolJSON.text(of: ["guards": guards]))
+            return .success
+        }
+        var table = TextTable([("PATH", .left), ("LOCK", .left)])
+        for rule in rules { table.append([rule.path, rule.lock].map(Tool.sanitized)) }
+        console.write([UInt8](table.text(console.style).utf8))
         return .success
     }
 

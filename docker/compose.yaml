@@ -28,9 +28,9 @@ x-member: &member
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # Enough for 10,000 clients and 4,096 probes, plus the member's own files. A member uses about ten threads.
+  # Enough for 10,000 clients on each port, 4,096 probes and the member's own files. A member uses about ten threads.
   ulimits:
-    nofile: 20000
+    nofile: 65536
     nproc: 1024
   logging:
     driver: json-file

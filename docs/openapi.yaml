@@ -134,7 +134,7 @@ paths:
             ZooKeeper multi changed the node several times.
           schema: {type: boolean}
           allowEmptyValue: true
-        - name: time
+        - name: time_ms
           in: query
           description: |
             With `history`, in place of `revision`: the revision that was current at this time, in milliseconds since
@@ -2840,7 +2840,7 @@ components:
         path: {type: string}
         revision: {type: integer}
         oldest_revision: {type: integer, description: "Earlier changes have been compacted."}
-        revision_at_time: {type: integer, description: "With `time`, the revision that was current then."}
+        revision_at_time: {type: integer, description: "With `time_ms`, the revision that was current then."}
         events: {type: array, items: {allOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/EventTime"}]}}
         next: {type: string}
     EventTime:

@@ -154,7 +154,7 @@ import Testing
         let history: HistoryDocument = try #require(member.ask("/v1/kv/a?history"))
         let times = history.events.map(\.timeMilliseconds).sorted()
         for (time, revision) in [(times[0] - 1, 0), (times[0], 1), (times[2] - 1, 2), (times[2] + 1, 3)] {
-            let page: HistoryDocument? = member.ask("/v1/kv/never?history&time=\(time)")
+            let page: HistoryDocument? = member.ask("/v1/kv/never?history&time_ms=\(time)")
             #expect(page?.revisionAtTime == UInt64(revision) && page?.events == [])
         }
         let second = Date(timeIntervalSince1970: Double(times[1] / 1000 + 1)).ISO8601Format()

@@ -31,7 +31,7 @@ extension ConcordClient {
         }
         var target = try RequestTarget(node: path)
         target.add("history")
-        target.add("time", "\(milliseconds)")
+        target.add("time_ms", "\(milliseconds)")
         target.add("limit", "1")
         target.add("values", "false")
         guard let revision = try await read(target).decode(HistoryDocument.self).revisionAtTime else {

@@ -128,7 +128,7 @@ package struct HistoryDocument: Decodable, Equatable, Sendable {
     package var events: [Entry]
     /// Changes before this revision have been compacted.
     package var oldestRevision: UInt64
-    /// With `time`, the revision that was current then.
+    /// With `time_ms`, the revision that was current then.
     package var revisionAtTime: UInt64?
     package var next: String?
 

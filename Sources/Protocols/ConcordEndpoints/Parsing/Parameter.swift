@@ -79,7 +79,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
         case .progress: "progress"
         case .all: "all"
         case .changes: "changes"
-        case .time: "time"
+        case .time: "time_ms"
         }
     }
 }

@@ -19,7 +19,7 @@ struct QueryParameters {
     /// The `lease`, `ttl` and `container` parameters of a write.
     private(set) var owner = NodeOwner.unspecified
     private var lifetime = LifetimeOptions()
-    /// The `ttl` of an eviction, or the `time` of a history. Every request copies this value, so they share a field.
+    /// The `ttl` of an eviction, or the `time_ms` of a history. Every request copies this value, so they share a field.
     private(set) var milliseconds: UInt64?
     private(set) var waitMilliseconds: UInt64?
     private(set) var after: Revision?

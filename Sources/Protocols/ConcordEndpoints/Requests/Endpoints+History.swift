@@ -9,7 +9,7 @@ import ConcordReplica
 extension Endpoints {
     func readHistory(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         guard parameters.flags.contains(.history) else {
-            throw Problem(.invalidRequest, "time needs history: send ?history&time")
+            throw Problem(.invalidRequest, "time_ms needs history: send ?history&time_ms")
         }
         if let misplaced = parameters.present.intersection([.raw, .children, .recursive, .count]).members.first {
             throw Problem(.invalidRequest, "history and \(misplaced.name) exclude each other; send one")
@@ -22,7 +22,7 @@ extension Endpoints {
             bytesMax: settings.pageBytesMax)
         if let time = parameters.milliseconds {
             guard parameters.revision == nil, parameters.waitMilliseconds == nil else {
-                throw Problem(.invalidRequest, "time selects a revision; leave out revision and wait")
+                throw Problem(.invalidRequest, "time_ms selects a revision; leave out revision and wait")
             }
             // The cursor of a later page already names a revision.
             if parameters.next == nil { query.wallMilliseconds = time }

@@ -73,7 +73,7 @@ extension RequestGenerator {
         addWait(25, to: &request)
         if request["wait"] == nil { request.add("revision", maybe(30, revision())) }
         if request.flag("history"), request["wait"] == nil, request["revision"] == nil {
-            request.add("time", maybe(40, 1 << 50))
+            request.add("time_ms", maybe(40, 1 << 50))
         }
         addConsistency(to: &request)
         return request

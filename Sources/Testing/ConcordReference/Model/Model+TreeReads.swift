@@ -52,7 +52,7 @@ extension Model {
             revision.events.filter { $0.path == request.path }.map { (number: number, event: $0) }
         }
         // The generator names only a time after all changes.
-        let isByTime = request["time"] != nil && request["next"] == nil
+        let isByTime = request["time_ms"] != nil && request["next"] == nil
         guard nodes[request.path] != nil || !retained.isEmpty || isByTime else {
             throw .problem("not_found", ["path": request.path])
         }

@@ -114,6 +114,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
     package var featureLevel: UInt16?
     /// Always `local`.
     package var consistency: String
+    /// Whether this member accepts any write without a token; absent in replies from older builds.
+    package var anonymousWrites: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case featureLevel = "feature_level"
@@ -134,6 +136,7 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         case historyBytes = "history_bytes"
         case historyBytesMax = "history_bytes_max"
         case waitingRequests = "waiting_requests"
+        case anonymousWrites = "anonymous_writes"
     }
 
     package init(

@@ -149,7 +149,7 @@ extension Problem {
                 .clientExpired, "this client is not known any more; begin again with a new id and seq=1")
         case .conflict:
             self.init(.conflict, Problem.conflictDetail(refusal, pending), path: path)
-        case .noSpace, .overQuota: self.init(.noSpace, Problem.spaceDetail(refusal), path: visiblePath)
+        case .noSpace, .overQuota: self.init(ofQuota: refusal, for: pending, path: visiblePath)
         case .tooLarge: self.init(.tooLarge, Problem.limitDetail(refusal), path: visiblePath)
         case .invalidRequest: self.init(.invalidRequest, Problem.invalidDetail(refusal), path: path)
         case .superseded:
@@ -177,6 +177,16 @@ extension Problem {
         case .memberInfoOutdated, .otherTerm, .etcdRule:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
         }
+    }
+
+    /// The refusal is stored under a write's idempotency token, so the same request would only replay it.
+    private init(ofQuota refusal: Refusal, for pending: PendingReply, path: String?) {
+        let isStored = pending.hasIdempotencyToken && !pending.isLockClaim
+        self.init(
+            .noSpace,
+            Problem.spaceDetail(refusal)
+                + (isStored ? "; then send the write with a new Idempotency-Key or seq" : ""),
+            retryable: !isStored, path: path)
     }
 
     /// The error for a transaction or a message that is too large.

@@ -64,6 +64,8 @@ extension Endpoints {
             stateBytes: view.stateBytes, stateBytesMax: view.stateBytesMax, stateNodesMax: view.stateNodesMax)
         document.historyBytes = view.history?.bytes
         document.historyBytesMax = view.history?.bytesMax
+        let access = localMember.access
+        document.anonymousWrites = access.allowsAnonymousWrites && (access.isEnabled || !settings.requiresTokens)
         return ImmediateReply(document, to: request)
     }
 

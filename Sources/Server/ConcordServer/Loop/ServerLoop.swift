@@ -35,6 +35,7 @@ final class ServerLoop: MemberOwner {
     let metrics = Metrics()
     private let signals: StopSignals
     let peerListener: Listener
+    var mayWarnOfOpenAccess: Bool
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
     private var hasJoined = false
@@ -63,6 +64,8 @@ final class ServerLoop: MemberOwner {
         var directoryWatch: DirectoryWatch
         var vitals: VitalsKeeper
         var dataDirectory: String
+        /// Whether other machines reach the client port before there are tokens.
+        var isExposed: Bool
         var peers: PeerNetwork
         var ingress: Ingress
         var peerListener: Listener
@@ -80,6 +83,7 @@ final class ServerLoop: MemberOwner {
         directoryWatch = components.directoryWatch
         vitals = components.vitals
         dataDirectory = components.dataDirectory
+        mayWarnOfOpenAccess = components.isExposed
         peers = components.peers
         ingress = components.ingress
         gateway = ingress.gateway
@@ -302,7 +306,10 @@ final class ServerLoop: MemberOwner {
         if isReady && !wasReady {
             log.info("ready", [("revision", .number(status.revision.rawValue))])
             vitals.watch.noteCaughtUp()
+            warnIfOpen()
         }
+        let stall = metrics.applyStall.update(applied: status.appliedIndex, committed: status.commitIndex, now: now)
+        if let stall { reportApplyStall(stall) }
         let leads = status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }

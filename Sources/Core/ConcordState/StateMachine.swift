@@ -23,6 +23,8 @@ package struct StateMachine: Sendable {
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     package internal(set) var membership = Membership()
+    /// What the searches of commands may still spend from the turn. Once it is negative, this copy is void.
+    package var turnStepsLeft = StepBudget.unlimited
 
     /// Creates an empty state with the default settings.
     package init() {}
@@ -313,14 +315,12 @@ extension StateMachine {
 
 extension StateMachine {
     package func answer(_ query: Query) -> QueryResult {
-        var stepsTaken = 0
-        return answer(query, stepsTaken: &stepsTaken)
+        var budget = StepBudget()
+        return answer(query, &budget)
     }
 
-    /// - Parameter stepsTaken: incremented by the query's cost. A plain node lookup is free.
-    package func answer(_ query: Query, stepsTaken: inout Int) -> QueryResult {
-        var budget = StepBudget()
-        defer { stepsTaken += budget.stepsTaken }
+    /// The result is void if the budget's turn is over. A plain node lookup is free.
+    package func answer(_ query: Query, _ budget: inout StepBudget) -> QueryResult {
         do throws(StepBudgetExceeded) {
             switch query {
             case .node(let query): return try answer(query, &budget)
@@ -334,7 +334,7 @@ extension StateMachine {
             case .access(let query):
                 try budget.spend(AccessLimits.pageMax * StateLimits.stepsPerNode)
                 return .access(access.answer(query, clock: clock))
-            case .capacity(let query): return .capacity(answer(query))
+            case .capacity(let query): return .capacity(try answer(query, &budget))
             case .settings: return .settings(settings.all(at: featureLevel), featureLevel: featureLevel)
             }
         } catch {

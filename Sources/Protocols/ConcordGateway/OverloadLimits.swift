@@ -1,3 +1,5 @@
+import ConcordReplica
+
 /// The limits that the clients of all ports share. Tests lower them.
 package struct OverloadLimits: Sendable {
     /// The requests that the replica works on at once. This fills its batches, and leaves space in its tables for
@@ -14,12 +16,14 @@ package struct OverloadLimits: Sendable {
     package static let turnNanoseconds: UInt64 = 2_000_000
     /// The limit on buffered output per connection. The next request waits until the buffer drains below it.
     package static let outputBytesMax = 1 << 20
+    /// Up to this size, the output buffers of thousands of watchers can all grow within a turn.
+    package static let broadcastBytes = 16 << 10
     /// The next chunk of a backup or watch is produced when the buffered output falls below this size.
     package static let streamOutputBytes = 256 << 10
     /// More than this is encoded on the worker thread, where it cannot delay a heartbeat. It takes about 2 ms.
     package static let inlineBytesMax = 512 << 10
     /// What a node, an event or an instance counts towards that, besides its key and value.
-    package static let itemBytes = 256
+    package static let itemBytes = ReplicaLimits.itemBytes
     /// The timeout of a shared read barrier, after which it must be requested again.
     static let barrierMilliseconds: UInt64 = 2000
     /// The locks whose age one request for the metrics looks at. They take about 2 ms.

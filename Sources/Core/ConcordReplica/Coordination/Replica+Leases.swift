@@ -132,14 +132,15 @@ extension Replica {
             return true
         }
         if leaseExpiry.awaitsEntry(forAnyOf: keepAlive.leases, committed: raftPosition.commitIndex) { return false }
-        let uncovered = keepAlive.renews ? keepAlive.leases.filter { needsProlonging($0, keepAlive) } : []
+        let checked = zip(keepAlive.leases, refusals(of: keepAlive, for: keepAlive.leases))
+        let uncovered = keepAlive.renews ? checked.filter { $1 == nil && needsProlonging($0) }.map(\.0) : []
         guard uncovered.isEmpty else {
             leaseExpiry.prolong(uncovered)
             // This turn has made its proposals already, so another must follow at once.
             writes.retry(at: now)
             return false
         }
-        let renewals = keepAlive.leases.map { refusal(of: keepAlive, for: $0) ?? renew($0, keepAlive.renews) }
+        let renewals = checked.map { $1 ?? renew($0, keepAlive.renews) }
         if let member {
             send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
         } else {
@@ -149,11 +150,11 @@ extension Replica {
     }
 
     /// As a mutating method, this reads the state in place.
-    private mutating func needsProlonging(_ lease: LeaseID, _ keepAlive: KeepAlive) -> Bool {
+    private mutating func needsProlonging(_ lease: LeaseID) -> Bool {
         guard !lease.isHidden, let terms = state.leaseTerms(lease), terms.isRenewable else { return false }
         let clock = raftPosition.clusterClock
         return !terms.coversRenewal(at: clock, featureLevel: state.featureLevel)
-            && !leaseExpiry.isProlonged(lease, at: clock) && refusal(of: keepAlive, for: lease) == nil
+            && !leaseExpiry.isProlonged(lease, at: clock)
     }
 
     /// Logs that leases are renewed beyond their deadlines. Like an expiry, this needs no free disk space.
@@ -212,7 +213,7 @@ extension Replica {
         guard leaseExpiry.untilNext == 0 else { return [] }
         let overdue = leaseExpiry.takeOverdue()
         guard !overdue.isEmpty else { return [] }
-        let renewed = reads.keptAliveLeases(among: Set(overdue)) { refusal(of: $0, for: $1) == nil }
+        let renewed = reads.keptAliveLeases(among: Set(overdue)) { refusals(of: $0, for: [$1])[0] == nil }
         let due = leaseExpiry.putBack(overdue) { [state] lease in
             // Keep-alives of an evicted or restored lease are refused, so they must not postpone its expiry.
             renewed.contains(lease) && state.leaseTerms(lease)?.isRenewable == true

@@ -56,14 +56,17 @@ extension StateMachine {
 
     // MARK: Queries
 
-    func answer(_ query: CapacityQuery) -> CapacityAnswer {
-        guard case .usage(let prefix, let limit) = query else { return .quotas(quotas) }
+    func answer(_ query: CapacityQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> CapacityAnswer {
+        guard case .usage(let prefix, let limit) = query else {
+            try budget.spendFromTurn(tree.quotas.records.count * StateLimits.stepsPerNode)
+            return .quotas(quotas)
+        }
         if let prefix {
-            let (total, rows) = tree.usage(below: prefix, limit: limit)
+            let (total, rows) = try tree.usage(below: prefix, limit: limit, &budget)
             return .usage(total: total, rows: rows)
         }
-        var rows = KeyPrefix.spaces.map {
-            UsageRow(name: $0.text, isPrefix: true, usage: tree.usage(below: $0, limit: 0).total)
+        var rows = try KeyPrefix.spaces.map { space throws(StepBudgetExceeded) in
+            UsageRow(name: space.text, isPrefix: true, usage: try tree.usage(below: space, limit: 0, &budget).total)
         }
         let total = Usage(keys: tree.nodes.count - 1, bytes: stateBytes, historyBytes: historyBytes)
         let tables = [("topics", topics.bytes), ("locks", locks.bytes), ("leases", tree.leases.bytes)]
@@ -72,17 +75,12 @@ extension StateMachine {
             total: total, rows: rows.filter { $0.usage.weight > 0 }.sorted { $0.usage.weight > $1.usage.weight })
     }
 
-    func estimatedWork(of query: CapacityQuery) -> Int {
-        guard case .usage = query else { return tree.quotas.records.count }
-        return Int(tree.nodes.count + tree.tombstones.count + tree.history.events.count)
-    }
-
     /// Returns a test of whether a caller has a right to read. Its roles are looked at once, however many are tested.
     package func visibility(for principal: Principal, clock: UInt64) -> (Right) -> Bool {
         guard let caller = accessTable.identify(principal, clock: clock) else { return { _ in false } }
         guard caller != .unrestricted else { return { _ in true } }
         let rights = accessTable.rights(of: caller)
-        let (paths, etcd) = (RightIndex(rights, level: .read), EtcdRights(rights).readable)
+        let (paths, etcd) = (RightIndex(rights, level: .read), EtcdRanges(rights).readable)
         let consul = rights.filter { $0.scope == .consul || $0.scope == .auth }
         return { right in
             switch right.scope {
@@ -113,6 +111,7 @@ extension StateMachine {
             ("ttl_checks", UInt64(tree.services.ttlChecksCount), UInt64(HealthLimits.ttlChecksMax)),
             ("machines", machinesCount, MachineLimits.machinesMax),
             ("consul_nodes", tree.nodes.count(from: nodes.lower, before: nodes.upper), ConsulLimits.nodesMax),
+            ("schedules", schedulesCount, ScheduleLimits.schedulesMax),
             ("guards", guards.records.count, StateLimits.guardsMax),
             ("topics", topics.topicsCount, StateLimits.topicsMax),
             ("tokens", accessTable.tokens.count, AccessLimits.tokensMax),

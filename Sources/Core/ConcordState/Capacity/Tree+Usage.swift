@@ -13,21 +13,28 @@ extension Tree {
     }
 
     /// Groups the keys of a prefix by what follows it, up to the next slash.
-    func usage(below prefix: KeyPrefix, limit: Int) -> (total: Usage, rows: [UsageRow]) {
+    func usage(below prefix: KeyPrefix, limit: Int, _ budget: inout StepBudget)
+        throws(StepBudgetExceeded) -> (total: Usage, rows: [UsageRow])
+    {
         var groups = LargestGroups(below: prefix, limit: limit)
-        nodes.forEach(in: prefix) {
-            groups.add($0.body, Usage(keys: 1, bytes: $0.countedBytes, historyBytes: historyBytes(from: $0.lastEvent)))
+        try nodes.forEach(in: prefix) { node throws(StepBudgetExceeded) in
+            let history = try historyBytes(from: node.lastEvent, &budget)
+            groups.add(node.body, Usage(keys: 1, bytes: node.countedBytes, historyBytes: history))
         }
         groups.endRun()
-        tombstones.forEach(in: prefix) { groups.add($0.body, Usage(historyBytes: historyBytes(from: $0.lastEvent))) }
+        try tombstones.forEach(in: prefix) { tombstone throws(StepBudgetExceeded) in
+            groups.add(tombstone.body, Usage(historyBytes: try historyBytes(from: tombstone.lastEvent, &budget)))
+        }
         groups.endRun()
         return (groups.total, groups.rows)
     }
 
-    /// The size of a key's retained events, given the last one.
-    private func historyBytes(from last: UInt64) -> UInt64 {
+    /// The size of a key's retained events, given the last one. This pays for the key too.
+    private func historyBytes(from last: UInt64, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> UInt64 {
+        try budget.spendFromTurn(StateLimits.stepsPerNode + StateLimits.extraStepsPerView)
         var (number, total) = (last, UInt64(0))
         while history.events.contains(number) {
+            try budget.spendFromTurn(1)
             let (bytes, previous) = history.events.read(number) { ($0.countedBytes, $0.previousOfKey) }
             total += bytes
             number = previous
@@ -37,13 +44,13 @@ extension Tree {
 }
 
 extension OrderedIndex {
-    fileprivate func forEach(in prefix: KeyPrefix, _ body: (Record) -> Void) {
-        if let own = prefix.ownKey.flatMap({ record($0) }) { body(own) }
+    fileprivate func forEach<Failure>(in prefix: KeyPrefix, _ body: (Record) throws(Failure) -> Void) throws(Failure) {
+        if let own = prefix.ownKey.flatMap({ record($0) }) { try body(own) }
         var cursor = seek(prefix.stored)
         while let record = record(at: cursor), record.keyCount >= prefix.stored.count,
             record.keyBytes.starts(with: prefix.stored)
         {
-            body(record)
+            try body(record)
             advance(&cursor)
         }
     }

@@ -33,7 +33,7 @@ import Testing
         #expect(inspected.json["checksum"] as? String == saved.json["checksum"] as? String)
         let status = try server.client().request("GET", "/v1/status").body
         let hash = try #require(inspected.json["state_hash"] as? String)
-        #expect(status.contains(hash), "the state in the file is the member's own")
+        #expect(!status.contains(hash), "the file has the member's state without its history")
         let text = try await tool(["snapshot", "inspect", file], ["http://127.0.0.1:1"])
         #expect(text.output.contains("revision       300\n") && text.output.contains("a \(server.peerAddress) voter"))
 

@@ -80,15 +80,8 @@ extension StateMachine {
         guard let caller = accessTable.identify(principal, clock: clock) else { return { _ in false } }
         guard caller != .unrestricted else { return { _ in true } }
         let rights = accessTable.rights(of: caller)
-        let (paths, etcd) = (RightIndex(rights, level: .read), EtcdRanges(rights).readable)
-        let consul = rights.filter { $0.scope == .consul || $0.scope == .auth }
-        return { right in
-            switch right.scope {
-            case .etcd: etcd.covers(right.range)
-            case .consul: consul.contains { $0.includes(right) }
-            default: paths.covers(right)
-            }
-        }
+        let (paths, etcd) = (RightIndex(rights), EtcdRanges(rights).readable)
+        return { $0.scope == .etcd ? etcd.covers($0.range) : paths.includes($0) }
     }
 
     func missing(toSee right: Right, _ caller: Identity) -> Right? {

@@ -28,6 +28,8 @@ enum OperationTarget {
     case etcd(EtcdOperation)
     /// The nodes whose keys start with these bytes.
     case deletedPrefix([UInt8])
+    /// The same, if they are only added up.
+    case countedPrefix([UInt8])
     /// This many lookups, each with a check of a right, which change nothing.
     case checks(Int)
     /// Up to this many instances on one of Consul's nodes.
@@ -57,7 +59,7 @@ extension Operation {
         case .changeSettings(let values): visit(.settings(values))
         case .capacity(.setRoom(let room)):
             visit(.settings([SettingValue(.historyBytesMax, room.share(of: .historyBytesMax))]))
-        case .capacity(.setQuota(let quota)): visit(.prefix(quota.prefix.stored, isDeleted: false))
+        case .capacity(.setQuota(let quota)): visit(.countedPrefix(quota.prefix.stored))
         case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo: break
         case .lease(.grant): visit(.lease(nil))
         case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): visit(.wholeLease(lease))

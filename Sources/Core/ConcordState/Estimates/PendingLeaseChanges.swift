@@ -42,7 +42,7 @@ package struct PendingLeaseChanges: Sendable {
             case .tokens: changesTokens = true
             case .etcd(.revoke(let id)): if let lease = state.etcdLease(id) { leases.insert(lease) }
             case .lease(nil), .sequentialNode, .ancestors, .guards, .topic, .settings, .dueNodes, .etcd, .instances,
-                .owner, .checks:
+                .owner, .checks, .countedPrefix:
                 break
             }
         }

@@ -94,6 +94,10 @@ extension StateMachine {
         case .deletedPrefix(let prefix):
             let (lower, upper) = ConsulSubject.range(startingWith: prefix)
             addDeletions(from: lower, before: upper, to: &estimate)
+        case .countedPrefix(let prefix):
+            let (lower, upper) = ConsulSubject.range(startingWith: prefix)
+            estimate.changes +=
+                1 + Int(tree.nodes.count(from: lower, before: upper, limit: UInt64(estimate.left) * 4)) / 4
         case .checks(let count): estimate.changes += count / (isAccessEnabled ? 1 : 4)
         case .instances(let node, let countMax):
             let count = Swift.min(countMax, tree.services.instancesCount(on: node))

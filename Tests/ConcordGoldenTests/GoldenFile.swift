@@ -135,7 +135,8 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
         let covered = [
             "access-image", "capacity-image", "commands", "consensus", "consul-image", "entries", "etcd-image",
             "handshake",
-            "health-image", "lease-image", "machine-image", "operations", "peer-messages", "schedule-image", "state-image",
+            "health-image", "lease-image", "machine-image", "operations", "peer-messages", "schedule-image",
+            "state-image",
             "topics-image",
             "zookeeper-image",
         ]

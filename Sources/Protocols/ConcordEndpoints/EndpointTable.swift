@@ -198,8 +198,8 @@ enum Action: UInt8, Sendable {
         switch self {
         case .changeAccess, .setQuota: true
         case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose: false
-        case .changeAccess, .startRun, .finishRun: true
-        case .readAccess, .removeAccess, .forgetSchedule, .readSchedule, .listSchedules: false
+        case .startRun, .finishRun: true
+        case .forgetSchedule, .readSchedule, .listSchedules: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
             .importNodes, .report:

@@ -90,7 +90,7 @@ tags:
   - name: leases
     description: Liveness of client processes. Everything that a lease owns is removed when the lease ends.
   - name: locks
-    description: Locks with fencing tokens, and guards that require those tokens on writes.
+    description: Locks with fencing tokens, their schedules, and guards that require those tokens on writes.
   - name: services
     description: Instances of services, each registered under a lease.
   - name: cluster
@@ -134,6 +134,13 @@ paths:
             ZooKeeper multi changed the node several times.
           schema: {type: boolean}
           allowEmptyValue: true
+        - name: time_ms
+          in: query
+          description: |
+            With `history`, in place of `revision`: the revision that was current at this time, in milliseconds since
+            1970. The response names it in `revision_at_time`, also for a node that never existed. The status is 410 if
+            the history does not reach back that far. Times are those of the members that received the writes.
+          schema: {type: integer, minimum: 0}
         - $ref: "#/components/parameters/raw"
         - $ref: "#/components/parameters/revision"
         - $ref: "#/components/parameters/consistency"
@@ -1422,6 +1429,236 @@ paths:
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/guards:
+    get:
+      tags: [locks]
+      operationId: listGuards
+      summary: List guards, sorted by path
+      parameters:
+        - name: prefix
+          in: query
+          description: Only the guard at this path and those below it.
+          schema: {type: string, default: /}
+          example: /billing
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/next"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: A page of guards.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GuardList"}
+              example: {revision: 1010, guards: [{path: /billing, lock: /billing/run}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/schedules:
+    get:
+      tags: [locks]
+      operationId: listSchedules
+      summary: List schedules with their latest run, sorted by path
+      parameters:
+        - name: prefix
+          in: query
+          description: Only the schedule at this path and those below it.
+          schema: {type: string, default: /}
+          example: /billing
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: All of them, which are at most 1,000.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleList"}
+              example:
+                revision: 1010
+                schedules:
+                  - path: /billing/run
+                    period: 1d
+                    offset: 0s
+                    missed: 0
+                    runs:
+                      - {token: 1001, period_start_ms: 1772582400000, started_ms: 1772582401000, result: succeeded, duration_ms: 64000}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/schedules/{path}:
+    parameters:
+      - $ref: "#/components/parameters/lockPath"
+    get:
+      tags: [locks]
+      operationId: readSchedule
+      summary: Get the latest 20 runs under a lock
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The schedule.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Schedule"}
+              example:
+                path: /billing/run
+                period: 1d
+                offset: 0s
+                missed: 0
+                runs:
+                  - {token: 1001, period_start_ms: 1772582400000, started_ms: 1772582401000, result: succeeded, duration_ms: 64000}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: |
+            `not_found`: no run is recorded for the lock.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    post:
+      tags: [locks]
+      operationId: startRun
+      summary: Start the run of the current period
+      description: |
+        If the period is due by the leader's clock, the lease gets the lock and a run is recorded. Only 201 is a start, and a
+        lease whose run is going on gets the same answer again. After `blocked`, wait for the lock with
+        `POST /v1/locks/{path}`, and ask again as its holder. The path has at most 256 bytes. Needs feature level 5.
+      parameters: &scheduleWriting
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunStartRequest"}
+            example: {lease: "00000000000003e8", period: 1d}
+      responses:
+        "200":
+          description: Nothing has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunStart"}
+              example:
+                path: /billing/run
+                outcome: skipped
+                time_ms: 1772582401000
+                period_start_ms: 1772582400000
+                period_end_ms: 1772668800000
+        "201":
+          description: The run has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunStart"}
+              example:
+                path: /billing/run
+                outcome: started
+                token: 1001
+                time_ms: 1772582401000
+                period_start_ms: 1772582400000
+                period_end_ms: 1772668800000
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/LeaseNotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409":
+          description: |
+            `conflict`: `time_ms` is too far from the leader's clock, the latest run lies in the future, or the feature level is
+            too low.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "410": {$ref: "#/components/responses/LeaseExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/NoSpace"}
+    patch:
+      tags: [locks]
+      operationId: finishRun
+      summary: Record the result of a run
+      description: The lease must still hold the lock, and releases it afterwards. The same result may be sent again.
+      parameters: *scheduleWriting
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunFinishRequest"}
+            example: {lease: "00000000000003e8", token: 1001, succeeded: true}
+      responses:
+        "200":
+          description: The result is recorded.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PathAndRevision"}
+              example: {path: /billing/run, revision: 1002}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: |
+            `not_found`: the token has started no run, or its run has another result.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409":
+          description: |
+            `stale_token`: the lease does not hold the lock with this token. `conflict`: the feature level is too low.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [locks]
+      operationId: forgetSchedule
+      summary: Remove a schedule with its runs
+      description: The current period can then have another run. Needs `locks:admin`.
+      parameters: *scheduleWriting
+      responses:
+        "200":
+          description: The schedule was removed.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PathAndRevision"}
+              example: {path: /billing/run, revision: 1013}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404":
+          description: |
+            `not_found`: no run is recorded for the lock.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409":
+          description: |
+            `conflict`: a run is going on, or the feature level is too low.
+          content:
+            application/problem+json:
+              schema: {$ref: "#/components/schemas/Problem"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
   /v1/guards/{path}:
     parameters:
       - $ref: "#/components/parameters/guardPath"
@@ -2268,6 +2505,168 @@ paths:
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/usage:
+    get:
+      tags: [cluster]
+      operationId: readUsage
+      summary: Show bytes, keys and history by prefix
+      description: >-
+        With `prefix`, this shows the largest parts one level below it, and needs the right to read those keys. Without, it
+        shows each key space and table, and needs `cluster:read`.
+      parameters:
+        - name: prefix
+          in: query
+          required: false
+          description: A path such as `/app/`, or `etcd:TEXT`, `consul:TEXT` or `services:/NAME/`.
+          schema: {type: string, maxLength: 521}
+          example: /app/
+        - name: limit
+          in: query
+          description: The most rows below a prefix.
+          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The total, and its largest parts.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Usage"}
+              example: {name: /app/, keys: 3, bytes: 310, history_bytes: 510, rows: [{name: /app/db/, is_prefix: true, keys: 2, bytes: 242, history_bytes: 346}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/quotas:
+    get:
+      tags: [cluster]
+      operationId: listQuotas
+      summary: List the quotas and their use
+      parameters:
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: All quotas.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/QuotaList"}
+              example: {quotas: [{prefix: /app/, limits: {bytes: 1048576}, used: {bytes: 310, keys: 3}}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      tags: [cluster]
+      operationId: setQuota
+      summary: Replace the quota of a prefix
+      description: A write that would exceed it gets 507 `no_space`. Needs `cluster:admin` and feature level 5.
+      parameters:
+        - name: prefix
+          in: query
+          required: true
+          description: A path such as `/app/`, or `etcd:TEXT`, `consul:TEXT` or `services:/NAME/`.
+          schema: {type: string, maxLength: 521}
+          example: /app/
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/QuotaLimits"}
+            example: {bytes: 1048576}
+      responses:
+        "200":
+          description: The new quota.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Quota"}
+              example: {prefix: /app/, limits: {bytes: 1048576}}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [cluster]
+      operationId: removeQuota
+      summary: Remove the quota of a prefix
+      parameters:
+        - name: prefix
+          in: query
+          required: true
+          description: A path such as `/app/`, or `etcd:TEXT`, `consul:TEXT` or `services:/NAME/`.
+          schema: {type: string, maxLength: 521}
+          example: /app/
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses:
+        "200":
+          description: The prefix, now without limits.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Quota"}
+              example: {prefix: /app/, limits: {}}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/doctor:
+    get:
+      tags: [member]
+      operationId: diagnose
+      summary: List what is wrong with the cluster or soon will be
+      description: This is the member's own view, and needs no quorum.
+      responses:
+        "200":
+          description: The findings, the worst first.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Findings"}
+              example: {member: a, findings: [{id: disk_slow, severity: warning, subject: b, text: The disk of b takes 80 ms to store a write., advice: Give it a faster disk.}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+  /v1/activity:
+    get:
+      tags: [member]
+      operationId: readActivity
+      summary: List this member's busiest callers and prefixes
+      description: >-
+        This covers the last five to ten seconds. Prefixes that the caller may not read, and other callers unless it has
+        `auth:read`, are counted as `(others)`.
+      responses:
+        "200":
+          description: Up to 20 of each, the busiest first.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Activity"}
+              example: {callers: [{name: token billing, requests_per_second: 12.5}], prefixes: [{name: /billing/, requests_per_second: 12.5}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
   /v1/snapshot:
     get:
       tags: [cluster]
@@ -2806,6 +3205,7 @@ components:
         path: {type: string}
         revision: {type: integer}
         oldest_revision: {type: integer, description: "Earlier changes have been compacted."}
+        revision_at_time: {type: integer, description: "With `time_ms`, the revision that was current then."}
         events: {type: array, items: {allOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/EventTime"}]}}
         next: {type: string}
     EventTime:
@@ -3127,6 +3527,73 @@ components:
         revision: {type: integer}
         locks: {type: array, items: {$ref: "#/components/schemas/Lock"}}
         next: {type: string, description: The cursor of the next page; absent on the last.}
+    RunStartRequest:
+      type: object
+      additionalProperties: false
+      required: [lease, period]
+      properties:
+        lease: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+        period: {type: string, description: "`month`, or a duration from 1s to 31d, counted from Monday, 5 January 1970 in UTC."}
+        offset: {type: [string, "null"], description: "How much later each period begins, such as `3h` or `-2h`; shorter than the period."}
+        retry: {type: [boolean, "null"], description: "Whether to start although the period has had runs, if none has succeeded."}
+        time_ms:
+          type: [integer, "null"]
+          minimum: 0
+          maximum: 281474976710656
+          description: The caller's clock, in milliseconds since 1970. Without it, the leader's clock is not checked.
+    RunStart:
+      type: object
+      required: [path, outcome, time_ms, period_start_ms, period_end_ms]
+      properties:
+        path: {type: string}
+        outcome:
+          type: string
+          enum: [started, skipped, blocked]
+          description: "`skipped`: the period has had its run. `blocked`: it may need one, but another lease holds the lock."
+        token: {type: integer, description: "The lock's fencing token, if the run has started."}
+        time_ms: {type: integer, description: The leader's clock.}
+        period_start_ms: {type: integer}
+        period_end_ms: {type: integer}
+    RunFinishRequest:
+      type: object
+      additionalProperties: false
+      required: [lease, token, succeeded]
+      properties:
+        lease: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
+        token: {type: integer, minimum: 0}
+        succeeded: {type: boolean}
+        exit_code: {type: [integer, "null"], minimum: 0, maximum: 255}
+    Run:
+      type: object
+      required: [token, period_start_ms, started_ms, result]
+      properties:
+        token: {type: integer}
+        period_start_ms: {type: integer}
+        started_ms: {type: integer, description: The leader's clock at the start.}
+        result: {type: string, enum: [running, succeeded, failed, lost]}
+        duration_ms: {type: integer, description: "From the start to the result, on the cluster clock."}
+        exit_code: {type: integer}
+        process: {$ref: "#/components/schemas/Process"}
+    Schedule:
+      type: object
+      required: [path, period, offset, missed, runs]
+      properties:
+        path: {type: string}
+        period: {type: string}
+        offset: {type: string}
+        missed: {type: integer, description: "The periods since the first run that ended without a success, by this member's clock."}
+        runs:
+          type: array
+          description: Newest first.
+          items: {$ref: "#/components/schemas/Run"}
+    ScheduleList:
+      type: object
+      required: [revision, schedules]
+      properties:
+        revision: {type: integer}
+        schedules:
+          type: array
+          items: {$ref: "#/components/schemas/Schedule"}
     GuardRequest:
       type: object
       additionalProperties: false
@@ -3140,6 +3607,20 @@ components:
         path: {type: string}
         lock: {type: string}
         revision: {type: integer, description: "The revision of the change, or of the state that was read."}
+    GuardList:
+      type: object
+      required: [revision, guards]
+      properties:
+        revision: {type: integer}
+        guards:
+          type: array
+          items:
+            type: object
+            required: [path, lock]
+            properties:
+              path: {type: string}
+              lock: {type: string}
+        next: {type: string, description: The cursor of the next page; absent on the last.}
     PathAndRevision:
       type: object
       required: [path, revision]
@@ -3410,9 +3891,12 @@ components:
         state_hash: {type: string}
         nodes_count: {type: integer}
         state_bytes: {type: integer, description: The size of the state.}
-        state_bytes_max: {type: integer, description: The setting that limits `state_bytes`.}
-        state_nodes_max: {type: integer, description: The setting that limits `nodes_count`.}
+        state_bytes_max: {type: integer, description: The limit in force for `state_bytes`.}
+        state_nodes_max: {type: integer, description: The limit in force for `nodes_count`.}
+        history_bytes: {type: integer, description: The size of the history.}
+        history_bytes_max: {type: integer, description: The limit in force for `history_bytes`.}
         waiting_requests: {type: integer}
+        anonymous_writes: {type: boolean, description: Whether this member accepts any write without a token.}
         agreement:
           type: string
           enum: [unknown, agreed, undecided, divided, diverged]
@@ -3436,6 +3920,77 @@ components:
       properties:
         feature_level: {type: integer}
         settings: {$ref: "#/components/schemas/SettingValues"}
+    UsageRow:
+      type: object
+      required: [name, is_prefix, keys, bytes, history_bytes]
+      properties:
+        name: {type: string}
+        is_prefix: {type: boolean, description: Whether `name` can be asked for in turn.}
+        keys: {type: integer}
+        bytes: {type: integer}
+        history_bytes: {type: integer}
+    Usage:
+      type: object
+      required: [keys, bytes, history_bytes, rows]
+      properties:
+        name: {type: string, description: The prefix.}
+        keys: {type: integer}
+        bytes: {type: integer, description: What counts towards `state_bytes_max`.}
+        history_bytes: {type: integer, description: What counts towards `history_bytes_max`.}
+        rows: {type: array, items: {$ref: "#/components/schemas/UsageRow"}}
+    QuotaLimits:
+      type: object
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        bytes: {type: integer, minimum: 1, maximum: 1125899906842624}
+        keys: {type: integer, minimum: 1, maximum: 1125899906842624}
+        written_bytes_per_minute: {type: integer, minimum: 1, maximum: 1125899906842624}
+    QuotaFigures:
+      type: object
+      properties:
+        bytes: {type: integer}
+        keys: {type: integer}
+        written_bytes_per_minute: {type: integer}
+    Quota:
+      type: object
+      required: [prefix, limits]
+      properties:
+        prefix: {type: string}
+        limits: {$ref: "#/components/schemas/QuotaFigures"}
+        used: {$ref: "#/components/schemas/QuotaFigures"}
+    QuotaList:
+      type: object
+      required: [quotas]
+      properties:
+        quotas: {type: array, items: {$ref: "#/components/schemas/Quota"}}
+    Finding:
+      type: object
+      required: [id, severity, text, advice]
+      properties:
+        id: {type: string}
+        severity: {type: string, enum: [notice, warning, error]}
+        subject: {type: string, description: "The member, setting, table, token or prefix that it is about."}
+        text: {type: string}
+        advice: {type: string}
+    Findings:
+      type: object
+      required: [member, findings]
+      properties:
+        member: {type: string}
+        findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
+    Rate:
+      type: object
+      required: [name, requests_per_second]
+      properties:
+        name: {type: string}
+        requests_per_second: {type: number}
+    Activity:
+      type: object
+      required: [callers, prefixes]
+      properties:
+        callers: {type: array, items: {$ref: "#/components/schemas/Rate"}}
+        prefixes: {type: array, items: {$ref: "#/components/schemas/Rate"}}
     LeaderWish:
       type: object
       additionalProperties: false
@@ -3830,7 +4385,8 @@ components:
     NoSpace:
       description: >-
         `no_space`: the state has reached its size limit, or no quorum of members has free disk space. In the latter
-        case the response includes `retry_after_ms` and the request had no effect. Deletions are still allowed.
+        case the response includes `retry_after_ms` and the request had no effect. In the former, a write with
+        `Idempotency-Key` or `Concord-Client` is not `retryable`, because its refusal is stored. Deletions are still allowed.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

@@ -19,9 +19,13 @@ import Testing
         case (.delete, "/v1/locks/{path}"), (.delete, "/v1/services/{name}/{instance}"):
             return ("DELETE \(path)?lease=\(EndpointTableTests.lease)", "")
         case (.post, "/v1/txn"), (.post, "/v1/topics/{name}"): return ("POST \(path)", "{}")
+        case (.put, "/v1/quotas"): return ("PUT \(path)?prefix=/a/", #"{"keys":1}"#)
+        case (.delete, "/v1/quotas"): return ("DELETE \(path)?prefix=/a/", "")
         case (.post, "/v1/import"): return ("POST \(path)", #"{"nodes":[]}"#)
         case (.put, "/v1/topics/{name}"): return ("PUT \(path)", "{\"retain\":{}}")
         case (.post, "/v1/watch"): return ("POST \(path)", "{\"watches\":[{\"id\":\"w\",\"path\":\"/a\"}]}")
+        case (.post, "/v1/schedules/{path}"): return ("POST \(path)", #"{\#(lease),"period":"1d"}"#)
+        case (.patch, "/v1/schedules/{path}"): return ("PATCH \(path)", #"{\#(lease),"token":1,"succeeded":true}"#)
         case (.put, "/v1/guards/{path}"): return ("PUT \(path)", "{\"lock\":\"/x\"}")
         case (.put, "/v1/services/{name}/{instance}"):
             return ("PUT \(path)", "{\(lease),\"address\":\"h\",\"port\":80}")

@@ -14,7 +14,7 @@ import Testing
     static let operations: [Wrong] = [
         Wrong(name: "kind 0", bytes: "00 04000000 0000 0200", error: .invalid),
         Wrong(name: "kind 5", bytes: "05 04000000 0000 0200", error: .invalid),
-        Wrong(name: "kind 21", bytes: "15 04000000 0000 0200", error: .invalid),
+        Wrong(name: "kind 31", bytes: "1f 04000000 0000 0200", error: .invalid),
         Wrong(name: "change of members, flag 1", bytes: "12 0a000000 0100 00000000 00000000", error: .invalid),
         Wrong(name: "65 members to add", bytes: "12 0a000000 0000 41000000 00000000", error: .tooLong),
         Wrong(name: "65 members to remove", bytes: "12 0a000000 0000 00000000 41000000", error: .tooLong),
@@ -34,7 +34,7 @@ import Testing
         Wrong(name: "condition none, spelled out", bytes: "04 09000000 0800 02000000 2f61 00", error: .invalid),
         Wrong(name: "condition 4", bytes: "04 09000000 0800 02000000 2f61 04", error: .invalid),
         Wrong(name: "kind 31", bytes: "1f 04000000 0000 0200", error: .invalid),
-        Wrong(name: "kind 59", bytes: "3b 04000000 0000 0200", error: .invalid),
+        Wrong(name: "kind 62", bytes: "3e 04000000 0000 0200", error: .invalid),
         Wrong(name: "a plain registration without a lease", bytes: "28 04000000 0200 0000", error: .invalid),
         Wrong(name: "1001 health changes", bytes: "39 06000000 0000 e9030000", error: .tooLong),
         Wrong(name: "grant, flag 2", bytes: "20 0a000000 0200 0000000000000000", error: .invalid),

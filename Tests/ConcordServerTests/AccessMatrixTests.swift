@@ -55,6 +55,9 @@ import Testing
                 #" {"then":[{"op":"delete","path":"/a/old","tokens":[{"lock":"/a","token":1}]}]}"#,
                 needs: [write, readLock], status: 409),
         ],
+        "GET /v1/usage": ["", Sample("?prefix=/a/", needs: [read])],
+        "PUT /v1/quotas": [#"?prefix=/q/ {"keys":9}"#],
+        "DELETE /v1/quotas": [Sample("?prefix=/none/", status: 404)],
         "POST /v1/import": [#" {"overwrite":true,"nodes":[{"path":"/a/imported","value":"v"}]}"#],
         "GET /v1/watch": ["?path=/a&scope=subtree&initial", "?path=/a&from=1"],
         "POST /v1/watch": [#" {"watches":[{"id":"w","path":"/a","from":1}]}"#],
@@ -64,8 +67,16 @@ import Testing
         "DELETE /v1/locks/{path}": [Sample("?lease=LEASE", needs: lock)],
         "GET /v1/locks/{path}": ["", "?watch", "?wait=1s&after=1"],
         "GET /v1/locks": ["?prefix=/a"],
+        "POST /v1/schedules/{path}": [Sample(#" {"lease":"LEASE","period":"1d"}"#, needs: lock)],
+        "PATCH /v1/schedules/{path}": [
+            Sample(#" {"lease":"LEASE","token":1,"succeeded":true}"#, needs: lock, status: 409)
+        ],
+        "DELETE /v1/schedules/{path}": [Sample("/unscheduled", status: 404)],
+        "GET /v1/schedules/{path}": [""],
+        "GET /v1/schedules": ["?prefix=/a"],
         "PUT /v1/guards/{path}": [Sample(#"/h {"lock":"/a"}"#, needs: [Right(.kv, .admin, path), readLock])],
         "GET /v1/guards/{path}": ["/guarded"],
+        "GET /v1/guards": ["?prefix=/a"],
         "DELETE /v1/guards/{path}": [Sample("/unguarded", status: 404)],
         "PUT /v1/services/{name}/{instance}": [
             Sample(instance, needs: service),
@@ -98,6 +109,7 @@ import Testing
         "GET /v1/leases", "GET /v1/leases/{id}", "DELETE /v1/leases/{id}", "POST /v1/leases/{id}/keepalive",
         "POST /v1/leases/{id}/evict",
         "DELETE /v1/topics/{name}", "GET /v1/cluster", "GET /v1/cluster/settings", "GET /v1/status", "GET /metrics",
+        "GET /v1/quotas", "GET /v1/doctor", "GET /v1/activity",
         "GET /v1/auth/roles", "GET /v1/auth/roles/{name}", "DELETE /v1/auth/roles/{name}", "GET /v1/auth/tokens",
         "GET /v1/auth/tokens/{id}", "DELETE /v1/auth/tokens/{id}", "POST /v1/auth/tokens/{id}/rotate",
     ]
@@ -125,6 +137,7 @@ import Testing
             "DELETE /v1/auth/tokens/revoked", "PUT /v1/kv/a CLASSIFIED", "PUT /v1/kv/a/old CLASSIFIED",
             "POST /v1/topics/a CLASSIFIED", #"POST /v1/locks/a {"lease":"LEASE","value":"CLASSIFIED"}"#,
             "PUT /v1/services/a/a" + Self.instance.dropLast() + Self.checks, #"PUT /v1/guards/a/guarded {"lock":"/a"}"#,
+            #"POST /v1/schedules/a {"lease":"LEASE","period":"1d"}"#,
             #"PUT /v1/auth/roles/a {"rights":[]}"#, #"PUT /v1/auth/tokens/a {"roles":["user"]}"#,
         ] {
             try cluster.arrange(request.replacing("LEASE", with: leaseID))

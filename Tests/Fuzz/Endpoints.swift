@@ -58,7 +58,7 @@ private func checkLog(_ command: Command) {
 /// Returns a plausible replica result. Nodes echo the requested key, whatever bytes it contains.
 private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
     switch body {
-    case .write(.changeSettings, _, _):
+    case .write(.changeSettings, _, _), .write(.capacity, _, _):
         return applied(OperationResult(status: .settingsChanged, key: .root, node: nil, number: nil))
     case .write(.changeMembers, _, _):
         return applied(OperationResult(status: .memberChangeBegun, key: .root, node: nil, number: 3))
@@ -84,6 +84,8 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         preconditionFailure("a client request produced a leader-only operation")
     case .write(.lease, _, _):
         return applied(OperationResult(status: .leaseGranted, key: .root, node: nil, number: 5000))
+    case .write(.lock(.schedule(.start(let start))), _, _):
+        return applied(OperationResult(status: .runSkipped, key: .root, node: nil, number: start.callerTime ?? 0))
     case .write(.lock(let operation), _, _):
         guard case .acquire(let request) = operation else {
             return applied(OperationResult(status: .lockReleased, key: .root, node: nil))
@@ -119,6 +121,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
                 ListPage(
                     revision: query.at ?? Revision(9), childRevision: Revision(1), nodes: nodes, count: 1,
                     hasMore: query.nodesMax > 2)))
+    case .read(.capacity, _, _): return .answer(.capacity(.usage(total: Usage(), rows: [])))
     case .read(.settings, _, _): return .answer(.settings([], featureLevel: 1))
     case .cluster, .backup, .watch: return .failed(.timeout)
     case .transferLeadership: return .failed(.transferRefused(.unknownMember))
@@ -142,9 +145,12 @@ private func answer(_ query: CoordinationQuery) -> CoordinationAnswer {
     case .lock(let key): return .lock(lock(key))
     case .locks(let key, _, let limit): return .locks([lock(key)], hasMore: limit == 1)
     case .pathGuard(let key): return .pathGuard(lock: key)
+    case .guards(let key, _, let limit): return .guards([GuardView(path: key, lock: key)], hasMore: limit == 1)
     case .instances: return .instances([instance])
     case .services: return .services([ServiceView(name: [0x73], instancesCount: 1)])
     case .serviceChanges: return .serviceChanges([])
+    case .schedule: return .schedule(nil)
+    case .schedules: return .schedules([])
     case .registry: return .registry([RegisteredInstance(service: [0x73], instance: instance)])
     }
 }

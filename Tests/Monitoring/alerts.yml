@@ -1,5 +1,4 @@
-# Tests of the alerts about health checks and failing requests, for `promtool test rules`. Member a has trouble, and b
-# stays just short of it.
+# Tests of the alerts, for `promtool test rules`. Member a has trouble, and b stays just short of it.
 rule_files: [../../docs/monitoring/alerts.yml]
 tests:
   - interval: 1m
@@ -48,3 +47,62 @@ tests:
           - {labels: '{alertname="ConcordConsulRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordZooKeeperRequestsFailing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordDNSQueriesFailing",instance="a"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'concord_table_used{job="c",instance="a",table="clients"}', values: 81x21}
+      - {series: 'concord_table_used{job="c",instance="a",table="leases"}', values: 80x21}
+      - {series: 'concord_table_limit{job="c",instance="a",table="clients"}', values: 100x21}
+      - {series: 'concord_table_limit{job="c",instance="a",table="leases"}', values: 100x21}
+      - {series: 'concord_findings{job="c",instance="a",id="disk_low",severity="warning"}', values: 1x21}
+      - {series: 'concord_findings{job="c",instance="a",id="open_cluster",severity="notice"}', values: 1x21}
+    promql_expr_test:
+      - expr: count by (alertname, table, id) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConcordTableNearlyFull",table="clients"}', value: 1}
+          - {labels: '{alertname="ConcordFinding",id="disk_low"}', value: 1}
+  # /once misses one short period, /dead stops for good, /fine is only behind at member b, and /slow is within its period.
+  - interval: 1m
+    input_series:
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/once"}', values: 3x5 4x55}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="b",lock="/once"}', values: 3x5 4x55}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/dead"}', values: 0x5 1x55}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="a",lock="/dead"}', values: 86100+60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="a",lock="/dead"}', values: 86400x60}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/fine"}', values: 2x60}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="b",lock="/fine"}', values: 2+1x60}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="a",lock="/fine"}', values: 0x60}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="b",lock="/fine"}', values: 0+60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="a",lock="/fine"}', values: 60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="b",lock="/fine"}', values: 60x60}
+      - {series: 'concord_schedule_missed_periods{job="c",instance="a",lock="/slow"}', values: 0x60}
+      - {series: 'concord_schedule_due_seconds{job="c",instance="a",lock="/slow"}', values: 0+60x60}
+      - {series: 'concord_schedule_period_seconds{job="c",instance="a",lock="/slow"}', values: 86400x60}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="ConcordScheduleMissed",lock="/once"}', value: 1}
+          - {labels: '{alertname="ConcordScheduleMissed",lock="/dead"}', value: 1}
+      - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="ConcordScheduleMissed",lock="/dead"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'concord_raft_apply_stalled_seconds{job="c",instance="a"}', values: 0+60x5}
+      - {series: 'concord_raft_apply_stalled_seconds{job="c",instance="b"}', values: 30x5}
+      - {series: 'concord_raft_peer_stalled_seconds{job="c",instance="b",peer="hung"}', values: 0+60x5}
+      - {series: 'concord_raft_peer_silence_seconds{job="c",instance="b",peer="hung"}', values: 0x5}
+      - {series: 'concord_raft_peer_stalled_seconds{job="c",instance="b",peer="dead"}', values: 0+60x5}
+      - {series: 'concord_raft_peer_silence_seconds{job="c",instance="b",peer="dead"}', values: 0+60x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance, peer) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="ConcordAppliesNothing",instance="a"}', value: 1}
+          - {labels: '{alertname="ConcordPeerStalled",instance="b",peer="hung"}', value: 1}
+          - {labels: '{alertname="ConcordPeerSilent",instance="b",peer="dead"}', value: 1}

@@ -42,12 +42,37 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is far ahead of {{ $labels.peer }}. Check its disk and network."
+      - alert: ConcordPeerStalled
+        expr: concord_raft_peer_stalled_seconds > 30 and concord_raft_peer_silence_seconds <= 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} answers {{ $labels.instance }}, but stores none of its entries. Check its disk."
+      - alert: ConcordAppliesNothing
+        expr: concord_raft_apply_stalled_seconds > 30
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} applies none of its committed entries. Read its log, or restart it."
       - alert: ConcordStateNearlyFull
         expr: concord_state_bytes / concord_state_limit_bytes > 0.8 or concord_nodes / concord_nodes_limit > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is near a limit of the state. Delete nodes or raise the setting."
+          summary: "{{ $labels.instance }} is near a limit of the state. Run concord doctor."
+      - alert: ConcordTableNearlyFull
+        expr: concord_table_used / concord_table_limit > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.table }} is near its limit. Run concord doctor."
+      # The other findings have alerts of their own.
+      - alert: ConcordFinding
+        expr: max by (job, id) (concord_findings{id=~"disk_low|memory_high|quota_full|history_short|token_expires|open_cluster",severity!="notice"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "concord doctor reports {{ $labels.id }}."
       - alert: ConcordSlowDisk
         expr: histogram_quantile(0.99, rate(concord_log_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m
@@ -143,3 +168,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot finish its probes. Check its processor, open file limit and name server."
+      - alert: ConcordScheduleMissed
+        # The first part sees a single miss among short periods. A member that lags, or whose clock is ahead, is outvoted.
+        expr: min by (job, lock) (delta(concord_schedule_missed_periods[15m])) > 0
+          or min by (job, lock) (concord_schedule_due_seconds - concord_schedule_period_seconds) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A period of {{ $labels.lock }} has ended without a successful run. Run 'concord schedules show {{ $labels.lock }}'."

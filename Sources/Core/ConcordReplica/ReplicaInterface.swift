@@ -183,6 +183,8 @@ package enum ReplicaInput: Sendable {
     indirect case probed(ProbeID, ProbeResult)
     /// Reports whether the disk is too full for the next log segment.
     case diskSpace(isFull: Bool)
+    /// What the owner has measured of the machine. It comes about once a second, if at all.
+    indirect case measured(Vitals)
     /// The data directory has been removed, so no write is durable any more.
     case directoryLost
     /// Gives up leadership immediately, without choosing a successor.
@@ -230,8 +232,8 @@ package enum Notice: Equatable, Sendable {
 /// Why a member must halt.
 package enum HaltReason: Equatable, Sendable {
     /// This member's id is not in a formed peer's initial configuration. Either its volume was wiped, or it never
-    /// belonged to that cluster.
-    indirect case notAMember(peer: PeerIdentity)
+    /// belonged to that cluster, in which case no founder has its name.
+    indirect case notAMember(peer: PeerIdentity, hasFoundersName: Bool)
     /// The cluster is at a feature level that this build does not support.
     case buildTooOld(featureLevel: UInt16)
     /// A committed entry that this build cannot read.

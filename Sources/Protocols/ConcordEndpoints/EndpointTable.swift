@@ -23,6 +23,7 @@ enum Resource: UInt8, Sendable {
     case eviction
     case locks
     case lock
+    case guards
     case pathGuard
     case services
     case service
@@ -35,6 +36,8 @@ enum Resource: UInt8, Sendable {
     case topics
     case topic
     case watch
+    case usage, quotas, activity, doctor
+    case schedules, schedule
 
     var template: StaticString {
         switch self {
@@ -58,6 +61,9 @@ enum Resource: UInt8, Sendable {
         case .eviction: "/v1/leases/{id}/evict"
         case .locks: "/v1/locks"
         case .lock: "/v1/locks/{path}"
+        case .schedules: "/v1/schedules"
+        case .schedule: "/v1/schedules/{path}"
+        case .guards: "/v1/guards"
         case .pathGuard: "/v1/guards/{path}"
         case .services: "/v1/services"
         case .service: "/v1/services/{name}"
@@ -75,6 +81,10 @@ enum Resource: UInt8, Sendable {
         case .nodeImport: "/v1/import"
         case .topics: "/v1/topics"
         case .topic: "/v1/topics/{name}"
+        case .usage: "/v1/usage"
+        case .quotas: "/v1/quotas"
+        case .activity: "/v1/activity"
+        case .doctor: "/v1/doctor"
         }
     }
 
@@ -87,7 +97,8 @@ enum Resource: UInt8, Sendable {
         }
         let resources: [Resource] = [
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
-            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport,
+            .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .usage, .quotas,
+            .activity, .doctor, .schedules, .guards,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -122,6 +133,8 @@ enum Resource: UInt8, Sendable {
             case 4 where names.dropLast().last?.equals("checks") == true: self = .check
             default: return nil
             }
+        } else if path.starts(with: "/v1/schedules/") {
+            self = .schedule
         } else {
             return nil
         }
@@ -166,6 +179,7 @@ enum Action: UInt8, Sendable {
     case listLocks
     case setGuard
     case readGuard
+    case listGuards
     case removeGuard
     case register
     case drain
@@ -176,12 +190,16 @@ enum Action: UInt8, Sendable {
     case watch
     case watchMany
     case readAccess, changeAccess, removeAccess
+    case readCapacity, setQuota, removeQuota, readActivity, diagnose
+    case startRun, finishRun, forgetSchedule, readSchedule, listSchedules
 
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
-        case .changeAccess: true
-        case .readAccess, .removeAccess: false
+        case .changeAccess, .setQuota: true
+        case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose: false
+        case .startRun, .finishRun: true
+        case .forgetSchedule, .readSchedule, .listSchedules: false
         case .putNode, .createSequential, .increment, .changeSettings, .moveLeadership, .changeMembers, .grantLease,
             .keepAliveMany, .acquireLock, .setGuard, .register, .drain, .watchMany, .transact, .publish, .setRetention,
             .importNodes, .report:
@@ -190,7 +208,7 @@ enum Action: UInt8, Sendable {
             .readVersion, .checkLive, .checkReady, .keepAlive, .readLease, .listLeases, .endLease, .evictLease,
             .releaseLock,
             .readLock, .listLocks, .readGuard, .removeGuard, .readTopic, .deleteTopic, .listTopics, .deregister,
-            .readService, .listServices, .readMetrics,
+            .readService, .listServices, .readMetrics, .listGuards,
             .watch:
             false
         }
@@ -262,6 +280,7 @@ struct Endpoint: Sendable {
             [.wait, .after, .watch, .progress, .consistency, .minRevision, .timeout]),
         Endpoint(.delete, .lock, .releaseLock, .inState(.locks, .write), [.lease, .token, .timeout]),
         Endpoint(.get, .locks, .listLocks, .inState(.locks, .read), [.prefix, .limit, .next, .timeout]),
+        Endpoint(.get, .guards, .listGuards, .inState(.kv, .read), [.prefix, .limit, .next, .timeout]),
         Endpoint(.put, .pathGuard, .setGuard, .inState(.kv, .admin), [.timeout]),
         Endpoint(.get, .pathGuard, .readGuard, .inState(.kv, .read), [.timeout]),
         Endpoint(.delete, .pathGuard, .removeGuard, .inState(.kv, .admin), [.timeout]),
@@ -280,6 +299,12 @@ struct Endpoint: Sendable {
             .get, .watch, .watch, .inState(.kv, .read),
             [.path, .scope, .from, .after, .initial, .progress, .values, .timeout]),
         Endpoint(.post, .watch, .watchMany, .inState(.kv, .read), [.timeout]),
+        Endpoint(.get, .usage, .readCapacity, .inState(.cluster, .read), [.prefix, .limit, .consistency, .timeout]),
+        Endpoint(.get, .quotas, .readCapacity, .inState(.cluster, .read), [.consistency, .timeout]),
+        Endpoint(.put, .quotas, .setQuota, .inState(.cluster, .admin), [.prefix, .timeout]),
+        Endpoint(.delete, .quotas, .removeQuota, .inState(.cluster, .admin), [.prefix, .timeout]),
+        Endpoint(.get, .activity, .readActivity, .onMember(.cluster, .read)),
+        Endpoint(.get, .doctor, .diagnose, .onMember(.cluster, .read)),
         Endpoint(.get, .identity, .readAccess, .open, [.consistency, .timeout]),
         Endpoint(.post, .accessInit, .changeAccess, .adminSocket, [.timeout]),
         Endpoint(.get, .roles, .readAccess, .inState(.auth, .read), [.next, .timeout]),
@@ -292,6 +317,11 @@ struct Endpoint: Sendable {
         Endpoint(.patch, .token, .changeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.delete, .token, .removeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.post, .rotation, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.post, .schedule, .startRun, .inState(.locks, .write), [.timeout]),
+        Endpoint(.patch, .schedule, .finishRun, .inState(.locks, .write), [.timeout]),
+        Endpoint(.delete, .schedule, .forgetSchedule, .inState(.locks, .admin), [.timeout]),
+        Endpoint(.get, .schedule, .readSchedule, .inState(.locks, .read), [.timeout]),
+        Endpoint(.get, .schedules, .listSchedules, .inState(.locks, .read), [.prefix, .timeout]),
     ]
 
     /// The position of `GET /v1/kv/{path}` in `all`.

@@ -99,7 +99,9 @@ package struct Endpoints: Sendable {
         }
         switch endpoint.action {
         case .readNode:
-            if parameters.flags.contains(.history) { return try readHistory(request, parameters) }
+            if parameters.flags.contains(.history) || parameters.present.contains(.time) {
+                return try readHistory(request, parameters)
+            }
             return parameters.flags.contains(.children)
                 ? try list(request, parameters) : try readNode(request, parameters, &scratch)
         case .putNode: return try put(request, parameters, &scratch)
@@ -122,7 +124,10 @@ package struct Endpoints: Sendable {
         case .readSnapshot: return try readSnapshot(request, parameters, localMember)
         case .readStatus: return .respond(status(request, localMember))
         case .readVersion: return .respond(version(request, localMember))
-        case .readMetrics: return .respond(metrics(request))
+        case .readMetrics: return .respond(ImmediateReply(awaiting: .metrics([]), request))
+        case .readActivity: return .respond(ImmediateReply(awaiting: .activity, request))
+        case .diagnose: return .respond(ImmediateReply(awaiting: .findings, request))
+        case .readCapacity, .setQuota, .removeQuota: return try manageCapacity(endpoint, request, parameters)
         case .readAccess: return try readAccess(endpoint.resource, request, parameters, caller)
         case .changeAccess, .removeAccess: return try changeAccess(endpoint.resource, request, parameters, caller)
         case .checkLive: return .respond(live(request))
@@ -130,7 +135,9 @@ package struct Endpoints: Sendable {
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
             .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
-            .report, .listServices, .watch, .watchMany:
+            .report, .listGuards, .listServices, .watch, .watchMany, .startRun, .finishRun, .forgetSchedule,
+            .readSchedule,
+            .listSchedules:
             return try coordinate(endpoint.action, request, parameters)
         }
     }

@@ -134,6 +134,15 @@ int concord_rename_at(int directory, const char *name, const char *new_name) {
     return answer(renameat(directory, name, directory, new_name));
 }
 
+int concord_exchange_at(int directory, const char *name, const char *other) {
+    if (renameat2(directory, name, directory, other, RENAME_EXCHANGE) == 0) return 0;
+    return errno == EINVAL || errno == ENOSYS ? concord_rename_at(directory, name, other) : -errno;
+}
+
+int concord_is_denied(const char *path) {
+    return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) < 0 && errno == EACCES;
+}
+
 int concord_unlink_at(int directory, const char *name) { return answer(unlinkat(directory, name, 0)); }
 int concord_make_directory(const char *path) { return answer(mkdir(path, 0700)); }
 int concord_lock(int descriptor) { return answer(flock(descriptor, LOCK_EX | LOCK_NB)); }
@@ -198,6 +207,20 @@ int concord_shut_down_file_system(const char *path) {
     int result = ioctl(descriptor, 0x8004587D, &flags) < 0 ? -errno : 0;
     close(descriptor);
     return result;
+}
+
+int64_t concord_free_bytes(int directory) {
+    struct statfs status;
+    if (fstatfs(directory, &status) < 0) return -errno;
+    // Some file systems have no size at all.
+    if (status.f_blocks == 0) return INT64_MAX;
+    uint64_t unit = (uint64_t)(status.f_frsize ? status.f_frsize : status.f_bsize), bytes;
+    return __builtin_mul_overflow(unit, status.f_bavail, &bytes) || bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes;
+}
+
+int64_t concord_allocated_bytes(int directory, const char *name) {
+    struct stat status;
+    return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : (int64_t)status.st_blocks * 512;
 }
 
 int concord_copying_file_system(int directory) {

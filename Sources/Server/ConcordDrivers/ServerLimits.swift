@@ -1,10 +1,20 @@
 internal import ConcordRaft
 
 package enum ServerLimits {
+    /// Applying nothing for this long is reported. It exceeds the time that the largest entry takes.
+    package static let applyStalledMilliseconds: UInt64 = 10_000
+    /// A joiner that the leader has not heard from for this long says so. The leader redials it every second.
+    static let joinerUnheardMilliseconds: UInt64 = 5_000
     /// How often a member with a full disk checks whether space has been freed.
     static let fullDiskRetryMilliseconds: Int32 = 500
     /// How often a member checks that its data directory is still there.
     static let directoryCheckMilliseconds: Int32 = 500
+    /// How often a member measures its memory and disk, and how often it looks at its memory while it starts.
+    static let vitalsMilliseconds: Int32 = 1000
+    static let startMemoryCheckMilliseconds: Int32 = 5
+    /// How often it looks for findings to log, and repeats one.
+    package static let diagnosisMilliseconds: UInt64 = 3000
+    package static let findingRepeatMilliseconds: UInt64 = 600_000
     /// How many connections beyond the limit are kept in case they carry a health check. A new one evicts the oldest,
     /// so this covers two turns of accepts, enough for a request to be read first.
     package static let reserveConnectionsMax = 128

@@ -10,6 +10,17 @@ internal import Synchronization
 // Locks, validates and reads the data directory at startup.
 
 extension Server {
+    /// Refuses a directory that another user has written, as after one start with `sudo`. It changes nothing.
+    static func checkPermissions(in path: String) throws(StartFailure) {
+        let names = ((try? Directory(path).list()) ?? []).filter {
+            $0 == DirectoryLock.name || DataDirectory<FileDisk>.writes($0)
+        }
+        guard let denied = ([path] + names.map { "\(path)/\($0)" }).first(where: Directory.isDenied) else { return }
+        throw StartFailure(
+            exit: .configuration, reason: "this user may not read and write \(denied)",
+            advice: "if concordd has run here as another user, give the files back with 'chown -R USER \(path)'")
+    }
+
     static func lockedDirectory(_ path: String, log: Logger) throws(StartFailure) -> DirectoryLock {
         let (lock, isOurs): (DirectoryLock, Bool)
         do throws(SystemError) {
@@ -46,7 +57,7 @@ extension Server {
     /// This thread verifies the newest snapshot file and builds the state from it, while another verifies the rest and
     /// chooses the snapshot. If that is another one, or anything fails here, it is loaded afterwards.
     static func load(
-        _ configuration: ServerConfiguration, log: Logger
+        _ configuration: ServerConfiguration, _ machine: MachineWatch, log: Logger
     ) throws(StartFailure) -> (DataDirectory<FileDisk>, RestoredSnapshot?) {
         let began = SystemClock.monotonicMilliseconds()
         let disk = try openDisk(configuration.dataDirectory)
@@ -61,7 +72,7 @@ extension Server {
                 opened.withLock { $0 = result }
             }
         }
-        var newest = file.flatMap { state(in: $0, on: disk, verdict: verdict) }
+        var newest = file.flatMap { state(in: $0, on: disk, machine, verdict: verdict) }
         verification.join()
         guard let directory = try opened.withLock({ $0.take() })?.get() else {
             preconditionFailure("the verification ended without a result")
@@ -75,10 +86,14 @@ extension Server {
 
     /// - Parameter verdict: receives the snapshot as soon as the file is verified, or `nil` if it is unreadable.
     private static func state(
-        in file: String, on disk: FileDisk, verdict: Mailbox<StoredSnapshot?>
+        in file: String, on disk: FileDisk, _ machine: MachineWatch, verdict: Mailbox<StoredSnapshot?>
     ) -> (snapshot: StoredSnapshot, state: StateMachine)? {
         var (image, isValid) = (StateImageReader(), true)
-        let snapshot = try? SnapshotStore.verify(file, on: disk) { isValid = isValid && (try? image.read($0)) != nil }
+        let fileBytes = machine.size(ofFile: file)
+        let snapshot = try? SnapshotStore.verify(file, on: disk) { piece in
+            isValid = isValid && (try? image.read(piece)) != nil
+            machine.expect(bytes: fileBytes + image.declaredCount * StateLimits.eventBytes)
+        }
         verdict.post(snapshot)
         guard let snapshot, isValid, let state = try? image.finish() else { return nil }
         return (snapshot, state)
@@ -92,11 +107,12 @@ extension Server {
             (try MemberStore.open(disk)?.record, try hasNoFiles(disk))
         }
         if present != nil || isEmpty { try checkCluster(of: present, against: configuration) }
-        let directory = try reading(configuration) { () throws(StorageError) in
+        var directory = try reading(configuration) { () throws(StorageError) in
             try DataDirectory.open(
                 disk, newMember: MemberID(SystemRandom.uint128()), name: configuration.name,
                 payloadBytes: StorageLimits.startupPayloadBytes, verified: verified)
         }
+        directory.member.reserveSpare()
         for note in directory.recovered.notes { log.warning("recovered", [("what", "\(note)")]) }
         return directory
     }

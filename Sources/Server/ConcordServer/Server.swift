@@ -36,6 +36,7 @@ package enum Server {
             warnIfUnoptimized(log: log)
             checkSecrets(configuration, log: log)
             checkIgnoredSettings(configuration, log: log)
+            try checkPermissions(in: configuration.dataDirectory)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             guard !RollbackMark.exists(in: configuration.dataDirectory) else {
                 let reason = "the data directory is an older copy, as its file \(RollbackMark.fileName) says"
@@ -91,6 +92,9 @@ package enum Server {
                     ("advice", "it has no effect; the nearest known variable is \(variable.nearest)"),
                 ])
         }
+        if let problem = configuration.access.unneededJoinTokenProblem {
+            log.info("join_token_ignored", [("reason", .text(problem))])
+        }
         for host in configuration.allowedHosts where HostName(host) == nil {
             log.warning(
                 "allowed_host_ignored",
@@ -129,7 +133,12 @@ package enum Server {
         let poller = try system { () throws(SystemError) in try Poller() }
         let clientListener = try listener(configuration.listen, kind: .port(0), flag: "--listen", poller)
         let peerListener = try listener(configuration.peerListen, kind: .peerListener, flag: "--peer-listen", poller)
-        let (directory, snapshot) = try load(configuration, log: log)
+        let machine = try system { () throws(SystemError) in
+            try MachineWatch(
+                directory: configuration.dataDirectory, memory: configuration.memoryBytes, waking: poller.wakeup,
+                log: log)
+        }
+        let (directory, snapshot) = try load(configuration, machine, log: log)
         let record = directory.member.record
         let addresses = Addresses(
             configuration, clientPort: clientListener.port, peerPort: peerListener.port,
@@ -161,7 +170,9 @@ package enum Server {
                     directory, lock: lock, helperDisk: helperDisk, watch: watch, waking: poller.wakeup, log: log),
                 snapshots: try SnapshotThread(
                     directory.snapshots, on: snapshotDisk, watch: watch, waking: poller.wakeup, log: log),
-                directoryWatch: watch, dataDirectory: configuration.dataDirectory,
+                directoryWatch: watch, vitals: VitalsKeeper(machine, configuration),
+                dataDirectory: configuration.dataDirectory,
+                isExposed: configuration.isExposed && configuration.allowsUnauthenticated,
                 peers: try PeerNetwork(
                     poller: poller,
                     credentials: PeerCredentials(

@@ -46,6 +46,8 @@ package struct ServerConfiguration: Sendable {
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0
+    /// The limit in place of the control group's; 0 for none.
+    var memoryBytes: UInt64?
     package var probeAllowList = ProbeAllowList.none
     package var snapshots: SnapshotSettings
     /// A cap on the cluster's feature level. If `nil`, the level rises to the highest that all members support.
@@ -104,7 +106,10 @@ package struct ServerConfiguration: Sendable {
     var advertisedFeatureLevel: UInt16 { min(ModelLimits.featureLevel, featureLevelMax ?? .max) }
 
     /// Whether clients are refused until the cluster has its first token.
-    package var requiresTokens: Bool { literal(listen)?.isLoopback != true && !allowsUnauthenticated }
+    package var requiresTokens: Bool { isExposed && !allowsUnauthenticated }
+
+    /// Whether other machines can reach the client port.
+    var isExposed: Bool { literal(listen)?.isLoopback != true }
 
     /// Checks the constraints that involve several settings.
     /// - Returns: the problem and its fix, as a sentence without a full stop, or `nil` if the configuration is valid.

@@ -29,6 +29,7 @@ extension ConcordError {
             "write under 'concord lock', or use --fencing-token"
         ),
         ("Concord-Fencing-Token", "--fencing-token"),
+        ("forget the schedule", "use 'concord schedules forget'"),
         ("GET /v1/cluster", "'concord member list'"),
         ("POST /v1/leases grants one", "'concord lease list' shows the leases"),
         ("returned by POST /v1/leases", "shown by 'concord lease list'"),
@@ -41,6 +42,7 @@ extension ConcordError {
         ("; use min_revision to wait for one", ""),
         ("send it again with the same key to learn the outcome", "read before you try again"),
         (", or send writes with an Idempotency-Key", ""),
+        ("; then send the write with a new Idempotency-Key or seq", ""),
         (" (the root is /v1/kv itself)", ""),
         ("/v1/kv has the methods GET, HEAD, POST only", "the root cannot be written or deleted"),
     ]

@@ -157,9 +157,14 @@ package struct Tool: Sendable {
         case "txn": try await transaction()
         case "history": try await history()
         case "diff": try await diff()
+        case "undo": try await undo()
         case "topic": try await topic()
         case "status": try await status()
+        case "doctor": try await doctor()
         case "top": try await top()
+        case "du": try await showUsage()
+        case "quota": try await manageQuotas()
+        case "settings": try await manageSettings()
         case "elect": try await observeElection()
         case "leader": try await leader()
         case "member": try await member()
@@ -169,7 +174,9 @@ package struct Tool: Sendable {
         case "snapshot": try await snapshot()
         case "watch": try await watch()
         case "locks": try await manageLocks()
+        case "schedules": try await manageSchedules()
         case "guard": try await changeGuard()
+        case "guards": try await listGuards()
         case "lease": try await lease()
         case "service": try await service()
         case "import": try await importFiles()
@@ -183,7 +190,7 @@ package struct Tool: Sendable {
     /// Runs a command that wraps the child command in `words`.
     private func run(_ words: [String]) async throws(ConcordError) -> Int32 {
         switch parsed.command.first {
-        case "lock": try await run(words, holding: .lock)
+        case "lock": try await run(words, holding: try lockClaim())
         case "elect": try await elect(words)
         case "semaphore": try await run(words, holding: .permit(limit: parsed[ToolDeclaration.permits]))
         default: try await register(words)

@@ -46,6 +46,7 @@ extension Operation {
         case 20:
             _ = try Operation.readFlags(&reader, known: 0)
             self = .memberInfo(try MemberInfoOperation(decoding: &reader))
+        case 21...22: self = .capacity(try CapacityOperation(kind: kind, decoding: &reader))
         case 32...34, 54, 58: self = .lease(try LeaseOperation(kind: kind, decoding: &reader))
         case 35...37: self = .lock(try LockOperation(kind: kind, decoding: &reader))
         case 38...39: self = .pathGuard(try GuardOperation(kind: kind, decoding: &reader))
@@ -56,6 +57,7 @@ extension Operation {
             _ = try Operation.readFlags(&reader, known: 0)
             self = .expireNodes
         case 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
+        case 59...61: self = .lock(.schedule(try ScheduleOperation(kind: kind, decoding: &reader)))
         case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))
         case 90...97: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
@@ -85,6 +87,7 @@ extension Operation {
         case .zooKeeper(let operation): operation.kindByte
         case .etcd(let operation): operation.kindByte
         case .consul(let operation): operation.kindByte
+        case .capacity(let operation): operation.kindByte
         }
     }
 
@@ -123,6 +126,7 @@ extension Operation {
         case .zooKeeper(let operation): operation.encodeBody(into: &writer)
         case .etcd(let operation): operation.encodeBody(into: &writer)
         case .consul(let operation): operation.encodeBody(into: &writer)
+        case .capacity(let operation): operation.encodeBody(into: &writer)
         }
     }
 

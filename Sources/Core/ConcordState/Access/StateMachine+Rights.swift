@@ -103,6 +103,11 @@ extension StateMachine {
             missing(Right(.locks, .write, claim.lock), caller) ?? missing(toUse: claim.lease, caller)
         case .lock(.release(let lock, let lease, _)):
             missing(toEnd: Right(.locks, .write, lock), of: lease, caller)
+        case .lock(.schedule(.start(let start))):
+            missing(Right(.locks, .write, start.lock), caller) ?? missing(toUse: start.lease, caller)
+        case .lock(.schedule(.finish(let finish))):
+            missing(Right(.locks, .write, finish.lock), caller) ?? missing(toUse: finish.lease, caller)
+        case .lock(.schedule(.forget(let lock))): missing(Right(.locks, .admin, lock), caller)
         case .pathGuard(.set(let path, let lock)):
             missing(Right(.admin, node: path), caller) ?? missing(Right(.locks, .read, lock), caller)
         case .pathGuard(.remove(let path)): missing(Right(.admin, node: path), caller)
@@ -118,13 +123,14 @@ extension StateMachine {
             missing(toEnd: Right(.write, service: instance.service), of: lease, caller)
         case .topic(.publish(let topic, _)): missing(Right(.topics, .write, topic), caller)
         case .topic(.retain(let topic, _)), .topic(.delete(let topic)): missing(Right(.topics, .admin, topic), caller)
-        case .changeSettings, .changeMembers, .cancelMemberChange: missing(Right(.cluster, .admin), caller)
+        case .changeSettings, .changeMembers, .cancelMemberChange, .capacity(.setQuota):
+            missing(Right(.cluster, .admin), caller)
         case .access: missing(Right(.auth, .admin), caller)
         case .etcd(let operation): missing(for: operation, caller)
         case .consul(let operation): missing(for: operation, caller)
         // No role lets a client send what only the leader may propose.
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lease(.prolong), .lock(.expireWaits), .topic(.expire),
-            .expireNodes,
+            .expireNodes, .capacity(.setRoom),
             .service(.changeHealth):
             Right(.cluster, .admin)
         }
@@ -201,13 +207,16 @@ extension StateMachine {
         case .node(let query): missing(Right(.read, node: query.key), caller)
         case .list(let query): missing(Right(.read, node: query.key), caller)
         case .history(let query): missing(Right(.read, node: query.key), caller)
-        case .settings: missing(Right(.cluster, .read), caller)
+        case .capacity(.usage(let prefix?, _)): missing(toSee: prefix.right, caller)
+        case .settings, .capacity: missing(Right(.cluster, .read), caller)
         case .coordination(.lease(let lease)):
             missing(Right(.leases, .read), caller) ?? missing(.read, onContentsOf: lease, caller)
         case .coordination(.leases): missing(Right(.leases, .read), caller)
-        case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)):
+        case .coordination(.lock(let path)), .coordination(.locks(let path, _, _)), .coordination(.schedule(let path)),
+            .coordination(.schedules(let path)):
             missing(Right(.locks, .read, path), caller)
         case .coordination(.pathGuard(let path)): missing(Right(.read, node: path), caller)
+        case .coordination(.guards(let prefix, _, _)): missing(Right(.read, node: prefix), caller)
         case .coordination(.instances(let service)), .coordination(.serviceChanges(let service, _)):
             missing(Right(.read, service: service), caller)
         case .coordination(.services), .coordination(.registry): missing(Right(.services, .read), caller)

@@ -72,6 +72,8 @@ struct LeaseTable: Sendable {
     static let pathOffset = 9
 
     private(set) var records = OrderedIndex<LeaseRecord>()
+    /// The owned nodes of the tree, without hidden ones. Derived, so neither hashed nor serialized.
+    private(set) var ephemeralsCount = 0
     private(set) var owned = OrderedIndex<OwnedRecord>()
     @Indirect private(set) var etcdNames = OrderedIndex<EtcdLeaseName>()
     private(set) var digest: UInt128 = 0
@@ -134,7 +136,9 @@ struct LeaseTable: Sendable {
         guard records.count - etcdNames.count < StateLimits.leasesMax else {
             throw RefusalError(.limitExceeded, number: StateLimits.leasesMax)
         }
-        if !ignoresQuota { try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), settings) }
+        if !ignoresQuota {
+            try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), reserve: .whole, settings)
+        }
         let lease = LeaseID(change.revision)
         restore(
             LeaseRecord(
@@ -143,9 +147,10 @@ struct LeaseTable: Sendable {
         return lease
     }
 
-    /// Also prolongs a lease that has been evicted since, because the renewal may have been answered by now.
+    /// Leaves a lease alone that has been evicted since, because the renewal has waited for that and is refused.
     mutating func prolong(_ lease: LeaseID, clock: UInt64) {
         update(lease) { record in
+            guard record.isRenewable else { return }
             let needed = clock + LeaseOperation.lifetime(ofTTL: record.ttlMilliseconds)
             let isShort = record.ttlMilliseconds <= ModelLimits.shortLeaseMillisecondsMax
             record.deadline = isShort ? 0 : needed + ModelLimits.leaseDeadlineSlackMilliseconds
@@ -209,7 +214,7 @@ struct LeaseTable: Sendable {
     }
 
     mutating func attach(_ kind: Kind, _ path: Key, to lease: LeaseID, position: UInt64 = 0, revision: UInt64) {
-        owned.insert(OwnedRecord(key: LeaseTable.key(lease, kind, path), position: position))
+        link(kind, path, to: lease, position: position)
         update(lease) { record in
             record.ownedCount += 1
             record.changeRevision = revision
@@ -220,6 +225,7 @@ struct LeaseTable: Sendable {
         guard owned.remove(LeaseTable.key(lease, kind, path)) != nil else {
             preconditionFailure("detached a path from a lease that does not own it")
         }
+        if LeaseTable.isEphemeral(kind, path) { ephemeralsCount -= 1 }
         update(lease) { record in
             record.ownedCount -= 1
             record.changeRevision = revision
@@ -235,9 +241,14 @@ struct LeaseTable: Sendable {
         if let lease { attach(.node, body.key, to: lease, revision: revision) }
     }
 
-    /// Adds an ownership entry while loading an image. The lease itself need not be loaded yet.
+    /// Adds an ownership entry. While an image is loaded, the lease itself need not exist yet.
     mutating func link(_ kind: Kind, _ path: Key, to lease: LeaseID, position: UInt64 = 0) {
         owned.insert(OwnedRecord(key: LeaseTable.key(lease, kind, path), position: position))
+        if LeaseTable.isEphemeral(kind, path) { ephemeralsCount += 1 }
+    }
+
+    private static func isEphemeral(_ kind: Kind, _ path: Key) -> Bool {
+        kind == .node && !path.isRoot && path.storage[0] == Key.separator
     }
 
     /// Computes each lease's `ownedCount` after loading an image. Returns false if an entry refers to a missing lease.
@@ -297,13 +308,5 @@ extension ChangeContext {
     func deadline(ofNewLease ttlMilliseconds: UInt64) -> UInt64 {
         guard featureLevel >= ModelLimits.leaseDeadlinesFeatureLevel else { return 0 }
         return clock + LeaseOperation.lifetime(ofTTL: ttlMilliseconds)
-    }
-
-    /// Refuses a change that would exceed `stateBytesMax`. A change that does not grow the state is always allowed.
-    func checkStateSize(added: UInt64, removed: UInt64 = 0, _ settings: ReplicatedSettings) throws(RefusalError) {
-        let after = stateBytes + added - removed
-        if after > stateBytes, after > settings[.stateBytesMax] {
-            throw RefusalError(.noSpace, number: settings[.stateBytesMax], setting: .stateBytesMax)
-        }
     }
 }

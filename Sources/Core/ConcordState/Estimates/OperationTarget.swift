@@ -28,6 +28,8 @@ enum OperationTarget {
     case etcd(EtcdOperation)
     /// The nodes whose keys start with these bytes.
     case deletedPrefix([UInt8])
+    /// The same, if they are only added up.
+    case countedPrefix([UInt8])
     /// This many lookups, each with a check of a right, which change nothing.
     case checks(Int)
     /// Up to this many instances on one of Consul's nodes.
@@ -55,6 +57,9 @@ extension Operation {
             visit(.descendants(delete.key, batch: delete.batch))
             visit(.guards(delete.key))
         case .changeSettings(let values): visit(.settings(values))
+        case .capacity(.setRoom(let room)):
+            visit(.settings([SettingValue(.historyBytesMax, room.share(of: .historyBytesMax))]))
+        case .capacity(.setQuota(let quota)): visit(.countedPrefix(quota.prefix.stored))
         case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo: break
         case .lease(.grant): visit(.lease(nil))
         case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): visit(.wholeLease(lease))
@@ -64,6 +69,9 @@ extension Operation {
         case .lock(.acquire(let claim)): visit(.lease(claim.lease))
         case .lock(.release(_, let lease, _)): visit(.holder(lease))
         case .lock(.expireWaits(let waits)): for wait in waits { visit(.lease(wait.lease)) }
+        case .lock(.schedule(let operation)):
+            visit(.node(Key(ConsulSpace.schedule.stored(operation.lock.bytes)), valueBytes: 0))
+            if case .start(let start) = operation { visit(.lease(start.lease)) }
         case .pathGuard(let change): visit(.guards(change.path))
         case .service(let operation): operation.forEachTarget(visit)
         case .transaction(let transaction):

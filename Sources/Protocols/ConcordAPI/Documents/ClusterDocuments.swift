@@ -98,6 +98,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
     package var stateBytes: UInt64?
     package var stateBytesMax: UInt64?
     package var stateNodesMax: UInt64?
+    package var historyBytes: UInt64?
+    package var historyBytesMax: UInt64?
     package var waitingRequests: UInt64
     /// `unknown`, `agreed`, `undecided`, `divided` or `diverged`; absent in replies from older builds.
     package var agreement: String?
@@ -112,6 +114,8 @@ package struct StatusDocument: Codable, Equatable, Sendable {
     package var featureLevel: UInt16?
     /// Always `local`.
     package var consistency: String
+    /// Whether this member accepts any write without a token; absent in replies from older builds.
+    package var anonymousWrites: Bool?
 
     private enum CodingKeys: String, CodingKey {
         case featureLevel = "feature_level"
@@ -129,7 +133,10 @@ package struct StatusDocument: Codable, Equatable, Sendable {
         case stateBytes = "state_bytes"
         case stateBytesMax = "state_bytes_max"
         case stateNodesMax = "state_nodes_max"
+        case historyBytes = "history_bytes"
+        case historyBytesMax = "history_bytes_max"
         case waitingRequests = "waiting_requests"
+        case anonymousWrites = "anonymous_writes"
     }
 
     package init(

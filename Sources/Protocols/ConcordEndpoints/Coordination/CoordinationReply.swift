@@ -15,12 +15,17 @@ enum CoordinationReply: Equatable, Sendable {
     case releasedLock
     /// `lock` is the lock being set as the guard, or `nil` for a read.
     case pathGuard(lock: Key?)
+    case guards
     case removedGuard
     case instance(ServiceInstanceKey, InstanceContent?, LeaseID?)
     /// `ifNoneMatch` holds the entity tags that the client has cached.
     case service(name: [UInt8], InstanceFilter, ifNoneMatch: [[UInt8]])
     case services(ServicesFormat)
     case serviceChanges(name: [UInt8])
+    indirect case runStart(Schedule, callerTime: Int64?)
+    case changedSchedule
+    case schedule
+    case schedules
 }
 
 /// Selects the instances to include in a service listing.

@@ -22,8 +22,14 @@ extension Endpoints {
         case .releaseLock: return try releaseLock(request, parameters)
         case .readLock: return try readLock(request, parameters)
         case .listLocks: return try listLocks(request, parameters)
+        case .startRun: return try startRun(request, parameters)
+        case .finishRun: return try finishRun(request, parameters)
+        case .forgetSchedule: return try forgetSchedule(request, parameters)
+        case .readSchedule: return try readSchedule(request, parameters)
+        case .listSchedules: return try listSchedules(request, parameters)
         case .setGuard: return try setGuard(request, parameters)
         case .readGuard: return try readGuard(request, parameters)
+        case .listGuards: return try listGuards(request, parameters)
         case .removeGuard: return try removeGuard(request, parameters)
         case .register: return try register(request, parameters)
         case .drain: return try drain(request, parameters)
@@ -36,7 +42,8 @@ extension Endpoints {
         case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .importNodes, .publish,
             .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
-            .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics:
+            .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics,
+            .readCapacity, .setQuota, .removeQuota, .readActivity, .diagnose:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")
         }
     }
@@ -115,7 +122,7 @@ extension Endpoints {
 
     private func evictLease(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let lease = try lease(of: request)
-        let ttl = parameters.evictionMilliseconds ?? ModelLimits.leaseTTLMillisecondsMax
+        let ttl = parameters.milliseconds ?? ModelLimits.leaseTTLMillisecondsMax
         return try write(
             .lease(.evict(lease, ttlMilliseconds: ttl)), .coordination(.endedLease(lease)), .root, request, parameters)
     }

@@ -5,6 +5,22 @@ internal import ConcordModel
 // JSON output for lease, lock, guard, service and topic operations.
 
 extension LogDump {
+    static func write(_ operation: CapacityOperation, into writer: inout ByteWriter) {
+        switch operation {
+        case .setRoom(let room):
+            writer.writeRaw(",\"operation\":\"set_room\"")
+            writeNumber("memory_bytes", room.memoryBytes, into: &writer)
+            writeNumber("disk_bytes", room.diskBytes, into: &writer)
+            writeNumber("least_bytes", room.leastBytes, into: &writer)
+        case .setQuota(let quota):
+            writer.writeRaw(",\"operation\":\"set_quota\"")
+            writeText("prefix", Array(quota.prefix.text.utf8), into: &writer)
+            writeNumber("bytes", quota.bytesMax, into: &writer)
+            writeNumber("keys", quota.keysMax, into: &writer)
+            writeNumber("written_bytes_per_minute", quota.writtenBytesPerMinuteMax, into: &writer)
+        }
+    }
+
     static func write(_ owner: NodeOwner, into writer: inout ByteWriter) {
         switch owner {
         case .unspecified: break
@@ -68,7 +84,27 @@ extension LogDump {
                 write(wait.lease, into: &writer)
                 writer.writeRaw("}")
             }
+        case .schedule(let operation): write(operation, into: &writer)
         }
+    }
+
+    private static func write(_ operation: ScheduleOperation, into writer: inout ByteWriter) {
+        switch operation {
+        case .start(let start):
+            begin(start.retries ? "start_or_retry_run" : "start_run", into: &writer)
+            write(start.lease, into: &writer)
+            writeText("period", Array(ScheduleText.text(start.schedule.length).utf8), into: &writer)
+            writeText("offset", Array(ScheduleText.text(milliseconds: start.schedule.offset).utf8), into: &writer)
+            writeNumber("leader_time_ms", UInt64(start.leaderTime), into: &writer)
+            if let time = start.callerTime { writeNumber("caller_time_ms", UInt64(time), into: &writer) }
+        case .finish(let finish):
+            begin(finish.hasSucceeded ? "complete_run" : "fail_run", into: &writer)
+            write(finish.lease, into: &writer)
+            writeNumber("token", finish.token.rawValue, into: &writer)
+            if let code = finish.exitCode { writeNumber("exit_code", UInt64(code), into: &writer) }
+        case .forget: begin("forget_schedule", into: &writer)
+        }
+        writeText("lock", operation.lock.bytes, into: &writer)
     }
 
     static func write(_ operation: GuardOperation, into writer: inout ByteWriter) {

@@ -19,6 +19,7 @@ final class ServerLoop: MemberOwner {
     let storage: StorageThread
     let snapshots: SnapshotThread
     private let directoryWatch: DirectoryWatch
+    private var vitals: VitalsKeeper
     let dataDirectory: String
     let peers: PeerNetwork
     let ingress: Ingress
@@ -34,6 +35,7 @@ final class ServerLoop: MemberOwner {
     let metrics = Metrics()
     private let signals: StopSignals
     let peerListener: Listener
+    var mayWarnOfOpenAccess: Bool
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
     private var hasJoined = false
@@ -60,7 +62,10 @@ final class ServerLoop: MemberOwner {
         var storage: StorageThread
         var snapshots: SnapshotThread
         var directoryWatch: DirectoryWatch
+        var vitals: VitalsKeeper
         var dataDirectory: String
+        /// Whether other machines reach the client port before there are tokens.
+        var isExposed: Bool
         var peers: PeerNetwork
         var ingress: Ingress
         var peerListener: Listener
@@ -76,7 +81,9 @@ final class ServerLoop: MemberOwner {
         storage = components.storage
         snapshots = components.snapshots
         directoryWatch = components.directoryWatch
+        vitals = components.vitals
         dataDirectory = components.dataDirectory
+        mayWarnOfOpenAccess = components.isExposed
         peers = components.peers
         ingress = components.ingress
         gateway = ingress.gateway
@@ -160,6 +167,9 @@ final class ServerLoop: MemberOwner {
             reportLostDirectory()
             member.step(.directoryLost)
         }
+        if let reading = vitals.watch.takeReading() {
+            vitals.pass(reading, to: member, certificateExpiry: tls.expiries.map(\.seconds).min(), log: log)
+        }
         for completion in storage.takeCompletions() {
             switch completion {
             case .log(let result, let nanoseconds): take(result, after: nanoseconds)
@@ -183,7 +193,9 @@ final class ServerLoop: MemberOwner {
     private func take(_ result: LogResult, after nanoseconds: UInt64) {
         if let input = result.input { member.step(input) }
         switch result {
-        case .durable: metrics.logSyncs.record(nanoseconds: nanoseconds)
+        case .durable:
+            metrics.logSyncs.record(nanoseconds: nanoseconds)
+            vitals.noteSync(nanoseconds: nanoseconds)
         case .unreadable(let first, let error): reportUnreadableLog(from: first, error)
         case .memberRecordDurable: peers.credentials.identity = replica.identity
         case .read, .needsSegment: break
@@ -291,7 +303,13 @@ final class ServerLoop: MemberOwner {
     func observeStatus() {
         let (status, isReady) = (gateway.member.status, gateway.member.isReady)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
-        if isReady && !wasReady { log.info("ready", [("revision", .number(status.revision.rawValue))]) }
+        if isReady && !wasReady {
+            log.info("ready", [("revision", .number(status.revision.rawValue))])
+            vitals.watch.noteCaughtUp()
+            warnIfOpen()
+        }
+        let stall = metrics.applyStall.update(applied: status.appliedIndex, committed: status.commitIndex, now: now)
+        if let stall { reportApplyStall(stall) }
         let leads = status.raftStatus.role == .leader
         wasReady = isReady
         if isReady { warnIfNearlyFull(status) }

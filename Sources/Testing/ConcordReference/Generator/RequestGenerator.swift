@@ -61,6 +61,8 @@ package final class RequestGenerator {
             let factors = position == 3 && isWide ? [4] : position == 0 || position == 5 ? [1, 1, 2] : [0, 1, 1, 3]
             return (family.0 * pick(factors), family.1)
         }
+        // This draws no number, so that the other seeds, some of which are recorded, keep their runs.
+        if [7, 8].contains(seed % 10) { families.append((25, { $0.scheduleRequest() })) }
     }
 
     // MARK: Drawing
@@ -228,7 +230,8 @@ package final class RequestGenerator {
         next.isFatal = false
         next.query.removeAll { ["next", "revision", "wait", "after", "timeout"].contains($0.name) }
         if let cursor = document["next"]?.string {
-            let last = (document["nodes"] ?? document["locks"] ?? document["topics"])?.elements.last
+            let last = (document["nodes"] ?? document["locks"] ?? document["guards"] ?? document["topics"])?.elements
+                .last
             let after = last?["path"]?.string ?? "/" + (last?["name"]?.string ?? "")
             next.cursor = APIRequest.Cursor(revision: document["revision"]?.number ?? 0, after: after)
             next.add("next", cursor)

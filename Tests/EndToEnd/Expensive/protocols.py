@@ -1,9 +1,11 @@
 """Plain clients of every protocol. They send a request as it is given, and keep little of the answer."""
 import base64
+import io
 import json
+import select
 import socket
 import struct
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from launcher import LOOPBACK, Member
@@ -67,11 +69,31 @@ def document(value: Any) -> Any:
     return base64.b64encode(value).decode() if isinstance(value, bytes) else value
 
 
+class Input(io.RawIOBase):
+    """Reads a socket, and calls `on_silence` for each tenth of a second in which nothing arrives."""
+
+    def __init__(self, source: socket.socket) -> None:
+        self.source, self.poller = source, select.poll()
+        self.poller.register(source, select.POLLIN)
+        self.on_silence: Callable[[], None] = lambda: None
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        for _ in range(round(10 * (self.source.gettimeout() or 0))):
+            if self.poller.poll(100):
+                return self.source.recv_into(buffer)
+            self.on_silence()
+        raise TimeoutError
+
+
 class Connection:
     def __init__(self, port: int, token: str, seconds: float) -> None:
         self.socket, self.token = socket.create_connection((LOOPBACK, port), seconds), token
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.input = self.socket.makefile("rb")
+        self.raw = Input(self.socket)
+        self.input = io.BufferedReader(self.raw)
 
     def send(self, request: Request) -> None:
         raise NotImplementedError

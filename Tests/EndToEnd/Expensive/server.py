@@ -4,7 +4,6 @@ import itertools
 import os
 import re
 import signal
-import socket
 import time
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -112,18 +111,11 @@ class Server:
             self.held[-1].send(request)
 
     def await_answer(self, connection: Connection) -> Answer:
-        connection.socket.settimeout(0.1)
-        deadline = time.monotonic() + PATIENCE
-        while time.monotonic() < deadline:
-            try:
-                connection.socket.recv(1, socket.MSG_PEEK)
-                connection.socket.settimeout(PATIENCE)
-                return connection.receive()
-            except TimeoutError:
-                self.check_work()
-            except ConnectionError:
-                return Answer(False, b"closed")
-        raise AssertionError("the member neither answers nor works")
+        connection.raw.on_silence = self.check_work
+        try:
+            return connection.receive()
+        except ConnectionError:
+            return Answer(False, b"closed")
 
     def drain(self, connections: Sequence[Connection]) -> None:
         """Reads until the member has nothing more to say."""

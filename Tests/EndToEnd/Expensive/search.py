@@ -198,8 +198,9 @@ class Search:
         return Step(rule, changed(parent.case.steps[-1].values, self.source) if parent else {})
 
     def choose(self, pool: dict[tuple[str, str], Result], world: str) -> Result | None:
-        """Prefers the cases that are close to a limit, but leaves alone those that were found to exceed it."""
-        keys = [key for key, result in pool.items() if result.case.world == world and key not in self.findings]
+        """Prefers the cases that are close to a limit, but leaves alone those that exceed it by far."""
+        settled = {key for key, result in self.findings.items() if result.excess(key[1]) > 10}
+        keys = [key for key, result in pool.items() if result.case.world == world and key not in settled]
         # A long job breaks no limit, and takes much of the search's time.
         weights = [0.01 + min(0.1 if key[1] == "job" else 1, max(0.0, pool[key].excess(key[1]))) for key in keys]
         return pool[self.source.choices(keys, weights)[0]] if keys else None

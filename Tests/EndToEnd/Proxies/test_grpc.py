@@ -19,7 +19,8 @@ class GRPCTests(unittest.TestCase):
         port = free_port()
         text = proxies.from_guide('grpc', port, members)
         if not has_tls:
-            text = re.sub(r'(?m)^ +server .*', r'\g<0> proto h2 check-proto h1', re.sub('default-server ssl .*', '', text))
+            text = re.sub('default-server ssl .*', '', text)
+            text = re.sub(r'(?m)^ +server .*', r'\g<0> proto h2 check-proto h1', text)
         proxy = proxies.haproxy(port, text)
         etcdctl = ['env', 'ETCDCTL_API=3', 'etcdctl', '--cacert=pki/ca.crt', f'--endpoints=https://{LOOPBACK}:{port}']
         self.assertEqual(run(*etcdctl, 'put', 'a', 'b').split(), ['OK'])

@@ -75,6 +75,22 @@ import Testing
         #expect(harness.state.room.forState == CapacityLimits.roomBytesMin)
     }
 
+    @Test mutating func `on full disks, the history gives way to a snapshot once the state allows one`() {
+        for number in 0..<20 { #expect(write("/k\(number)", bytes: 10_000) == nil) }
+        for member in 0..<3 {
+            (machines[member].diskFreeBytes, machines[member].diskUsedBytes) = (100_000, 1 << 30)
+            harness.members[member].inputs.append(.diskSpace(isFull: true))
+        }
+        pass()
+        #expect(harness.state.room.forHistory > 100 << 20)
+        for number in 0..<20 {
+            _ = harness.request(
+                .write(.delete(DeleteOperation(key: Key(text: "/k\(number)"))), .none), at: harness.leader)
+        }
+        pass(seconds: 3)
+        #expect(harness.state.nodesCount <= 1 && harness.state.weight + harness.state.historyBytes < 50_000)
+    }
+
     @Test(.optimized) mutating func `a room below the state stops its growth, sheds the history and keeps locks`() {
         for number in 0..<60 { #expect(write("/k\(number % 30)", bytes: 1 << 20) == nil) }
         limit(follower, toMebibytes: 128)

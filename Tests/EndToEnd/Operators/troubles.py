@@ -6,7 +6,7 @@ import uuid
 from argparse import Namespace
 from pathlib import Path
 
-from launcher import PROGRAMS, ROOT, Member, Process, check, concord, needs, run, until
+from launcher import PROGRAMS, ROOT, Member, Process, check, needs, run, until
 from support import MEBIBYTE, Cluster, equal, gauge, on_small_disk
 
 
@@ -71,7 +71,7 @@ def expiry(cluster: Cluster) -> None:
     cluster.type("doctor", "--fail-on", "error")
     cluster.type("token", "update", "billing", "--ttl", "90d")
     for days in (5, 365):
-        concord("tls", "member", "pki", "a", "--host", "127.0.0.1", "--days", days)
+        cluster.type("tls", "member", "pki", "a", "--host", "127.0.0.1", "--days", days, token="unneeded")
         cluster.members[0].process.signal(signal.SIGHUP)
         if days == 5:
             cluster.finds("certificate_expires", "of a expires in 4 days")

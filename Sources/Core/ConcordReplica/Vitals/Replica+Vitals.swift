@@ -78,8 +78,17 @@ extension Replica {
         let room = Room(
             memoryBytes: settled(memory, from: logged.memoryBytes, holdsState: true),
             diskBytes: disk.map { settled($0, from: logged.diskBytes, holdsState: true) } ?? logged.diskBytes,
-            leastBytes: settled(least, from: logged.leastBytes, holdsState: false))
+            leastBytes: roomForFreeingDisks(known) ?? settled(least, from: logged.leastBytes, holdsState: false))
         return room != logged || room != .unlimited && state.historyBytes > state.historyBytesMax ? room : nil
+    }
+
+    /// If full disks stop the writes, only a snapshot frees them. Once the state is small enough for one to fit, this
+    /// returns a room in which the history is too. A power of two does not follow every change of the free space.
+    private func roomForFreeingDisks(_ known: [Vitals]) -> UInt64? {
+        guard lacksDiskSpaceQuorum else { return nil }
+        let rooms = known.filter { $0.flags.contains(.isDiskFull) }
+            .map { UInt64(1) << (62 - $0.diskFreeBytes.leadingZeroBitCount) }
+        return rooms.filter { $0 > state.weight }.min()
     }
 
     /// Follows a measurement only if it differs by an eighth, since free space changes all the time.

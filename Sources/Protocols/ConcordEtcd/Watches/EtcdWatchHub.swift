@@ -188,14 +188,14 @@ final class EtcdWatchHub {
             if pendingCount > budgets.pendingEvents / 2, scan.boundary != nil { break }
         }
         // Stopping inside a revision delays those before it, so a few more events are worth it.
-        for _ in 0..<budgets.scanStride / 16 where scan.boundary == nil {
-            if let event = scan.next() { _ = distribute(event) }
+        for _ in 0..<budgets.scanStride / 16 where scan.boundary == nil && work < 16 * budgets.scanStride {
+            if let event = scan.next() { work += distribute(event) }
         }
         scanned = scan.boundary ?? scanned
         if scan.cursor.revision != nil { self.scan = scan }
     }
 
-    /// - Returns: the number of watches that the event concerns.
+    /// - Returns: the work, in visits of a watch with a short key.
     private func distribute(_ event: EtcdEvent) -> Int {
         var (count, overfull) = (0, [EtcdWatch]())
         index.forEach(holding: event.current.stored) { watch in
@@ -209,7 +209,7 @@ final class EtcdWatchHub {
             if before == 0, !watch.pending.isEmpty { collecting.append(watch) }
         }
         for watch in overfull { fallBehind(watch, from: event.current.modified) }
-        return count
+        return count + (1 + count) * (event.current.stored.count / StateLimits.comparedBytesPerStep)
     }
 
     private func sendCollected(_ state: StateMachine) {

@@ -68,7 +68,7 @@ groups:
           summary: "The table of {{ $labels.table }} is near its limit. Run concord doctor."
       # The other findings have alerts of their own.
       - alert: ConcordFinding
-        expr: max by (job, id) (concord_findings{id=~"disk_low|memory_high|quota_full|history_short|token_expires|open_cluster",severity!="notice"})
+        expr: max by (job, id) (concord_findings{id=~"disk_low|memory_high|quota_full|history_short|token_expires|two_voters|open_cluster",severity!="notice"})
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -38,7 +38,7 @@ def dead_member(cluster: Cluster) -> None:
     cluster.members[2].process.kill()
     check("trouble: c" in cluster.type("doctor", "--stop", "a", code=1), "the answer does not name the dead member")
     cluster.type("doctor", "--stop", "c")
-    cluster.finds("member_down", "from c", "concord member remove c")
+    cluster.finds("member_down", "from c", "#replace-a-lost-member")
     cluster.members[2].start()
 
 
@@ -59,7 +59,7 @@ def slow_disk(cluster: Cluster) -> None:
 def full_disk(cluster: Cluster) -> None:
     space = os.statvfs("b.disk")
     run("mount", "-o", f"remount,size={(space.f_blocks - space.f_bavail) * space.f_frsize + 60 * MEBIBYTE}", "b.disk")
-    cluster.finds("disk_low", "disk of b", "Free at least")
+    cluster.finds("disk_low", "disk of b", "#make-space")
     until(lambda: cluster.members[0].events("finding", id="disk_low"), "the log warns")
     run("mount", "-o", "remount,size=2000m", "b.disk")
 
@@ -82,14 +82,14 @@ def full_table(cluster: Cluster) -> None:
     cluster.type("settings", "idempotency_keys_max", 5)
     statuses = [member.ask("PUT", "/v1/kv/k", "", {"Idempotency-Key": str(uuid.uuid4())}).status for _ in range(6)]
     equal((statuses[-1], gauge(member, 'concord_table_used{table="idempotency_keys"}')), (429, 5), "a full table")
-    cluster.finds("table_full", "concord settings idempotency_keys_max")
+    cluster.finds("table_full", "429", "concord settings idempotency_keys_max 1000000")
     cluster.type("settings", "idempotency_keys_max", 1000)
 
 
 def short_history(cluster: Cluster) -> None:
     cluster.type("settings", "history_bytes_max", "2MiB")
     cluster.put_all([("/noisy/blob", bytes(100_000))] * 50)
-    cluster.finds("history_short", "/noisy/ has", "concord quota set")
+    cluster.finds("history_short", "/noisy/ has", "concord quota set /noisy/ --written 1MiB")
     cluster.type("quota", "set", "/noisy/", "--written", "300KiB")
     equal(sorted(set(cluster.put_all([("/noisy/blob", bytes(100_000))] * 10))), [200, 507], "the paced writes")
     cluster.type("quota", "remove", "/noisy/")
@@ -97,6 +97,8 @@ def short_history(cluster: Cluster) -> None:
 
 
 def lost_quorum(cluster: Cluster) -> None:
+    cluster.type("member", "remove", "c")
+    cluster.finds("two_voters", "--join")
     for member in cluster.members[1:]:
         member.process.kill()
     cluster.finds("no_leader")

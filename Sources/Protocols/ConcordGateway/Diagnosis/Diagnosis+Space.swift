@@ -12,12 +12,12 @@ extension Diagnosis {
         checkHistory()
         for table in state.tables {
             guard let severity = Diagnosis.severity(table.used, of: table.limit) else { continue }
+            let habit = table.setting == .clientsMax ? "Have programs reuse one client" : "Have it write less"
             add(
                 "table_full", severity, subject: table.name,
-                "The table of \(table.name) holds \(table.used) of \(table.limit); beyond that, new ones are refused.",
-                advice: table.setting.map {
-                    "'concord top' shows who is busy. Have programs reuse one client, or \(remedy(for: $0))."
-                }
+                "The table of \(table.name) holds \(table.used) of \(table.limit). Beyond that, new ones are refused"
+                    + (table.setting == nil ? "." : " with 429."),
+                advice: table.setting.map { "'concord top' shows who is busy. \(habit), or \(remedy(for: $0))." }
                     ?? "Remove those that are not needed. This limit is fixed.")
         }
         let tight = state.quotas.lazy.compactMap(Diagnosis.tightest).prefix(DiagnosisLimits.subjectsMax)
@@ -67,9 +67,11 @@ extension Diagnosis {
         if age < DiagnosisLimits.historyMillisecondsMin {
             add(
                 "history_short", .warning,
-                "The history's \(SizeText.text(limit)) last only \(Diagnosis.span(age)), so watches that fall behind end.",
-                advice: "'concord du' shows who fills it. Limit that with 'concord quota set PREFIX --written', or "
-                    + "\(remedy(for: .historyBytesMax)).")
+                "The history has \(SizeText.text(limit)) and reaches back only \(Diagnosis.span(max(age, 1000))), so "
+                    + "watchers that lag lose their place.",
+                advice:
+                    "To keep more, \(remedy(for: .historyBytesMax)). Or refuse a prefix's writes beyond a size a minute, "
+                    + "as in 'concord quota set PREFIX --written \(max(limit >> 21, 1))MiB'.")
         } else if limit < state.chosen(.historyBytesMax) {
             add(
                 "history_limited", .notice,
@@ -81,7 +83,8 @@ extension Diagnosis {
     /// What raises a limit, which depends on what holds it down.
     private func remedy(for setting: Setting) -> String {
         guard state.setting(setting) < state.chosen(setting) else {
-            return "raise the limit with 'concord settings \(setting.name) VALUE'"
+            let value = max(setting.defaultValue, min(2 * state.chosen(setting), setting.apiRange.upperBound))
+            return "raise the limit, as in 'concord settings \(setting.name) \(value)'"
         }
         let known = members.filter(\.isVoter).compactMap { member in
             member.vitals.map { (name: member.name, vitals: $0) }
@@ -98,6 +101,10 @@ extension Diagnosis {
         guard let memory, memory.vitals.flags.contains(.hasMemoryLimit) else {
             return "bring back or remove the members that are down"
         }
-        return "give every member more memory (\(memory.name) has \(SizeText.text(memory.vitals.memoryBytes)))"
+        let size = SizeText.text(memory.vitals.memoryBytes)
+        let smallest = known.filter { $0.vitals.memoryRoom == memory.vitals.memoryRoom }.map(\.name)
+        return
+            "restart \(smallest.joined(separator: ", ")) with more memory than \(size), which is --memory or the limit "
+            + "of a container or unit"
     }
 }

@@ -72,6 +72,10 @@ package struct Diagnosis {
             add(
                 "membership_changing", .warning, "A change of membership is under way.",
                 advice: "'concord member list' shows what it waits for, and 'concord member cancel' ends it.")
+        } else if members.count(where: \.isVoter) == 2 {
+            add(
+                "two_voters", .warning, "The cluster has two voters, so the failure of either one stops it.",
+                advice: "Start a third with --join: docs/operations.md#add-a-member.")
         }
     }
 
@@ -83,7 +87,9 @@ package struct Diagnosis {
             }
             add(
                 "mixed_versions", .warning, "The members run different builds: \(parts.joined(separator: "; ")).",
-                advice: "Finish the upgrade, one member at a time. Ask 'concord doctor --stop NAME' before each.")
+                advice:
+                    "Finish the upgrade, one member at a time, and ask 'concord doctor --stop NAME' before each. After "
+                    + "the last, there is no way back unless you set --feature-level-max: docs/operations.md#upgrade.")
         }
         let holders = members.filter { $0.featureLevel ?? .max < ModelLimits.featureLevel }.map(\.name)
         guard builds.count == 1, state.featureLevel < ModelLimits.featureLevel, !holders.isEmpty else { return }
@@ -128,8 +134,10 @@ package struct Diagnosis {
         if let silence = member.silentMilliseconds, silence >= ReplicaLimits.vitalsValidMilliseconds {
             return add(
                 "member_down", .error, subject: name, "Nothing has come from \(name) for \(Diagnosis.span(silence)).",
-                advice: "Start it, or check its log and its peer port. If its disk is lost, run 'concord member remove "
-                    + "\(name)' and add an empty one.")
+                advice:
+                    "Start it. If it runs, it hangs or is cut off: check its log and its peer port, and restart it. If its "
+                    + "data is lost, it must be removed and --join again: docs/operations-recovery.md#replace-a-lost-member."
+            )
         }
         if member.stuckMilliseconds >= ReplicaLimits.stalledMilliseconds {
             add(
@@ -151,7 +159,9 @@ package struct Diagnosis {
         add(
             "certificate_expires", expiry > wallMilliseconds ? .warning : .error, subject: name,
             "A certificate of \(name) \(when).",
-            advice: "Replace the files and send it SIGHUP; 'concord tls member' issues new ones.")
+            advice:
+                "Issue new ones with 'concord tls member DIRECTORY \(name) --host HOST', copy them to its --tls-dir "
+                + "and send it SIGHUP. Its log names the file; an authority needs docs/operations-security.md.")
     }
 
     private mutating func checkMachine(of name: String, _ vitals: Vitals) {
@@ -162,13 +172,18 @@ package struct Diagnosis {
                 isFull ? "disk_full" : "disk_low", isFull ? .error : .warning, subject: name,
                 "The disk of \(name) \(isFull ? "is full" : "is filling up"): \(SizeText.text(vitals.diskFreeBytes)) "
                     + "are free, and its data takes \(SizeText.text(vitals.diskUsedBytes)).",
-                advice: "Free at least \(SizeText.text(needed)) on the disk of its --data, but delete no file there.")
+                advice:
+                    "It should have \(SizeText.text(needed)) free. Remove other programs' files, but none in its --data. "
+                    + "Or enlarge the disk, or move the directory: docs/operations-recovery.md#make-space.")
         }
         if vitals.syncMicroseconds >= DiagnosisLimits.slowSyncMicroseconds {
+            let isLeading = name == status.name && status.roleName == "leader"
             add(
                 "disk_slow", .warning, subject: name,
                 "The disk of \(name) takes \(vitals.syncMicroseconds / 1000) ms to store a write.",
-                advice: "Give its --data a faster disk, or one that it does not share.")
+                advice:
+                    "Give its --data a faster disk, or one that it does not share. Until then, point clients at the "
+                    + "others\(isLeading ? ", and let one of them lead with 'concord leader move NAME'" : "").")
         }
         guard vitals.memoryBytes > 0, vitals.residentBytes > vitals.memoryBytes / 100 * 85 else { return }
         let isLimited = vitals.flags.contains(.hasMemoryLimit)

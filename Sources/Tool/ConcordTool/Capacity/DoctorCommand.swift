@@ -38,8 +38,9 @@ extension Tool {
                 return
                     "\(label): \(Tool.sanitized(finding.text)) [\(Tool.sanitized(finding.id))]\n  \(Tool.sanitized(finding.advice))\n"
             }
+            let wellness = "The cluster is healthy: its members, disks, memory, limits, tokens and certificates.\n"
             let isWell = report.findings.allSatisfy { $0.severity == .notice }
-            console.write([UInt8]((paragraphs.joined() + (isWell ? "The cluster is healthy.\n" : "")).utf8))
+            console.write([UInt8]((paragraphs.joined() + (isWell ? wellness : "")).utf8))
         }
         let threshold = DoctorFinding.Severity(rawValue: parsed[ToolDeclaration.failOn]) ?? .warning
         return report.findings.contains { $0.severity >= threshold } ? .failure : .success
@@ -61,16 +62,20 @@ extension Tool {
             ?? statuses.first
         // This request finds out why nobody answers.
         guard let best else { return try await request(DoctorDocument.self, "GET", "/v1/doctor") }
-        var report: DoctorDocument
-        do throws(ConcordError) {
-            report = try await sampler.get(DoctorDocument.self, "/v1/doctor", at: best.endpoint).get()
-        } catch {
-            guard error.code == .notFound else { throw error }
-            let text = "\(best.status.name) runs \(best.status.build), which cannot be examined."
-            let finding = DoctorFinding(
-                "mixed_versions", .warning, text, advice: "Upgrade it. 'concord status' works meanwhile.")
-            report = DoctorDocument(member: best.status.name, findings: [finding])
+        var examined: DoctorDocument?
+        // Release 0.3.0 has no such route.
+        for member in [best] + statuses.filter({ $0.status.ready && $0.endpoint != best.endpoint })
+        where examined == nil {
+            do throws(ConcordError) {
+                examined = try await sampler.get(DoctorDocument.self, "/v1/doctor", at: member.endpoint).get()
+            } catch {
+                guard error.code == .notFound else { throw error }
+            }
         }
+        let tooOld = DoctorFinding(
+            "mixed_versions", .warning, "\(best.status.name) runs \(best.status.build), which cannot be examined.",
+            advice: "Upgrade it: docs/operations.md#upgrade. 'concord status' works meanwhile.")
+        var report = examined ?? DoctorDocument(member: best.status.name, findings: [tooOld])
         if let other = statuses.first(where: { $0.status.clusterID ?? best.status.clusterID != best.status.clusterID })
         {
             let text = "\(other.endpoint) belongs to another cluster than \(best.endpoint). They share no data."
@@ -101,6 +106,10 @@ extension Tool {
             else { continue }
             let percent = largest[keyPath: measure] * 100 / max(usage[keyPath: measure], 1)
             report.findings[position].text += " \(largest.name ?? "") has \(percent) % of it."
+            guard let name = largest.name, let range = finding.advice.firstRange(of: "PREFIX") else { continue }
+            // The advice gets pasted into a shell, and anybody may have chosen the name.
+            let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/:._-".contains($0)) }
+            if isPlain, name.hasSuffix("/") { report.findings[position].advice.replaceSubrange(range, with: name) }
         }
     }
 

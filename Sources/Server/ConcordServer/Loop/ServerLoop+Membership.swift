@@ -120,7 +120,8 @@ extension ServerLoop {
                             "this data directory is new or was wiped: restore the one that this member had, or "
                                 + "remove the lost member and let a new one take its place, with an empty data "
                                 + "directory: 'concord member remove \(replica.record.name)' and 'concordd serve "
-                                + "--name \(replica.record.name) --join \(peer.clientURL)'")
+                                + "--name \(replica.record.name) --join \(peer.clientURL)', with "
+                                + "--join-token-file if the cluster has tokens")
                     ),
                 ])
             exit = .configuration

@@ -166,7 +166,7 @@ extension EtcdScenario {
         var reader = BackupReader(.state)
         try reader.take(bytes + last)
         let state = try reader.finish().state
-        try require(state?.recomputedHash() == cluster.state.stateHash, "a snapshot has another state")
+        try require(state?.recomputedHash() == cluster.state.withoutHistory.stateHash, "a snapshot has another state")
         records.lines.append("backup ended")
         try expectEnd(.ok, of: exchange)
     }

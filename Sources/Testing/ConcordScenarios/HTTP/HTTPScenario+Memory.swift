@@ -284,7 +284,9 @@ extension HTTPScenario {
         try leave(gone, abandoning: hold(request, on: gone))
         audit(request, on: gone, "unknown")
 
-        let (slow, link, reply, hash) = (try connect(), try connect(isDeaf: true), backup, cluster.state.stateHash)
+        let (slow, link, reply, hash) = (
+            try connect(), try connect(isDeaf: true), backup, cluster.state.withoutHistory.stateHash
+        )
         let stalledBytes = try stallDownload(on: slow)
         try send(request, on: link)
         try require(link.channel.resetsIfCutShort == request.isHTTP10, "the end of a backup is marked wrongly")

@@ -64,7 +64,7 @@ extension ClusterSimulation {
                 let position = content.header.base.position.index
                 // A backup of a member's log may have entries that never commit.
                 guard call.request.isLinearizable else { continue }
-                if position.rawValue != index || content.state?.stateHash != hashes[position] {
+                if position.rawValue != index || content.state?.stateHash != backupHashes[position] {
                     problem("this is not the state at index \(index): \(call.request)")
                 }
             } catch {

@@ -102,6 +102,8 @@ package final class ClusterSimulation {
     /// Members that have been part of a formed cluster at some point.
     var formedMembers: Set<Int> = []
     var hashes: [LogIndex: UInt128] = [:]
+    /// The same without the history, as a backup has them. Only runs with the whole API need these.
+    var backupHashes: [LogIndex: UInt128] = [:]
     var highestTerm = Term.zero
     /// The number of append and snapshot messages, including responses.
     var replicationCount: UInt64 = 0

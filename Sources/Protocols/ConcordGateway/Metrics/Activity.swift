@@ -57,7 +57,7 @@ struct Activity {
         current.total += gap
         current.callers.add(gap, to: caller)
         if let prefix { current.prefixes.add(gap, to: prefix) }
-        let mean = min(1 + max(current.total, previous.total / 4) / 128, OverloadLimits.activityGapMax)
+        let mean = min(1 + max(current.total, previous.total / 4) / 64, OverloadLimits.activityGapMax)
         gap = 1 + random.below(2 * mean - 1)
         countdown = gap
     }
@@ -118,7 +118,8 @@ extension Right {
     /// The right to read the first two levels above a key. A path of one level stands for itself.
     package init(toSeeAround key: [UInt8], in scope: Scope) {
         let head = key.prefix(OverloadLimits.activityPrefixBytesMax)
-        let slash = head.indices.dropFirst().filter { head[$0] == Key.separator }.prefix(2).last
+        let first = head.dropFirst().firstIndex(of: Key.separator)
+        let slash = first.map { head[($0 + 1)...].firstIndex(of: Key.separator) ?? $0 }
         guard !scope.hasPaths else {
             self.init(
                 scope, .read,

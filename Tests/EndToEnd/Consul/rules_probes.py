@@ -25,6 +25,8 @@ def check_only_a_dead_machine_fails_the_implicit_check(members: Members) -> None
                 {f"{node}@{FIRST}": "critical" if node == THIRD else "passing" for node in nodes}, "the health")
     equal({one["Status"] for one in reader.get("health/state/any") if one["CheckID"] == "serfHealth"}, {"passing"},
           "the statuses of serfHealth")
+    for node in nodes:
+        Caller(members[1]).put(f"agent/service/deregister/{node}")
 
 
 def check_other_registrations_get_no_implicit_check(members: Members) -> None:
@@ -38,7 +40,9 @@ def check_other_registrations_get_no_implicit_check(members: Members) -> None:
 
 
 def check_an_unreachable_instance_is_critical(members: Members) -> None:
+    """A machine that still answers shows that SECOND is dead, and not the members cut off."""
     caller, name = Caller(members[1]), f"lonely@{SECOND}"
+    caller.register("witness", Check={"TCP": f"{FIRST}:8001", "Interval": "1s"})
     with socket.create_server((SECOND, 8001)):
         Caller(members[1], SECOND).register("lonely", Check={"TCP": f"{SECOND}:8001", "Interval": "1s"})
         becomes(lambda: caller.health("lonely"), {name: "passing"}, "the health")

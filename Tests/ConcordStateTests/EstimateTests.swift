@@ -23,6 +23,13 @@ import Testing
         }
     }
 
+    @Test func `a ZooKeeper multi of many checks is long work`() {
+        let steps = [ZNodeStep](repeating: .check(.root, version: -1), count: 10 * Self.limit)
+        let write = SessionWrite(attachment: ZNodeClient().attachment, identities: [], requests: [steps])
+        let command = Command(operation: .zooKeeper(.write(write)))
+        #expect(StateMachine().estimatedWork(of: [command], limit: Self.limit) > Self.limit)
+    }
+
     @Test(arguments: [SettingValue(.historyBytesMax, 100_000), SettingValue(.historyRevisionsMax, 300)])
     func `only the write that evicts a huge revision is long work`(_ setting: SettingValue) {
         var machine = StateMachine(settings: [setting])

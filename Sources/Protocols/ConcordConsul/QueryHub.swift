@@ -32,7 +32,7 @@ final class QueryHub {
     }
 
     private final class View: RangeWatch {
-        let identity: [UInt8]
+        let identity: Key
         let read: IndexedRead
         let lower: Key
         let upper: Key
@@ -49,7 +49,7 @@ final class QueryHub {
         var outdated: ArraySlice<(call: ConsulCall, answer: Answer)> = []
         var blocked: [ObjectIdentifier: (order: UInt64, call: ConsulCall)] = [:]
 
-        init(_ identity: [UInt8], _ read: IndexedRead, serial: UInt64) {
+        init(_ identity: Key, _ read: IndexedRead, serial: UInt64) {
             self.identity = identity
             self.read = read
             self.serial = serial
@@ -65,7 +65,7 @@ final class QueryHub {
     private let gateway: Gateway
     private let jobs: JobQueue
     private let settings: ConsulSettings
-    private var views: [[UInt8]: View] = [:]
+    private var views: [Key: View] = [:]
     private var index: RangeIndex<View>
     private var queue: ArraySlice<View> = []
     private var lastSerial: UInt64 = 0
@@ -102,13 +102,13 @@ final class QueryHub {
             dropUnused()
             scanned = (state.revision, 0)
         }
-        let identity = call.target.identity + (read.isOfCaller ? [1] : [])
+        let identity = Key(call.target.identity + (read.isOfCaller ? [1] : []))
         let view = views[identity] ?? makeView(identity, read)
         view.pending.append(call)
         enqueue(view)
     }
 
-    private func makeView(_ identity: [UInt8], _ read: IndexedRead) -> View {
+    private func makeView(_ identity: Key, _ read: IndexedRead) -> View {
         lastSerial += 1
         let view = View(identity, read, serial: lastSerial)
         views[identity] = view
@@ -171,8 +171,8 @@ final class QueryHub {
     }
 
     private func remove(_ view: View) {
-        guard views[view.identity] === view else { return }
-        views[view.identity] = nil
+        guard let position = views.index(forKey: view.identity), views.values[position] === view else { return }
+        views.remove(at: position)
         index.remove(view)
         // The queue's storage may keep the view for long.
         view.answer = nil

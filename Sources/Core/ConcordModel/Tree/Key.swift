@@ -42,7 +42,7 @@ import ConcordBytes
         left.count == right.count && ByteOrder.compare(left.storage, left.count, right.storage, right.count) == 0
     }
 
-    @usableFromInline package func hash(into hasher: inout Hasher) { hasher.combine(storage[..<count]) }
+    @usableFromInline package func hash(into hasher: inout Hasher) { hasher.combine(storage, count: count) }
 
     /// Everything before the last `/`; `nil` for the root and for a key without `/`.
     package var parent: Key? {

@@ -121,6 +121,7 @@ extension ZooKeeperOperation {
         case .importNodes(let nodes, _):
             for node in nodes { visit(.node(node.key, valueBytes: node.value?.count ?? 0)) }
         case .write(let write):
+            var checksCount = 0
             for step in write.requests.joined() {
                 switch step {
                 case .create(let node):
@@ -128,9 +129,10 @@ extension ZooKeeperOperation {
                     if node.isEphemeral { visit(.lease(write.attachment.session)) }
                 case .setValue(let key, let value, _): visit(.node(key, valueBytes: value?.count ?? 0))
                 case .delete(let key, _), .setACL(let key, _, _): visit(.node(key, valueBytes: 0))
-                case .check, .fail, .failToCreate: break
+                case .check, .fail, .failToCreate: checksCount += 1
                 }
             }
+            if checksCount > 0 { visit(.checks(checksCount)) }
         }
     }
 }

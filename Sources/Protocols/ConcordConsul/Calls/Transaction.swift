@@ -75,14 +75,20 @@ struct Transaction: Sendable {
             var writer = ByteWriter()
             writer.writeRaw(#"{"Results":"#)
             writer.writeList(entries) { writer, entry in
+                guard writer.makeRoomInReply() else { return }
                 writer.writeRaw(#"{"KV":"#)
                 entry.write(into: &writer)
                 writer.writeRaw("}")
             }
-            return Reply(json: writer.bytes + ",".utf8 + ending(errors: .null).encoded.dropFirst())
-        case .entries, .tooLarge:
-            return hasWrites ? Reply(500, "the transaction has run, but its reads return too much") : .replyTooLarge
+            writer.writeRaw(",")
+            writer.writeRaw(ending(errors: .null).encoded.dropFirst())
+            return writer.count <= CallLimits.replyBytesMax ? Reply(json: writer.bytes) : tooLarge
+        case .entries, .tooLarge: return tooLarge
         }
+    }
+
+    private var tooLarge: Reply {
+        hasWrites ? Reply(500, "the transaction has run, but its reads return too much") : .replyTooLarge
     }
 
     private func reply(errors: [(step: Int, text: String)]) -> Reply {

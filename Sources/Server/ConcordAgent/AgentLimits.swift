@@ -19,10 +19,11 @@ enum AgentLimits {
     /// The agent's own requests, except for renewals.
     static let callMilliseconds: UInt64 = 10_000
     static let retryMilliseconds: UInt64 = 1000
-    /// How often the agent reads its machine's checks and the list of members.
-    static let refreshMilliseconds: UInt64 = 10_000
-    /// The time that it gives its first member to show that it is ready again, and the longest wait between tries.
+    /// How often the agent reads its machine's checks and the list of members, if it knows of no change.
+    static let refreshMilliseconds: UInt64 = 30_000
+    /// The time that it gives its first member to show that it is ready again, and the waits between tries.
     static let homecomingMilliseconds: UInt64 = 1000
+    static let homecomingWaitMillisecondsMin: UInt64 = 10_000
     static let homecomingWaitMillisecondsMax: UInt64 = 300_000
     /// How often it offers a service file again that was refused, and repeats a warning.
     static let complaintMilliseconds: UInt64 = 60_000

@@ -16,7 +16,7 @@ final class ClusterLink: Sendable {
         var failedAt: [MemberURL: UInt64] = [:]
         var isAway = false
         /// When to try the home member again, and how long to wait after that.
-        var homecoming: (at: UInt64, wait: UInt64) = (0, AgentLimits.refreshMilliseconds)
+        var homecoming: (at: UInt64, wait: UInt64) = (0, AgentLimits.homecomingWaitMillisecondsMin)
     }
 
     private let configured: [MemberURL]
@@ -48,6 +48,9 @@ final class ClusterLink: Sendable {
         }
     }
 
+    /// The member that is asked first.
+    var current: MemberURL { state.withLock { $0.current } }
+
     /// Goes back to the first member once it is ready. Otherwise a rolling restart would herd a fleet onto one member.
     func returnHome() {
         let now = SystemClock.monotonicMilliseconds()
@@ -58,7 +61,7 @@ final class ClusterLink: Sendable {
         state.withLock { state in
             if head?.status == 200 {
                 state.current = home
-                state.homecoming.wait = AgentLimits.refreshMilliseconds
+                state.homecoming.wait = AgentLimits.homecomingWaitMillisecondsMin
             } else {
                 state.homecoming.at = now + state.homecoming.wait
                 state.homecoming.wait = min(2 * state.homecoming.wait, AgentLimits.homecomingWaitMillisecondsMax)

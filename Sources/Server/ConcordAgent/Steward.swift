@@ -36,6 +36,9 @@ final class Steward {
     private var everFiled: [ServiceInstanceKey: String?] = [:]
     private var registerAt: UInt64 = 0
     private var refreshAt: UInt64 = 0
+    /// A change of member may be the first sign that the members have changed.
+    private var refreshedBy: MemberURL?
+    private var homecomingAt: UInt64 = 0
     /// No call is made before this time, because the last one has failed.
     private var retryAt: UInt64 = 0
 
@@ -113,7 +116,11 @@ final class Steward {
             for registration in remembered.missing(from: try readView()) { _ = try send(registration.request) }
             settled = (attachment.cluster, attachment.lease)
         }
-        if now >= refreshAt { try refresh(attachment) }
+        if now >= refreshAt || link.current != refreshedBy { try refresh(attachment) }
+        if now >= homecomingAt {
+            link.returnHome()
+            homecomingAt = now + AgentLimits.homecomingWaitMillisecondsMin
+        }
         while case let reports = Array(checks.reports.prefix(MachineLimits.reportsMax)), !reports.isEmpty {
             _ = try call(keeper.request(.post, body: MachineReport.document(of: reports)))
             checks.reported(reports, now: now)
@@ -149,7 +156,7 @@ final class Steward {
         let view = try readView()
         refreshAt = now + AgentLimits.refreshMilliseconds
         link.follow(view.members.compactMap(MemberURL.init))
-        link.returnHome()
+        refreshedBy = link.current
         // What was removed while the machine was silent is registered again, and must not be forgotten.
         if view.cluster == attachment.cluster, view.lease == attachment.lease { remembered.keep(those: view) }
         let filed = Dictionary(folder.services.map { ($0.service.key, $0.service.commands) }) { first, _ in first }

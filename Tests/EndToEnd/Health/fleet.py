@@ -3,6 +3,7 @@
 The agents are simulated in this process. They make the requests of real ones, at the same pace, with TLS and tokens.
 """
 import asyncio
+import itertools
 import json
 import os
 import random
@@ -16,7 +17,7 @@ from machines import Machine, secure_cluster, token
 from support import equal, leader, status
 
 SERVICES, SECONDS = 5, 30
-RENEWAL_SECONDS, RENEWALS_PER_REFRESH = 2.5, 4
+RENEWAL_SECONDS, RENEWALS_PER_REFRESH = 2.5, 12
 
 
 class SimulatedAgent:
@@ -48,11 +49,11 @@ class SimulatedAgent:
                            f"Concord-Machine: {self.name};{self.address};{secret}\r\n")
 
     async def live(self) -> None:
-        while True:
-            for _ in range(RENEWALS_PER_REFRESH):
-                await self.ask("POST", f"/v1/leases/{self.lease}/keepalive")
-                await asyncio.sleep(RENEWAL_SECONDS - random.random() / 2)
-            await self.ask("GET", f"/v1/machines/{self.name}")
+        for number in itertools.count(random.randrange(RENEWALS_PER_REFRESH)):
+            await self.ask("POST", f"/v1/leases/{self.lease}/keepalive")
+            await asyncio.sleep(RENEWAL_SECONDS - random.random() / 2)
+            if number % RENEWALS_PER_REFRESH == 0:
+                await self.ask("GET", f"/v1/machines/{self.name}")
 
 
 def processor_seconds(member: Member) -> float:

@@ -63,43 +63,46 @@ extension ReplyWriter {
         guard case .coordination(.keepAlive(isOne: false)) = pending.kind else {
             guard let renewal = renewals.first else { return writeMismatch(into: &writer) }
             switch renewal.status {
-            case .renewed(let ttlMilliseconds, let revision):
-                let document = LeaseDocument(
-                    lease: renewal.lease.text, ttlMilliseconds: ttlMilliseconds, revision: revision.rawValue)
-                return write(200, document, into: &writer)
+            case .renewed:
+                var json = ByteWriter(capacity: ReplyWriter.renewalBytes)
+                ReplyWriter.write(renewal, to: &json)
+                begin(200, into: &writer)
+                return write(json: json.bytes, into: &writer)
             case .unauthenticated, .forbidden: return writeMismatch(into: &writer)
             case .expired: return write(Problem(Refusal(.leaseExpired), for: pending), into: &writer)
             case .notFound: return write(Problem(Refusal(.leaseNotFound), for: pending), into: &writer)
             }
         }
-        begin(200, into: &writer)
-        write(json: ReplyWriter.document(of: renewals), into: &writer)
-    }
-
-    /// Encodes a `KeepAliveDocument` directly, because Foundation's encoder costs more than renewing the leases.
-    private static func document(of renewals: [LeaseRenewal]) -> [UInt8] {
-        var json = ByteWriter(capacity: 16 + 64 * renewals.count)
+        var json = ByteWriter(capacity: ReplyWriter.renewalBytes * (renewals.count + 1))
         json.writeRaw("{\"leases\":[")
         for (position, renewal) in renewals.enumerated() {
             if position > 0 { json.writeRaw(",") }
-            switch renewal.status {
-            case .renewed: json.writeRaw("{\"lease\":\"")
-            case .unauthenticated, .forbidden: json.writeRaw("{\"code\":\"forbidden\",\"lease\":\"")
-            case .expired: json.writeRaw("{\"code\":\"lease_expired\",\"lease\":\"")
-            case .notFound: json.writeRaw("{\"code\":\"lease_not_found\",\"lease\":\"")
-            }
-            json.writeHexadecimal(renewal.lease.rawValue)
-            json.writeRaw("\"")
-            if case .renewed(let ttlMilliseconds, let revision) = renewal.status {
-                json.writeRaw(",\"revision\":")
-                json.writeJSONNumber(revision.rawValue)
-                json.writeRaw(",\"ttl_ms\":")
-                json.writeJSONNumber(ttlMilliseconds)
-            }
-            json.writeRaw("}")
+            ReplyWriter.write(renewal, to: &json)
         }
         json.writeRaw("]}")
-        return json.bytes
+        begin(200, into: &writer)
+        write(json: json.bytes, into: &writer)
+    }
+
+    private static let renewalBytes = 80
+
+    /// Encodes a `LeaseDocument` or an entry of a `KeepAliveDocument`. Foundation's encoder costs more than the renewal.
+    private static func write(_ renewal: LeaseRenewal, to json: inout ByteWriter) {
+        switch renewal.status {
+        case .renewed: json.writeRaw("{\"lease\":\"")
+        case .unauthenticated, .forbidden: json.writeRaw("{\"code\":\"forbidden\",\"lease\":\"")
+        case .expired: json.writeRaw("{\"code\":\"lease_expired\",\"lease\":\"")
+        case .notFound: json.writeRaw("{\"code\":\"lease_not_found\",\"lease\":\"")
+        }
+        json.writeHexadecimal(renewal.lease.rawValue)
+        json.writeRaw("\"")
+        if case .renewed(let ttlMilliseconds, let revision) = renewal.status {
+            json.writeRaw(",\"revision\":")
+            json.writeJSONNumber(revision.rawValue)
+            json.writeRaw(",\"ttl_ms\":")
+            json.writeJSONNumber(ttlMilliseconds)
+        }
+        json.writeRaw("}")
     }
 
     // MARK: Reads

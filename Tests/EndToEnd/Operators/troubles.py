@@ -52,6 +52,7 @@ def slow_disk(cluster: Cluster) -> None:
 
     Path("control/slow").touch()
     until(is_slow, "the slow disk is found")
+    until(lambda: is_slow() and "slow disk of c" in cluster.attempt("doctor", "--stop", "a").stdout, "--stop warns")
     Path("control/slow").unlink()
     until(lambda: not is_slow(), "the disk is fast again")
 

@@ -126,9 +126,8 @@ extension Tool {
         else {
             return failUsage("the members are \(Tool.sanitized(cluster.members.map(\.name).joined(separator: ", ")))")
         }
-        let troubled = try await examine().findings.filter {
-            ["member_stuck", "member_diverged", "disk_full"].contains($0.id)
-        }
+        let findings = try await examine().findings
+        let troubled = findings.filter { ["member_stuck", "member_diverged", "disk_full"].contains($0.id) }
         let goal = before.members.first(where: \.isLeader)?.matchIndex ?? .max
         let voters = cluster.members.filter { $0.role != "learner" }
         let unfit = voters.filter { member in
@@ -140,10 +139,13 @@ extension Tool {
         let left = voters.count { $0.id != leaving.id } - unfit.count
         let mayStop = cluster.change == nil && 2 * left > voters.count
         let others = unfit.isEmpty ? "" : "; down, behind or in trouble: " + unfit.map(\.name).joined(separator: ", ")
+        let slow = findings.filter { $0.id == "disk_slow" && $0.subject != leaving.name }.compactMap(\.subject)
+        let isSlowed = mayStop && 2 * (left - slow.count) <= voters.count
+        let delay = isSlowed ? "; writes would wait for the slow disk of " + slow.joined(separator: ", ") : ""
         let reason =
             cluster.change != nil
             ? "a change of membership is under way"
-            : "\(left) of \(voters.count) voters would remain, and \(voters.count / 2 + 1) are needed\(others)"
+            : "\(left) of \(voters.count) voters would remain, and \(voters.count / 2 + 1) are needed\(others)\(delay)"
         if isJSON {
             console.print(ToolJSON.text(of: StopAnswer(member: leaving.name, mayStop: mayStop, reason: reason)))
         } else {

@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
+import ConcordModel
 
 extension ToolDeclaration {
     static let settingName = OptionalArgument("NAME", .text.named("NAME"), help: "The setting. Omit it to show all.")
@@ -58,10 +59,11 @@ extension Tool {
             "state_bytes_max": status?.stateBytesMax, "state_nodes_max": status?.stateNodesMax,
             "history_bytes_max": status?.historyBytesMax,
         ]
-        var table = TextTable([("NAME", .left), ("VALUE", .right), ("IN FORCE", .right)])
+        var table = TextTable([("NAME", .left), ("VALUE", .right), ("DEFAULT", .right), ("IN FORCE", .right)])
         for (name, value) in document.settings.sorted(by: { $0.key < $1.key }) {
             let lower = inForce[name]?.flatMap { $0 < value ? $0 : nil }
-            table.append([Tool.sanitized(name), SettingUnit(name).text(value), lower.map(SettingUnit(name).text) ?? ""])
+            let usual = Setting.allCases.first { $0.name == name }?.defaultValue
+            table.append([Tool.sanitized(name)] + [value, usual, lower].map { $0.map(SettingUnit(name).text) ?? "" })
         }
         console.write([UInt8](table.text(console.style).utf8))
     }

@@ -4,11 +4,12 @@ import io
 import json
 import select
 import socket
+import ssl
 import struct
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from launcher import LOOPBACK, Member
+from launcher import LOOPBACK, Member, trusting
 from ZooKeeper.wire import Long, encode
 
 # The fields of a protobuf message: number, name in JSON, and value. A list is a message, and a tuple a repeated field.
@@ -82,16 +83,15 @@ class Input(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         for _ in range(round(10 * (self.source.gettimeout() or 0))):
-            if self.poller.poll(100):
+            if (isinstance(self.source, ssl.SSLSocket) and self.source.pending()) or self.poller.poll(100):
                 return self.source.recv_into(buffer)
             self.on_silence()
         raise TimeoutError
 
 
 class Connection:
-    def __init__(self, port: int, token: str, seconds: float) -> None:
-        self.socket, self.token = socket.create_connection((LOOPBACK, port), seconds), token
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, link: socket.socket, token: str) -> None:
+        self.socket, self.token = link, token
         self.raw = Input(self.socket)
         self.input = io.BufferedReader(self.raw)
 
@@ -141,8 +141,8 @@ class GRPC(Connection):
 
     DATA, HEADERS, RESET, SETTINGS, WINDOW_UPDATE = 0, 1, 3, 4, 8
 
-    def __init__(self, port: int, token: str, seconds: float) -> None:
-        super().__init__(port, token, seconds)
+    def __init__(self, link: socket.socket, token: str) -> None:
+        super().__init__(link, token)
         self.stream, self.initial_window, self.windows = -1, 65535, {0: 65535}
         self.start, self.has_ended = b"", False
         widest = (1 << 31) - 1
@@ -191,8 +191,8 @@ class GRPC(Connection):
 
 
 class ZooKeeper(Connection):
-    def __init__(self, port: int, token: str, seconds: float) -> None:
-        super().__init__(port, token, seconds)
+    def __init__(self, link: socket.socket, token: str) -> None:
+        super().__init__(link, token)
         self.socket.sendall(encode(encode((0, Long(0), 600_000, Long(0), bytes(16), False))))
         self.take(int.from_bytes(self.take(4)))
         self.socket.sendall(encode(encode((-4, 100, 0, "digest", f"search:{token}"))))
@@ -225,4 +225,10 @@ def port_flags(member: Member, dns_port: int) -> Sequence[str]:
 def connect(protocol: str, member: Member, dns_port: int, token: str, seconds: float) -> Connection:
     kind, port = {"http": (HTTP, member.port), "grpc": (GRPC, member.port), "consul": (HTTP, member.port + 3),
                   "zookeeper": (ZooKeeper, member.zookeeper_port), "dns": (DNS, dns_port)}[protocol]
-    return kind(port, token, seconds)
+    link = socket.create_connection((LOOPBACK, port), seconds)
+    link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    if member.tls_directory and kind is not DNS:
+        context = trusting()
+        context.set_alpn_protocols(["h2"] if kind is GRPC else [])
+        link = context.wrap_socket(link, server_hostname=LOOPBACK)
+    return kind(link, token)

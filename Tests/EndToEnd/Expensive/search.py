@@ -25,6 +25,8 @@ MEASURES = ("turn", "job", "memory")
 TURN_MS_MAX = 50
 # One client may take the budget of responses. Many may also take that of requests, and the margin for slow readers.
 MEMORY_MIB_MAX, SHARED_MEMORY_MIB_MAX = 256, 128 + 512
+# Up to this multiple of the limit, a turn counts only if it happens again.
+DOUBTFUL_EXCESS = 5
 CLIENTS_MAX, BURST_BYTES = 500, 32 * MIB
 # How long the reads of one state are searched at least, and how many writes may follow them.
 READING_SECONDS, WRITES_MAX = 3.0, 12
@@ -137,6 +139,8 @@ class Search:
         self.best: dict[tuple[str, str], Result] = {}
         self.findings: dict[tuple[str, str], Result] = {}
         self.suspects: dict[tuple[str, str], Result] = {}
+        # Every case that has exceeded a limit by far, or on a second member too. One kind may have several causes.
+        self.breaches: list[str] = []
         self.states_count = 0
         # The states in which the member has died, or has refused to be built.
         self.failures_count = 0
@@ -198,9 +202,8 @@ class Search:
         return Step(rule, changed(parent.case.steps[-1].values, self.source) if parent else {})
 
     def choose(self, pool: dict[tuple[str, str], Result], world: str) -> Result | None:
-        """Prefers the cases that are close to a limit, but leaves alone those that exceed it by far."""
-        settled = {key for key, result in self.findings.items() if result.excess(key[1]) > 10}
-        keys = [key for key, result in pool.items() if result.case.world == world and key not in settled]
+        """Prefers the cases that are close to a limit, but leaves alone the kinds that are known to exceed it."""
+        keys = [key for key, result in pool.items() if result.case.world == world and key not in self.findings]
         # A long job breaks no limit, and takes much of the search's time.
         weights = [0.01 + min(0.1 if key[1] == "job" else 1, max(0.0, pool[key].excess(key[1]))) for key in keys]
         return pool[self.source.choices(keys, weights)[0]] if keys else None
@@ -210,20 +213,25 @@ class Search:
         for measure in MEASURES[: 1 if result.case.steps[-1].rule == "build" else 3]:
             key = (result.case.kind, measure)
             is_suspect = measure != "job" and result.excess(measure) > 1
+            if is_suspect and result.excess(measure) > DOUBTFUL_EXCESS:
+                self.breaches.append(result.describe(measure))
             for pool in (self.suspects if is_suspect else self.best, local):
                 if key not in pool or result.excess(measure) > pool[key].excess(measure):
                     pool[key] = result
 
     def confirm(self) -> None:
-        """Replays what has exceeded a limit on a new member, unless the measurement leaves no doubt."""
+        """Replays a long turn on a new member. A virtual machine may charge a thread for the time that its host took."""
         for key, result in self.suspects.items():
             measure, known = key[1], self.findings.get(key)
             if known and result.amount(measure) < 2 * known.amount(measure):
                 continue
-            if measure == "turn" and result.cost.turn_ms_min < 2 * TURN_MS_MAX:
-                result = min(result, replay(result.case), key=lambda it: it.cost.turn_ms)
+            if measure == "turn" and result.excess(measure) <= DOUBTFUL_EXCESS:
+                first, result = result, min(result, replay(result.case), key=lambda it: it.cost.turn_ms)
+                if result.excess(measure) <= 1:
+                    print(f"not repeated ({result.cost.turn_ms:.0f} ms): {first.describe(measure)}", flush=True)
             if result.excess(measure) > 1:
                 self.findings[key] = result
+                self.breaches.append(result.describe(measure))
                 print(f"found {result.describe(measure)}", flush=True)
             if key not in self.best or result.excess(measure) > self.best[key].excess(measure):
                 self.best[key] = result

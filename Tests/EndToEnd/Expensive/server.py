@@ -23,13 +23,12 @@ BUFFERED_BYTES = 32 << 10
 
 
 class Cost(NamedTuple):
+    # The member tells only its longest turn so far exactly. Of a shorter one, its histogram gives bounds.
     turn_ms: float
     # What the busier of the two worker threads has done. For a lone request, that is its job.
     job_ms: float
     # How far the peak of the resident memory lies above the level before.
     memory_mib: float
-    # The member tells only its longest turn so far exactly. Of a shorter one, its histogram gives bounds.
-    turn_ms_min: float
 
 
 class Overworked(Exception):
@@ -105,8 +104,9 @@ class Server:
         return answer
 
     def hold(self, requests: Iterable[Request], token: str) -> None:
-        """Leaves requests waiting for as long as the member lives."""
-        for request in requests:
+        """Leaves requests waiting for as long as the member lives. It sends no more of them once the member is busy."""
+        self.begin()
+        for request in itertools.takewhile(lambda _: not self.has_worked(WORK_SECONDS_MAX / 2), requests):
             self.held.append(self.connect(request.protocol, token))
             self.held[-1].send(request)
 
@@ -122,7 +122,7 @@ class Server:
         while True:
             self.settle()
             count = 0
-            for connection in connections:
+            for connection in itertools.takewhile(lambda _: not self.has_worked(SHARED_SECONDS_MAX), connections):
                 connection.socket.setblocking(False)
                 with contextlib.suppress(BlockingIOError, ConnectionError):
                     while data := connection.socket.recv(1 << 20):
@@ -180,11 +180,11 @@ class Server:
         (longest_before, before), self.turns = self.turns, self.read_turns()
         longest, counts = self.turns
         if longest > longest_before:
-            return Cost(longest, max(workers), memory, longest)
+            return Cost(longest, max(workers), memory)
         added = {bound: count - before[bound] for bound, count in counts.items()}
         upper = min(bound for bound in added if added[bound] == added[float("inf")])
         lower = max([0, *(bound for bound in added if bound < upper)])
-        return Cost(max(lower, min(upper, longest, loop)), max(workers), memory, lower)
+        return Cost(max(lower, min(upper, longest, loop)), max(workers), memory)
 
     def cost_so_far(self) -> Cost:
         """Returns the cost of an overworked member. If its loop is stuck, all of the loop's work counts as one turn."""
@@ -192,4 +192,4 @@ class Server:
         with contextlib.suppress(TimeoutError):
             return self.cost()
         loop, *workers = self.work_since_begin()
-        return Cost(loop, max(workers), self.memory("VmHWM") - self.memory_before, 0)
+        return Cost(loop, max(workers), self.memory("VmHWM") - self.memory_before)

@@ -84,7 +84,9 @@ extension Diagnosis {
     private func remedy(for setting: Setting) -> String {
         guard state.setting(setting) < state.chosen(setting) else {
             let value = max(setting.defaultValue, min(2 * state.chosen(setting), setting.apiRange.upperBound))
-            return "raise the limit, as in 'concord settings \(setting.name) \(value)'"
+            let isLowered = state.chosen(setting) < setting.defaultValue
+            return
+                "raise the limit\(isLowered ? ", which was set below its default" : ""), as in 'concord settings \(setting.name) \(value)'"
         }
         let known = members.filter(\.isVoter).compactMap { member in
             member.vitals.map { (name: member.name, vitals: $0) }
@@ -105,6 +107,6 @@ extension Diagnosis {
         let smallest = known.filter { $0.vitals.memoryRoom == memory.vitals.memoryRoom }.map(\.name)
         return
             "restart \(smallest.joined(separator: ", ")) with more memory than \(size), which is --memory or the limit "
-            + "of a container or unit"
+            + "of a container or unit; twice the memory at least doubles the room"
     }
 }

@@ -160,8 +160,9 @@ package struct Diagnosis {
             "certificate_expires", expiry > wallMilliseconds ? .warning : .error, subject: name,
             "A certificate of \(name) \(when).",
             advice:
-                "Issue new ones with 'concord tls member DIRECTORY \(name) --host HOST', copy them to its --tls-dir "
-                + "and send it SIGHUP. Its log names the file; an authority needs docs/operations-security.md.")
+                "Issue new ones with 'concord tls member DIRECTORY \(name) --host HOST', in the directory of 'concord "
+                + "tls init'. Copy them to its --tls-dir and send it SIGHUP. If this remains, an authority expires: "
+                + "docs/operations-security.md.")
     }
 
     private mutating func checkMachine(of name: String, _ vitals: Vitals) {
@@ -174,7 +175,8 @@ package struct Diagnosis {
                     + "are free, and its data takes \(SizeText.text(vitals.diskUsedBytes)).",
                 advice:
                     "It should have \(SizeText.text(needed)) free. Remove other programs' files, but none in its --data. "
-                    + "Or enlarge the disk, or move the directory: docs/operations-recovery.md#make-space.")
+                    + "If the disk is smaller than \(SizeText.text(needed + vitals.diskUsedBytes)), enlarge it or move the "
+                    + "directory: docs/operations-recovery.md#make-space.")
         }
         if vitals.syncMicroseconds >= DiagnosisLimits.slowSyncMicroseconds {
             let isLeading = name == status.name && status.roleName == "leader"
@@ -183,7 +185,9 @@ package struct Diagnosis {
                 "The disk of \(name) takes \(vitals.syncMicroseconds / 1000) ms to store a write.",
                 advice:
                     "Give its --data a faster disk, or one that it does not share. Until then, point clients at the "
-                    + "others\(isLeading ? ", and let one of them lead with 'concord leader move NAME'" : "").")
+                    + (isLeading
+                        ? "others, and let one of them lead with 'concord leader move NAME'."
+                        : "others. Their writes wait for it only while it is needed for the quorum."))
         }
         guard vitals.memoryBytes > 0, vitals.residentBytes > vitals.memoryBytes / 100 * 85 else { return }
         let isLimited = vitals.flags.contains(.hasMemoryLimit)

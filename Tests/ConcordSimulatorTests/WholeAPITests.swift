@@ -45,6 +45,10 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_050)).problems == [])
     }
 
+    @Test func `a session that is revoked in the entry that opens it may lose its connection`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_582)).problems == [])
+    }
+
     @Test func `a local backup without a leader takes its rights from entries that commit later`() {
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_004)).problems == [])
     }

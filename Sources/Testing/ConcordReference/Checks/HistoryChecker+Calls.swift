@@ -97,7 +97,7 @@ extension HistoryChecker {
                 var trial = model
                 var reply = trial.denial(of: variant) ?? trial.serve(variant)
                 if !namesState { reply.revision = nil }
-                if !trial.commits.isEmpty || trial.settings != model.settings {
+                if !trial.commits.isEmpty || trial.settings != model.settings || trial.quotas != model.quotas {
                     expected.append("a write in the log")
                 } else if reply.matches(response, isHead: request.isHead, floor: 0) {
                     return true
@@ -241,7 +241,7 @@ extension HistoryChecker {
 
 extension APIRequest {
     static let openTemplates = ["/v1/version", "/livez", "/readyz", "/", "/openapi.yaml"]
-    static let localTemplates = openTemplates + ["/v1/status", "/metrics"]
+    static let localTemplates = openTemplates + ["/v1/status", "/metrics", "/v1/doctor", "/v1/activity"]
 
     /// Whether the member answers from a state that it may have just loaded from its disk.
     var readsOwnState: Bool {

@@ -172,12 +172,7 @@ extension HistoryChecker {
             return other.calls[0].sent.time >= conversation.calls[0].sent.time - history.slack
         }
         // Another client may end a session even before its own has learned the id.
-        let ids =
-            id != 0
-            ? [id]
-            : versions[conversation.calls[0].sent.index...closed.index].flatMap { version in
-                version.leases.filter { $0 > first.revision && $1.attachment != nil }.keys
-            }
+        let ids = id != 0 ? [id] : sessions.filter { $0 > first.revision && $0 <= model.revision }
         let timeout = conversation.session?.timeoutMilliseconds
         let isSilent = timeout.map { closed.time >= last.sent.time + $0 * 980 - 20_000 } ?? false
         guard ids.allSatisfy({ model.isLive(session: $0) }), !hasMoved, !isSilent else { return nil }

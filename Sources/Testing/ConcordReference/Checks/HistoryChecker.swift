@@ -14,6 +14,8 @@ package struct HistoryChecker {
     private var retries = Retries()
     /// When the log ended each lease that expired.
     private(set) var expiries: [Int: Int] = [:]
+    /// The ZooKeeper sessions that the log has opened. One may end in the same entry, so that no version has it.
+    private(set) var sessions: [Int] = []
     /// When a client asked for another leader, which may hold everything up for an election timeout.
     private let leaderMoves: [ClosedRange<Int>]
 
@@ -96,7 +98,9 @@ package struct HistoryChecker {
             for (service, id) in names { model.removeIfDue(InstanceName(service: service, id: id)) }
         case .openSession(let ttl):
             guard model.allows(.anonymous, "leases", "write") else { break }
-            try? model.grant(Lease(ttlMilliseconds: ttl, revision: model.nextRevision, attachment: 1))
+            let id = model.nextRevision
+            try? model.grant(Lease(ttlMilliseconds: ttl, revision: id, attachment: 1))
+            if model.leases[id] != nil { sessions.append(id) }
         case .resumeSession(let session):
             if model.isLive(session: session), model.allows(.anonymous, toUse: session) {
                 model.leases[session]?.attachment? += 1

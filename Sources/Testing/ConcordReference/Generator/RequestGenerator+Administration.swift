@@ -108,6 +108,32 @@ extension RequestGenerator {
         return request
     }
 
+    /// Only the limits of keys are within a run's reach.
+    func capacityRequest() -> APIRequest {
+        let prefix = pick(["/a/", "/a/", "/a", "/a/b/", "/b/"])
+        var request = APIRequest("GET", pick(["/v1/usage", "/v1/usage", "/v1/quotas"]))
+        switch below(10) {
+        case 0..<3:
+            request = APIRequest("PUT", "/v1/quotas")
+            let keys = maybe(85, pick([1, 2, 3, 5]))
+            request.document = [
+                "keys": keys, "bytes": keys == nil ? 1 << 30 : maybe(30, 1 << 30),
+                "written_bytes_per_minute": maybe(30, 1 << 40),
+            ]
+            request.add("prefix", prefix)
+        case 3:
+            request = APIRequest("DELETE", "/v1/quotas")
+            request.add("prefix", prefix)
+        case 4: request = APIRequest("GET", pick(["/v1/doctor", "/v1/activity"]))
+        default:
+            addConsistency(to: &request, takesMinimum: false)
+            guard request.template == "/v1/usage" else { break }
+            request.add("prefix", maybe(75, prefix))
+            request.add("limit", maybe(40, pick([1, 1000])))
+        }
+        return request
+    }
+
     func clusterRequest() -> APIRequest {
         var request = APIRequest(
             "GET",

@@ -63,6 +63,7 @@ package final class RequestGenerator {
         }
         // This draws no number, so that the other seeds, some of which are recorded, keep their runs.
         if [7, 8].contains(seed % 10) { families.append((25, { $0.scheduleRequest() })) }
+        if seed % 20 == 9 { families.append((8, { $0.capacityRequest() })) }
     }
 
     // MARK: Drawing

@@ -84,6 +84,7 @@ extension Model {
                 "topics", isRead ? "read" : request.method == "POST" ? "write" : "admin",
                 request["prefix"].map { "/" + $0 } ?? path)
         case "auth": return request.template == "/v1/auth/whoami" || may("auth", isRead ? "read" : "admin")
+        case "usage" where request["prefix"] != nil: return may("kv", "read", request["prefix"])
         case "snapshot": return may("backups", "read")
         default: return may("cluster", isRead ? "read" : request.movesLeader ? "write" : "admin")
         }

@@ -170,9 +170,12 @@ extension Model {
         guard value?.count ?? 0 <= setting("value_bytes_max") else { throw .problem("too_large") }
     }
 
-    func checkRoom(forNodes count: Int) throws(Reply) {
+    /// - Parameter paths: those of the new nodes that lie in the tree.
+    func checkRoom(forNodes count: Int, at paths: [String] = []) throws(Reply) {
         guard count <= setting("nodes_changed_max") else { throw .problem("limit_exceeded") }
-        guard nodesCount + count <= setting("state_nodes_max") else { throw .problem("no_space") }
+        guard nodesCount + count <= setting("state_nodes_max"), quotasAllow(creating: paths) else {
+            throw .problem("no_space")
+        }
     }
 
     private mutating func create(_ path: String, _ write: NodeWrite) throws(Reply) -> WriteResult {
@@ -184,7 +187,7 @@ extension Model {
         guard nodes[ancestors[missing.count]]?.lease == nil else { throw .problem("conflict") }
         let lease = write.owner?.lease
         if let lease { try checkAlive(lease) }
-        try checkRoom(forNodes: missing.count + 1)
+        try checkRoom(forNodes: missing.count + 1, at: missing + [path])
         for parent in missing.reversed() { store(parent, nil, lease: nil, lifetime: nil) }
         store(path, write.value, lease: lease, lifetime: write.lifetime)
         return WriteResult(path: path, node: nodes[path], isCreated: true)
@@ -269,7 +272,7 @@ extension Model {
             guard parent.lease == nil else { throw .problem("conflict") }
         }
         try checkSize(of: path, node.value)
-        if nodes[path] == nil { try checkRoom(forNodes: 1) }
+        if nodes[path] == nil { try checkRoom(forNodes: 1, at: [path]) }
         let entries = node["acl"]?.elements.map {
             ACLEntry(
                 permissions: $0["permissions"]?.number ?? 0, scheme: $0["scheme"]?.string ?? "",

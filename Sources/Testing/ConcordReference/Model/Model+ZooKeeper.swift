@@ -16,6 +16,7 @@ enum ZooKeeperFailure: Int, Error {
     case authFailed = -115
     case noWatcher = -121
     case reconfigDisabled = -123
+    case overQuota = -125
 
     var name: String { self == .noSpace ? "quotaExceeded" : "\(self)" }
 }
@@ -193,6 +194,7 @@ extension Model {
         // The protocol has no place for a fencing token.
         guard locks(guarding: path, andBelow: false).isEmpty else { throw .noAuth }
         guard (try? checkSize(of: path, value)) != nil else { throw .badArguments }
+        guard nodes[path] != nil || quotasAllow(creating: [path]) else { throw .overQuota }
         guard nodes[path] != nil || (try? checkRoom(forNodes: 1)) != nil else { throw .noSpace }
     }
 

@@ -19,6 +19,8 @@ struct Model {
     var instances: [InstanceName: Instance] = [:]
     var topics: [String: Topic] = [:]
     var access = Access()
+    /// The limits of each prefix, as they were sent.
+    var quotas: [String: JSON] = [:]
 
     /// What the log says about the command that is being applied; `nil` for a request that is not in the log.
     var command: LoggedCommand?
@@ -83,6 +85,7 @@ struct Model {
         case "services": try serveServices(request)
         case "topics": try serveTopics(request)
         case "auth": try serveAccess(request)
+        case "usage", "quotas": try serveCapacity(request)
         case "watch": Reply.stream
         default: try serveCluster(request)
         }
@@ -118,6 +121,8 @@ struct Model {
                 "state_nodes_max": setting("state_nodes_max"),
             ])
         case "GET /v1/version": return some(["api": ["v1"], "feature_level": 5])
+        case "GET /v1/doctor": return Reply(200, ["member": JSON.any, "findings": JSON.any])
+        case "GET /v1/activity": return Reply(200, ["callers": JSON.any, "prefixes": JSON.any])
         case "GET /livez": return Reply(200, ["status": "alive"])
         case "GET /readyz": return Reply(200, ["status": "ready"])
         case "GET /", "GET /openapi.yaml":

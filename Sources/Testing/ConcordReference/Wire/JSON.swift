@@ -152,6 +152,11 @@ extension ArraySlice<UInt8> {
         default:
             let digits = prefix { $0 == UInt8(ascii: "-") || (0x30...0x39).contains($0) }
             removeFirst(digits.count)
+            // No prediction names a fraction, so it becomes a value that only `any` matches.
+            if let whole = Int(digits.text), take(".") {
+                self = drop { (0x30...0x39).contains($0) }
+                return .within(whole...whole + 1)
+            }
             if !digits.isEmpty { return Int(digits.text).map(JSON.number) }
             return take("null") ? .null : take("true") ? .bool(true) : take("false") ? .bool(false) : nil
         }

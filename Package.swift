@@ -299,7 +299,8 @@ let package = Package(
             "concord-work",
             [
                 "ConcordEndpoints", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "CConcordAllocator",
+                "ConcordModel", "ConcordBytes", "ConcordCommandLine", "ConcordGateway", "ConcordEtcd",
+                "CConcordAllocator",
             ]),
 
         example("scheduler"),

@@ -2,6 +2,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
+import ConcordState
 
 /// Three members that exchange bytes in memory, and the clients of their leader.
 ///
@@ -16,8 +17,8 @@ final class MemoryCluster {
     private var clients: [Channel] = []
 
     /// Forms a cluster, and lets time pass until it has a leader and all features.
-    init() throws(WorkFailure) {
-        let members = (0..<3).map { MemoryMember(number: $0, of: 3) }
+    init(servesEtcd: Bool = false) throws(WorkFailure) {
+        let members = (0..<3).map { MemoryMember(number: $0, of: 3, servesEtcd: servesEtcd) }
         for member in members {
             member.members = members
             for peer in members where peer !== member { member.meet(peer) }
@@ -37,6 +38,8 @@ final class MemoryCluster {
         self.now = now
     }
 
+    var state: StateMachine { leader.member.replica.state }
+
     /// Gives the leader some requests in one turn, each on its own connection, and runs the members until they have
     /// nothing left to do.
     /// - Parameters:
@@ -44,21 +47,62 @@ final class MemoryCluster {
     ///   - positions: which of them to send; positions past the end wrap around.
     ///   - status: the status code that every response must have.
     func serve(_ requests: [[UInt8]], _ positions: Range<Int>, expecting status: StaticString) throws(WorkFailure) {
-        while clients.count < positions.count { clients.append(leader.connect(key: clients.count)) }
-        for position in positions {
-            clients[position - positions.lowerBound].input.append(requests[position % requests.count])
-        }
+        try serve(positions, expecting: status) { $1.writeRaw(requests[$0 % requests.count]) }
+    }
+
+    /// The same for requests that are written when their turn has come.
+    func serve(_ positions: Range<Int>, expecting status: StaticString, _ write: (Int, inout ByteWriter) -> Void)
+        throws(WorkFailure)
+    {
+        while clients.count < positions.count { clients.append(leader.connect()) }
+        for position in positions { clients[position - positions.lowerBound].input.write { write(position, &$0) } }
         leader.readable.append(contentsOf: clients.prefix(positions.count))
+        try awaitResponses(positions.count, status)
+    }
+
+    /// Sends a request through the admin socket.
+    func administer(_ request: [UInt8], expecting status: StaticString) throws(WorkFailure) {
+        let channel = leader.connect(isAdmin: true)
+        channel.input.append(request)
+        leader.readable.append(channel)
+        try awaitResponses(1, status)
+    }
+
+    /// Opens a connection whose output is counted in `sentBytes`, and not looked at.
+    func connectStream() -> Channel { leader.connect(isStream: true) }
+
+    func serve(stream channel: Channel) throws(WorkFailure) {
+        leader.readable.append(channel)
+        try awaitResponses(0, "200")
+    }
+
+    /// Calls `turn` with the positions of one turn's requests after the other, until there have been `count`.
+    /// - Returns: how many there have been.
+    func repeatTurns(
+        _ count: Int, of size: Int = Workload.requestsPerTurn, _ turn: (Range<Int>) throws(WorkFailure) -> Void
+    )
+        throws(WorkFailure) -> Int
+    {
+        var done = 0
+        while done < count {
+            try turn(done..<done + size)
+            done += size
+        }
+        try checkAgreement()
+        return done
+    }
+
+    private func awaitResponses(_ count: Int, _ status: StaticString) throws(WorkFailure) {
         leader.responses = (0, status)
         leader.isDue = true
         try MemoryCluster.settle(members, now: now)
-        guard leader.responses.count == positions.count else {
-            throw WorkFailure("\(leader.responses.count) of \(positions.count) requests were answered")
+        guard leader.responses.count == count else {
+            throw WorkFailure("\(leader.responses.count) of \(count) requests were answered")
         }
     }
 
     /// Checks that the followers have done their share of the work.
-    func checkAgreement() throws(WorkFailure) {
+    private func checkAgreement() throws(WorkFailure) {
         guard members.allSatisfy({ $0.member.replica.status.stateHash == leader.member.replica.status.stateHash })
         else {
             throw WorkFailure("a follower has not reached the leader's state")

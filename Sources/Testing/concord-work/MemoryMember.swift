@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordEndpoints
+import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
@@ -23,15 +24,19 @@ final class MemoryMember: MemberOwner {
     /// The number of responses so far, and the status code that each must have.
     var responses = (count: 0, status: "200" as StaticString)
 
+    /// The keys of streams begin here.
+    private static let firstStream: UInt64 = 1 << 32
+
     private let gateway: Gateway
-    private let frontEnd: any FrontEnd
+    private let frontEnd: HTTPFrontEnd
+    private var channelsCount: UInt64 = 0
     private let queues = ChannelQueues()
     /// Each message follows its sender's id and its length.
     private var inbox = ByteQueue()
     private var completions: [ReplicaInput] = []
     private var failure: WorkFailure?
 
-    init(number: Int, of count: Int) {
+    init(number: Int, of count: Int, servesEtcd: Bool) {
         let names = (0..<count).map { "member-\($0)" }
         var start = ReplicaStart(
             inMemory: names[number], id: MemberID(UInt128(number + 1)), listed: names, seed: UInt64(number), now: 0)
@@ -43,10 +48,19 @@ final class MemoryMember: MemberOwner {
         gateway = member.gateway
         frontEnd = HTTPFrontEnd(Endpoints(settings: EndpointSettings(version: "work", build: "work")), gateway)
         gateway.add(frontEnd)
+        guard servesEtcd else { return }
+        // No workload has passwords.
+        let etcd = EtcdFrontEnd(settings: EtcdSettings { _, _, _ in [] }, gateway)
+        gateway.add(etcd)
+        frontEnd.guest = HTTPGuest(
+            etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
     }
 
-    func connect(key: Int) -> Channel {
-        gateway.open(frontEnd, key: UInt64(key), from: Channel.Origin(address: "127.0.0.1"), queues: queues)
+    func connect(isAdmin: Bool = false, isStream: Bool = false) -> Channel {
+        channelsCount += 1
+        let key = channelsCount + (isStream ? MemoryMember.firstStream : 0)
+        let origin = Channel.Origin(address: isAdmin ? nil : "127.0.0.1", isAdmin: isAdmin)
+        return gateway.open(frontEnd, key: key, from: origin, queues: queues)
     }
 
     func meet(_ peer: MemoryMember) { completions.append(.peerConnected(peer.identity)) }
@@ -55,14 +69,15 @@ final class MemoryMember: MemberOwner {
         member.beginTurn(now: now, wallMilliseconds: MemoryMember.wallMilliseconds)
         completions.drain { member.step($0) }
         while gateway.runOldestJob() {}
+        while let channel = queues.takeRunnable() { readable.append(channel) }
         readable.drain { channel in
-            _ = frontEnd.wake(channel)
+            _ = channel.frontEnd.wake(channel)
             gateway.didReceive(on: channel)
         }
         try receiveFromPeers()
         member.endTurn(self)
         if let failure { throw failure }
-        isDue = !completions.isEmpty || !gateway.jobs.isEmpty || member.nextDeadline <= now
+        isDue = !completions.isEmpty || !gateway.jobs.isEmpty || member.nextDeadline <= now || queues.runnableCount > 0
     }
 
     func perform(_ effects: inout ReplicaEffects) {
@@ -106,7 +121,16 @@ final class MemoryMember: MemberOwner {
         inbox.consume(inbox.count)
     }
 
+    private func flush(stream channel: Channel) {
+        repeat {
+            channel.sentBytes += UInt64(channel.output.count)
+            channel.output.consume(channel.output.count)
+            gateway.didSend(on: channel)
+        } while !channel.output.isEmpty
+    }
+
     private func flush(_ channel: Channel) {
+        guard channel.key < MemoryMember.firstStream else { return flush(stream: channel) }
         if !channel.output.isEmpty {
             let offset = "HTTP/1.1 ".utf8.count
             if !channel.output.storage.matches(responses.status, in: offset..<offset + 3) {

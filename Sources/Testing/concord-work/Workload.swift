@@ -17,12 +17,22 @@ enum Workload: String, CaseIterable {
     case get
     /// Transactions of 100 writes, one in a turn.
     case txn
+    /// Writes with a token, a guard elsewhere, a condition and an `Idempotency-Key`, 64 in a turn.
+    case putWithKey = "put-key"
+    /// The same with `Concord-Client`, as the library sends them.
+    case putOfClient = "put-client"
+    /// Linearizable reads with a token, 64 in a turn.
+    case getWithToken = "get-token"
+    /// Acquisitions of a lock and its release, with a token, 64 in a turn.
+    case lock
+    /// Updates of a Kubernetes object with three watchers, with a token, 64 in a turn.
+    case kubernetes
     case imageWrite = "image-write"
     case imageRead = "image-read"
 
-    private static let requestsPerTurn = 64
+    static let requestsPerTurn = 64
     private static let putsPerTransaction = 100
-    private static let value = String(repeating: "v", count: 64)
+    static let value = String(repeating: "v", count: 64)
 
     var defaultKeys: Int { self == .imageWrite || self == .imageRead ? 10_000 : 1000 }
 
@@ -37,6 +47,13 @@ enum Workload: String, CaseIterable {
             let requests = paths.map { Workload.request("GET", "/v1/kv" + $0) }
             return try serve(requests, count, perTurn: Workload.requestsPerTurn, paths)
         case .txn: return try serve(Workload.transactions(paths), count, perTurn: 1, paths)
+        case .putWithKey: return try secured(paths).write(count: count, with: .key)
+        case .putOfClient: return try secured(paths).write(count: count, with: .client)
+        case .getWithToken: return try secured(paths).read(count: count)
+        case .lock: return try secured(paths).lock(count: count)
+        case .kubernetes:
+            var work = try KubernetesWork(secured([]).cluster, objectsCount: keys)
+            return try work.update(count: count)
         case .imageWrite:
             let work = try ImageWork(paths: paths)
             for _ in stride(from: 0, to: count, by: keys) { try work.write { _ in } }
@@ -52,16 +69,21 @@ enum Workload: String, CaseIterable {
     /// Creates the nodes at `paths` in a new cluster, and then sends it `requests` in a cycle.
     private func serve(_ requests: [[UInt8]], _ count: Int, perTurn: Int, _ paths: [String]) throws(WorkFailure) -> Int
     {
-        let cluster = try MemoryCluster()
+        let cluster = try cluster(with: paths)
+        return try cluster.repeatTurns(count, of: perTurn) { turn throws(WorkFailure) in
+            try cluster.serve(requests, turn, expecting: "200")
+        }
+    }
+
+    private func secured(_ paths: [String]) throws(WorkFailure) -> SecureWork {
+        try SecureWork(cluster(with: paths), paths: paths)
+    }
+
+    private func cluster(with paths: [String]) throws(WorkFailure) -> MemoryCluster {
+        let cluster = try MemoryCluster(servesEtcd: self == .kubernetes)
         try cluster.serve([Workload.put("/load")], 0..<1, expecting: "201")
         try cluster.serve(paths.map(Workload.put), paths.indices, expecting: "201")
-        var done = 0
-        while done < count {
-            try cluster.serve(requests, done..<done + perTurn, expecting: "200")
-            done += perTurn
-        }
-        try cluster.checkAgreement()
-        return done
+        return cluster
     }
 
     // MARK: Requests
@@ -79,8 +101,8 @@ enum Workload: String, CaseIterable {
         }
     }
 
-    private static func request(_ method: String, _ target: String, body: String = "") -> [UInt8] {
+    static func request(_ method: String, _ target: String, headers: String = "", body: String = "") -> [UInt8] {
         let length = body.isEmpty ? "" : "Content-Length: \(body.utf8.count)\r\n"
-        return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: 127.0.0.1:7400\r\n\(length)\r\n\(body)".utf8)
+        return [UInt8]("\(method) \(target) HTTP/1.1\r\nHost: 127.0.0.1:7400\r\n\(headers)\(length)\r\n\(body)".utf8)
     }
 }

@@ -60,7 +60,7 @@ import Testing
 
     @Test func `schemes are found by their exact names`() {
         let names = ["world", "digest", "ip", "x509", "sasl", "auth", "super", "IP", ""]
-        #expect(names.compactMap { ACLIdentity.Scheme(name: $0.utf8) } == ACLIdentity.Scheme.allCases)
+        #expect(names.compactMap { ACLIdentity.Scheme(name: Array($0.utf8)) } == ACLIdentity.Scheme.allCases)
     }
 
     private func identity(_ scheme: ACLIdentity.Scheme, _ id: String) -> ACLIdentity {

@@ -57,8 +57,11 @@ enum CallLimits {
     static let filterDepthMax = 32
     /// Consul has no pages, so a reply is built whole.
     static let replyBytesMax = 192 << 20
+    /// A reply together with the instances that it is made from. With what its growth leaves behind, that is within the
+    /// budget of responses.
+    static let catalogReadBytesMax = 208 << 20
     /// Beyond this size, a reply gets room for the largest one. Only the pages that it fills take memory.
-    static let growingReplyBytesMax = 48 << 20
+    static let growingReplyBytesMax = 8 << 20
     /// The replies that are kept for the next equal query while nobody waits for them.
     static let cachedRepliesMax = 10_000
     static let cachedBytesMax = 32 << 20

@@ -68,6 +68,8 @@ enum CallLimits {
     /// The messages of a stream that share a read barrier or a keep-alive. One turn may have to answer all streams.
     static func messagesPerBatchMax(callsCount: Int) -> Int { min(1000, max(20, 10_000 / max(callsCount, 1))) }
     static let inlineItemsMax = 5000
+    /// The leases, or the short keys of one, that are listed within a turn.
+    static let inlineListMax = 1000
     static let inlineJSONBytesMax = 64 << 10
     /// Each download pins a copy of the state.
     static let snapshotsMax = 2

@@ -20,9 +20,11 @@ package struct ACLIdentity: Hashable, Sendable {
             }
         }
 
-        package init?(name: some Sequence<UInt8>) {
-            guard let scheme = Scheme.allCases.first(where: { $0.name.utf8.elementsEqual(name) }) else { return nil }
-            self = scheme
+        private static let names = allCases.map { Array($0.name.utf8) }
+
+        package init?(name: [UInt8]) {
+            guard let position = Scheme.names.firstIndex(of: name) else { return nil }
+            self = Scheme.allCases[position]
         }
     }
 
@@ -98,7 +100,7 @@ package struct ACL: Hashable, Sendable {
     package init?(_ entries: [Entry]) {
         guard !entries.isEmpty, entries.allSatisfy(\.identity.isValid) else { return nil }
         var writer = ByteWriter()
-        for entry in entries where entries != [Entry(.all, .anyone)] {
+        for entry in entries where entries.count > 1 || entry != Entry(.all, .anyone) {
             writer.write(entry.permissions.rawValue)
             entry.identity.encode(into: &writer)
         }

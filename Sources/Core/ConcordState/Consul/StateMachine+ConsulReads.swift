@@ -106,16 +106,17 @@ extension StateMachine {
 
     package func consulInstancesCount(on node: [UInt8]) -> Int { tree.services.instancesCount(on: node) }
 
-    /// The instances of the services that a name stands for, or of all services.
-    package func consulInstances(of service: [UInt8]?, _ budget: inout StepBudget) throws(StepBudgetExceeded)
-        -> [RegisteredInstance]
-    {
+    /// Visits the instances of the services that a name stands for, or of all services. Each is a copy, so a caller
+    /// that kept them all would hold the catalog twice.
+    package func forEachConsulInstance(
+        of service: [UInt8]?, _ budget: inout StepBudget, _ body: (RegisteredInstance, inout StepBudget) throws -> Void
+    ) throws {
         let prefixes = service.map { consulServices(named: $0).map { ServiceInstanceKey.prefix(of: $0) } }
-        var found: [RegisteredInstance] = []
         for prefix in prefixes ?? [ServiceInstanceKey.root] {
-            found += try tree.decodeNodes(startingWith: prefix, &budget, registeredInstance)
+            for record in try tree.decodeNodes(startingWith: prefix, &budget, \.self) {
+                if let instance = registeredInstance(record) { try body(instance, &budget) }
+            }
         }
-        return found
     }
 
     // MARK: Changes

@@ -82,6 +82,13 @@ extension StateMachine {
         tree.leases.paths(of: lease, .node).map { Array($0.key[(LeaseTable.pathOffset + 1)...]) }
     }
 
+    /// The work of `etcdKeys`, in short keys. Counting stops soon after `limit`.
+    package func etcdKeysWork(of lease: LeaseID, limit: Int) -> Int {
+        tree.leases.paths(of: lease, .node, limit: limit + 1).reduce(0) {
+            $0 + 1 + $1.key.count / StateLimits.rewrittenBytesPerChange
+        }
+    }
+
     // MARK: Imports
 
     /// Imported keys keep their revisions and have no events.

@@ -9,6 +9,8 @@ package struct Catalog {
     private let datacenter: String
     /// The nodes that were read so far, by their names in lower case.
     private var known: [[UInt8]: CatalogNode] = [:]
+    /// The memory that the instances which were read so far leave for a reply.
+    private(set) var bytesLeft = CallLimits.catalogReadBytesMax
 
     package init(_ state: StateMachine, datacenter: String) {
         self.state = state
@@ -67,36 +69,34 @@ package struct Catalog {
         let name = name?.escaping("/")
         let listsMembers = name.map { state.consulServices(named: $0).contains(ConsulLimits.memberService) } ?? true
         let members = listsMembers ? state.members.members : []
-        let own = members.map {
+        var all = members.map {
             CatalogService(named: ConsulLimits.memberService, port: $0.hostAndPort.port, on: node(of: $0))
         }
-        let registered = try services(state.consulInstances(of: name, &budget), &budget)
-        return try (own + registered).sortedByNode(\.node.name, \.id, &budget)
+        try state.forEachConsulInstance(of: name, &budget) { if let found = try service($0, &$1) { all.append(found) } }
+        return try all.sortedByNode(\.node.name, \.id, &budget)
     }
 
     /// The instances that were registered on a node through Consul's API.
     mutating func services(on node: [UInt8], _ budget: inout StepBudget) throws -> [CatalogService] {
-        try services(state.consulInstances(on: node, &budget), &budget)
+        try state.consulInstances(on: node, &budget).compactMap { try service($0, &budget) }
     }
 
-    private mutating func services(_ instances: [RegisteredInstance], _ budget: inout StepBudget) throws
-        -> [CatalogService]
+    private mutating func service(_ registered: RegisteredInstance, _ budget: inout StepBudget) throws
+        -> CatalogService?
     {
-        try instances.compactMap { registered in
-            let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
-            let (document, health) = (
-                try JSON(stored: registered.instance.document, &budget), registered.instance.health
-            )
-            guard let address = document["address"].string, let created = state.node(key)?.createRevision else {
-                return nil
-            }
-            var node = CatalogNode(agentAt: address, datacenter: datacenter)
-            if let name = health?.origin?.node {
-                node = try known[name.folded] ?? self.node(name, &budget)
-                known[name.folded] = node
-            }
-            return try CatalogService(registered, document, health, created: created, on: node, &budget)
+        bytesLeft -= registered.instance.document.count + registered.instance.encodedHealth.count
+        guard bytesLeft >= 0 else { throw Reply.replyTooLarge }
+        let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
+        let (document, health) = (try JSON(stored: registered.instance.document, &budget), registered.instance.health)
+        guard let address = document["address"].string, let created = state.node(key)?.createRevision else {
+            return nil
         }
+        var node = CatalogNode(agentAt: address, datacenter: datacenter)
+        if let name = health?.origin?.node {
+            node = try known[name.folded] ?? self.node(name, &budget)
+            known[name.folded] = node
+        }
+        return try CatalogService(registered, document, health, created: created, on: node, &budget)
     }
 
     // MARK: DNS

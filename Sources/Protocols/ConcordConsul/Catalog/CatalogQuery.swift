@@ -36,6 +36,8 @@ struct CatalogQuery: Sendable {
     private let nodeMeta: [(name: String, value: [UInt8])]
     private let isPassingOnly: Bool
     private let filter: Filter
+    /// What the instances that were read leave for the reply.
+    private var bytesMax = Int.max
     /// The caller's own node, if the path names it. It exists even if nothing is registered on it.
     private let ownNode: [UInt8]?
 
@@ -67,21 +69,31 @@ struct CatalogQuery: Sendable {
 
     private func render(_ state: StateMachine, _ budget: inout StepBudget) throws -> Reply {
         var catalog = Catalog(state, datacenter: datacenter)
-        let all = try catalog.services(named: list.isOfOneService ? name : nil, &budget)
+        do {
+            let all = try catalog.services(named: list.isOfOneService ? name : nil, &budget)
+            var query = self
+            query.bytesMax = catalog.bytesLeft
+            return try query.reply(from: all, of: catalog, &budget)
+        } catch let refusal as Reply {
+            return refusal
+        }
+    }
+
+    private func reply(from all: [CatalogService], of catalog: Catalog, _ budget: inout StepBudget) throws -> Reply {
         let services = try selected(all, by: \.node, &budget)
         func nodes() throws -> [CatalogNode] { try selected(catalog.nodes(of: services, &budget), by: \.self, &budget) }
         switch list {
         case .health:
             let tagged = try services.filter { try $0.has(tags: tags, &budget) }
             let listed = tagged.filter { !isPassingOnly || $0.status == .passing || $0.isInPanic }
-            return try filter.reply(listed, as: \.healthJSON, &budget)
+            return try filter.reply(listed, as: \.healthJSON, bytesMax: bytesMax, &budget)
         case .service:
             let tagged = try services.filter { try $0.has(tags: tags, &budget) }
-            return try filter.reply(tagged, as: \.flatJSON, &budget)
+            return try filter.reply(tagged, as: \.flatJSON, bytesMax: bytesMax, &budget)
         case .checksOfService: return try reply(checks: services.flatMap(\.checks), &budget)
         case .nodes:
             let listed = try nodes()
-            return try filter.reply(listed, as: \.json, &budget)
+            return try filter.reply(listed, as: \.json, bytesMax: bytesMax, &budget)
         case .checksInState:
             let (all, state) = (try nodes().flatMap(\.checks) + services.flatMap(\.checks), name.text)
             return try reply(checks: all.filter { state == "any" || state == $0.status.consulName }, &budget)
@@ -105,7 +117,7 @@ struct CatalogQuery: Sendable {
     }
 
     private func reply(checks: [CatalogCheck], _ budget: inout StepBudget) throws -> Reply {
-        try filter.reply(checks.sortedByNode(\.node, \.id, &budget), as: \.json, &budget)
+        try filter.reply(checks.sortedByNode(\.node, \.id, &budget), as: \.json, bytesMax: bytesMax, &budget)
     }
 
     private func reply(about node: CatalogNode?, _ services: [CatalogService], _ budget: inout StepBudget) throws
@@ -119,7 +131,8 @@ struct CatalogQuery: Sendable {
         writer.writeRaw(#"{"Node":"#)
         node.json.write(into: &writer)
         writer.writeRaw(#","Services":"#)
-        try filter.write(services, as: \.json, named: list == .node ? { $0.id } : nil, into: &writer, &budget)
+        try filter.write(
+            services, as: \.json, named: list == .node ? { $0.id } : nil, bytesMax: bytesMax, into: &writer, &budget)
         writer.writeRaw("}")
         return Reply(list: writer)
     }
@@ -137,6 +150,6 @@ struct CatalogQuery: Sendable {
             for instance in instances { tags += try instance.tags(&budget).filter { seen.insert($0).inserted } }
             return (name: instances[0].name, tags: JSON(strings: try budget.sorted(tags, by: \.self)).compact)
         }
-        return try Filter.none.reply(members, as: \.tags, named: { $0.name }, &budget)
+        return try Filter.none.reply(members, as: \.tags, named: { $0.name }, bytesMax: bytesMax, &budget)
     }
 }

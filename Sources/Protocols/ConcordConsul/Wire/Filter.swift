@@ -37,13 +37,15 @@ indirect enum Filter: Sendable {
     /// Writes the selected elements one by one, so that a long list never exists as a `JSON`. It stops beyond the limit
     /// of a reply.
     /// - Parameter name: makes the list an object.
+    /// - Parameter bytesMax: a lower limit, beyond which it throws the refusal.
     func write<Element>(
         _ elements: [Element], as json: (Element) throws -> JSON?, named name: ((Element) -> [UInt8])? = nil,
-        into writer: inout ByteWriter, _ budget: inout StepBudget
+        bytesMax: Int = .max, into writer: inout ByteWriter, _ budget: inout StepBudget
     ) throws {
         writer.write(UInt8(ascii: name == nil ? "[" : "{"))
         let start = writer.count
         for element in elements where writer.makeRoomInReply() {
+            guard writer.count <= bytesMax else { throw Reply.replyTooLarge }
             try budget.spend(CallLimits.stepsPerRecord)
             guard let shown = try json(element), try selects(shown, &budget) else { continue }
             let before = writer.count
@@ -61,10 +63,10 @@ indirect enum Filter: Sendable {
     /// Returns the reply that consists of such a list.
     func reply<Element>(
         _ elements: [Element], as json: (Element) throws -> JSON?, named name: ((Element) -> [UInt8])? = nil,
-        status: Int = 200, _ budget: inout StepBudget
+        status: Int = 200, bytesMax: Int = .max, _ budget: inout StepBudget
     ) throws -> Reply {
         var writer = ByteWriter()
-        try write(elements, as: json, named: name, into: &writer, &budget)
+        try write(elements, as: json, named: name, bytesMax: bytesMax, into: &writer, &budget)
         return Reply(list: writer, status: status)
     }
 

@@ -133,7 +133,7 @@ extension EtcdCall {
     private func addKeys(of lease: LeaseID, id: Int64, to start: Response) {
         withState { [self] state in
             let (principal, clock) = (principal, gateway.member.access.clock)
-            let count = state.leaseView(lease)?.ownedCount ?? 0
+            let count = state.etcdKeysWork(of: lease, limit: CallLimits.inlineListMax)
             guard mayList(count, else: { [self] in addKeys(of: lease, id: id, to: start) }) else { return }
             replyWithList(count: count, in: state) { state in
                 // A key may have joined the lease since the first check.
@@ -158,7 +158,7 @@ extension EtcdCall {
     }
 
     private func mayList(_ count: Int, else again: @escaping () -> Void) -> Bool {
-        count <= CallLimits.inlineItemsMax / 5 || frontEnd.responses.admits(self) { _ in again() }
+        count <= CallLimits.inlineListMax || frontEnd.responses.admits(self) { _ in again() }
     }
 
     /// - Parameter build: returns `nil` to deny the call.
@@ -166,7 +166,7 @@ extension EtcdCall {
         count: Int, in state: StateMachine, _ build: @escaping @Sendable (StateMachine) -> Response?
     ) {
         let finish = { [self] (answer: Response?) in if let answer { reply(answer) } else { end(.permissionDenied) } }
-        guard count > CallLimits.inlineItemsMax / 5 else { return finish(build(state)) }
+        guard count > CallLimits.inlineListMax else { return finish(build(state)) }
         offload(build, then: finish)
     }
 }

@@ -15,6 +15,8 @@ final class EtcdWatchHub {
         let through: UInt64
         /// The revision of the last event that was passed.
         var reached: UInt64
+        /// An event that has not reached all of `recipients` yet, and how many it has reached.
+        var delivery: (event: EtcdEvent, count: Int)?
 
         init(_ state: StateMachine, from first: UInt64, through last: UInt64) {
             cursor = EtcdEventCursor(state, from: first, through: last)
@@ -23,7 +25,8 @@ final class EtcdWatchHub {
         }
 
         /// The last revision that has been passed whole; `nil` in the middle of one.
-        var boundary: UInt64? { cursor.revision.map { $0 > reached ? $0 - 1 : nil } ?? through }
+        var boundary: UInt64? { delivery != nil ? nil : cursor.revision.map { $0 > reached ? $0 - 1 : nil } ?? through }
+        var isOver: Bool { cursor.revision == nil && delivery == nil }
 
         mutating func next() -> EtcdEvent? {
             reached = cursor.revision ?? reached
@@ -45,6 +48,8 @@ final class EtcdWatchHub {
     private var lastSerial: UInt64 = 0
     private var index: RangeIndex<EtcdWatch>
     private var scan: Scan?
+    /// The watches whose range holds the key of the scan's `delivery`.
+    private var recipients: [EtcdWatch] = []
     /// The current watches that have collected events, and the number of those.
     private var collecting: ArraySlice<EtcdWatch> = []
     private var pendingCount = 0
@@ -173,15 +178,16 @@ final class EtcdWatchHub {
     private func scanNewEvents(_ state: StateMachine) {
         if scan == nil {
             guard scanned < state.etcdRevision else { return }
-            if state.etcdEventsStart > scanned + 1 { for watch in index.all { fallBehind(watch, from: scanned + 1) } }
+            if state.etcdEventsStart > scanned + 1 {
+                for watch in index.takeAll() { fallBehind(watch, from: scanned + 1) }
+            }
             guard !index.isEmpty else { return scanned = state.etcdRevision }
             scan = Scan(state, from: scanned + 1, through: state.etcdRevision)
         }
         guard var scan = scan.take() else { return }
         var work = 0
-        while scan.cursor.revision != nil {
-            work += 1
-            if let event = scan.next() { work += distribute(event) }
+        while !scan.isOver {
+            work += 1 + distribute(&scan)
             guard work >= budgets.scanStride else { continue }
             work = 0
             if !mayWork { break }
@@ -189,27 +195,33 @@ final class EtcdWatchHub {
         }
         // Stopping inside a revision delays those before it, so a few more events are worth it.
         for _ in 0..<budgets.scanStride / 16 where scan.boundary == nil && work < 16 * budgets.scanStride {
-            if let event = scan.next() { work += distribute(event) }
+            work += distribute(&scan)
         }
         scanned = scan.boundary ?? scanned
-        if scan.cursor.revision != nil { self.scan = scan }
+        if !scan.isOver { self.scan = scan }
     }
 
+    /// Gives the scan's next event to its watches, or to the next stride of them.
     /// - Returns: the work, in visits of a watch with a short key.
-    private func distribute(_ event: EtcdEvent) -> Int {
-        var (count, overfull) = (0, [EtcdWatch]())
-        index.forEach(holding: event.current.stored) { watch in
-            count += 1
-            guard watch.pendingBytes < budgets.eventBytes,
-                watch.pending.isEmpty || pendingCount < budgets.pendingEvents
-            else { return overfull.append(watch) }
-            let before = watch.pending.count
-            watch.collect(event)
-            pendingCount += watch.pending.count - before
-            if before == 0, !watch.pending.isEmpty { collecting.append(watch) }
+    private func distribute(_ scan: inout Scan) -> Int {
+        if scan.delivery == nil, let event = scan.next() {
+            index.forEach(holding: event.current.stored) { recipients.append($0) }
+            scan.delivery = (event, 0)
         }
-        for watch in overfull { fallBehind(watch, from: event.current.modified) }
-        return count + (1 + count) * (event.current.stored.count / StateLimits.comparedBytesPerStep)
+        guard let (event, first) = scan.delivery.take() else { return 0 }
+        let end = min(recipients.count, first + budgets.scanStride)
+        for watch in recipients[first..<end] where watch.stage == .current { give(event, to: watch) }
+        if end < recipients.count { scan.delivery = (event, end) } else { recipients.removeAll(keepingCapacity: true) }
+        return end - first + (1 + end - first) * (event.current.stored.count / StateLimits.comparedBytesPerStep)
+    }
+
+    private func give(_ event: EtcdEvent, to watch: EtcdWatch) {
+        guard watch.pendingBytes < budgets.eventBytes, watch.pending.isEmpty || pendingCount < budgets.pendingEvents
+        else { return fallBehind(watch, from: event.current.modified) }
+        let before = watch.pending.count
+        watch.collect(event)
+        pendingCount += watch.pending.count - before
+        if before == 0, !watch.pending.isEmpty { collecting.append(watch) }
     }
 
     private func sendCollected(_ state: StateMachine) {

@@ -132,25 +132,37 @@ extension EtcdTransaction {
 
 /// The keys that a list of steps may write.
 private struct BranchWrites {
-    var puts: Set<[UInt8]> = []
+    var puts: Set<Key> = []
     var deleted = EtcdRangeSet()
 
     /// Returns `nil` if two of the writes collide. The two branches of a nested transaction never do.
     init?(_ steps: [EtcdTransaction.Step]) {
         for case .delete(let range, _) in steps where !range.isEndless { deleted.insert(range) }
         for case .nested(let nested) in steps {
-            guard let success = BranchWrites(nested.success), let failure = BranchWrites(nested.failure) else {
+            guard var success = BranchWrites(nested.success), var failure = BranchWrites(nested.failure) else {
                 return nil
             }
-            for key in success.puts.union(failure.puts) { guard add(key) else { return nil } }
+            _ = success.takePuts(of: &failure)
+            guard deleted.isEmpty || !success.puts.contains(where: isDeleted), takePuts(of: &success) else {
+                return nil
+            }
             deleted.formUnion(success.deleted)
             deleted.formUnion(failure.deleted)
         }
-        for case .put(let put) in steps { guard add(put.key) else { return nil } }
+        for case .put(let put) in steps {
+            guard puts.insert(Key(put.key)).inserted, deleted.isEmpty || !isDeleted(Key(put.key)) else { return nil }
+        }
     }
 
-    private mutating func add(_ key: [UInt8]) -> Bool {
-        puts.insert(key).inserted && (deleted.isEmpty || !deleted.covers(EtcdRange(key)))
+    private func isDeleted(_ key: Key) -> Bool { deleted.covers(EtcdRange(key.bytes)) }
+
+    /// Adds the smaller set to the larger, so that a key is not hashed again at each level of nesting.
+    /// - Returns: false if both had a key.
+    private mutating func takePuts(of other: inout BranchWrites) -> Bool {
+        if other.puts.count > puts.count { swap(&puts, &other.puts) }
+        let total = puts.count + other.puts.count
+        puts.formUnion(other.puts)
+        return puts.count == total
     }
 }
 

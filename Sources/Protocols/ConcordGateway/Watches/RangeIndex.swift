@@ -57,8 +57,20 @@ package struct RangeIndex<Watch: RangeWatch> {
     package func forEach(holding key: Key, _ visit: (Watch) -> Void) { forEach(holding: key, below: root, visit) }
 
     package var all: [Watch] {
-        func list(_ node: Node?) -> [Watch] { node.map { list($0.left) + [$0.watch] + list($0.right) } ?? [] }
-        return list(root)
+        var all: [Watch] = []
+        func list(_ node: Node?) {
+            guard let node else { return }
+            list(node.left)
+            all.append(node.watch)
+            list(node.right)
+        }
+        list(root)
+        return all
+    }
+
+    package mutating func takeAll() -> [Watch] {
+        defer { root = nil }
+        return all
     }
 
     private func forEach(holding key: Key, below start: Node?, _ visit: (Watch) -> Void) {

@@ -16,6 +16,11 @@ struct WriteStep {
         let permissions: Int32
         let scheme: [UInt8]?
         let id: [UInt8]
+
+        func hash(into hasher: inout Hasher) {
+            hasher.combine(permissions)
+            hasher.combine(id, count: id.count)
+        }
     }
 
     /// The flags of a creation.
@@ -120,23 +125,25 @@ struct WriteStep {
 
     /// Removes repeated entries, and replaces each entry of the scheme `auth` with the identities that the client has proved.
     private func acl(in context: Context) throws(ZooKeeperError) -> ACL {
-        var (resolved, seen, idsBytes) = ([ACL.Entry](), Set<Entry>(), 0)
+        var (resolved, idsBytes) = ([ACL.Entry](), 0)
+        var seen = Set<Entry>(minimumCapacity: entries.count > 1 ? entries.count : 0)
         for entry in entries where entries.count == 1 || seen.insert(entry).inserted {
-            let named: [ACLIdentity]
+            let before = resolved.count
+            func add(_ identity: ACLIdentity) {
+                resolved.append(ACL.Entry(ACL.Permissions(rawValue: UInt32(bitPattern: entry.permissions)), identity))
+                idsBytes += identity.id.count
+            }
             if entry.scheme?.elementsEqual("auth".utf8) == true {
-                named = context.identities.filter { $0.scheme != .ip }
-            } else if let scheme = ACLIdentity.Scheme(name: entry.scheme ?? []), !TokenText.occurs(in: entry.id),
-                context.hasExtensions || scheme != .x509 && scheme != .sasl
+                for identity in context.identities where identity.scheme != .ip { add(identity) }
+            } else if let scheme = ACLIdentity.Scheme(name: entry.scheme ?? []),
+                context.hasExtensions || scheme != .x509 && scheme != .sasl,
+                // Anyone could read a token from the ACL, if it stood in place of its digest.
+                !TokenText.occurs(in: entry.id)
             {
-                named = [ACLIdentity(scheme, entry.id)]
-            } else {
-                // This includes a token in place of its digest, which anyone could read from the ACL.
-                named = []
+                add(ACLIdentity(scheme, entry.id))
             }
             // The expansion could be thousands of times larger than the request.
-            idsBytes += named.reduce(0) { $0 + $1.id.count }
-            guard !named.isEmpty, idsBytes <= ZNodeLimits.aclBytesMax else { throw .invalidACL }
-            resolved += named.map { ACL.Entry(ACL.Permissions(rawValue: UInt32(bitPattern: entry.permissions)), $0) }
+            guard resolved.count > before, idsBytes <= ZNodeLimits.aclBytesMax else { throw .invalidACL }
         }
         guard let acl = ACL(resolved) else { throw .invalidACL }
         return acl

@@ -90,7 +90,11 @@ extension StateScenario {
         try must(putUncounted("services/web/", value))
         try must(putUncounted("services/web/2", value.prefix(1) + [8] + value.dropFirst(2)))
         try expect(
-            StepBudget.without { try state.consulInstances(of: nil, &$0) }.count, 1,
+            StepBudget.without { budget in
+                var count = 0
+                try state.forEachConsulInstance(of: nil, &budget) { _, _ in count += 1 }
+                return count
+            }, 1,
             "the instances among malformed nodes")
     }
 }

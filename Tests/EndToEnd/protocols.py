@@ -132,7 +132,8 @@ class HTTP(Connection):
             body = b""
             while b"chunked" in head and (size := int(self.input.readline() or b"0", 16)):
                 body = self.take(size + 2)
-            self.input.readline()
+            if b"chunked" in head:
+                self.input.readline()
         return Answer(head[9:10] == b"2", body or head[:12])
 
 

@@ -38,7 +38,7 @@ class Choices:
     def __init__(self, source: random.Random, given: Values | None = None) -> None:
         self.source, self.given = source, given or {}
         self.used: Values = {}
-        self.takes_only_limits = source.random() < 0.3
+        self.takes_only_limits = source.random() < 0.4
 
     def amount(self, name: str, most: int, least: int = 1) -> int:
         """Prefers the limits, and else gives each order of magnitude the same chance."""

@@ -29,7 +29,7 @@ MEMORY_MIB_MAX, SHARED_MEMORY_MIB_MAX = 256, 128 + 512
 DOUBTFUL_EXCESS = 5
 CLIENTS_MAX, BURST_BYTES = 500, 32 * MIB
 # How long the reads of one state are searched at least, and how many writes may follow them.
-READING_SECONDS, WRITES_MAX = 3.0, 12
+READING_SECONDS, WRITES_MAX = 2.0, 12
 
 
 class Step(NamedTuple):
@@ -154,7 +154,7 @@ class Search:
     def explore_next_state(self) -> None:
         world = self.rotation[self.states_count % len(self.rotation)]
         self.states_count += 1
-        parent = self.choose(self.best, world.name) if self.source.random() < 0.5 else None
+        parent = self.choose(self.best, world.name) if self.source.random() < 0.35 else None
         # A slow state is taken up less often, so that each gets a similar share of the time.
         seconds = self.state_seconds.get(json.dumps(parent.case.state), 0) if parent else 0
         if self.source.random() * seconds > 2 * READING_SECONDS:

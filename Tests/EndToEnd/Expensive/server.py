@@ -46,7 +46,7 @@ class Server:
         threads = [self.proc / "task" / self.proc.name, names["state"], names["responses"]]
         self.files = {name: [os.open(task / name, os.O_RDONLY) for task in threads] for name in ("stat", "schedstat")}
         self.held: list[Connection] = []
-        self.observer = self.connect("http", self.admin)
+        self.observer, self.observed_at = self.connect("http", self.admin), time.monotonic()
         self.turns = self.read_turns()
         self.begin()
 
@@ -162,6 +162,13 @@ class Server:
 
     def read_turns(self) -> tuple[float, dict[float, int]]:
         """Returns the longest turn, and how many were not longer than each bound, in milliseconds."""
+        # The member closes a connection that has been idle for a minute.
+        if time.monotonic() > self.observed_at + PATIENCE / 2:
+            patience = self.observer.socket.gettimeout()
+            self.observer.close()
+            self.observer = self.connect("http", self.admin)
+            self.observer.socket.settimeout(patience)
+        self.observed_at = time.monotonic()
         self.observer.send(http("GET /metrics"))
         page = self.observer.receive().start.decode()
         buckets = re.findall(r'^concord_loop_turn_cpu_seconds_bucket\{le="(.*)"} (\d+)', page, re.MULTILINE)

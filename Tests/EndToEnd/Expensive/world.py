@@ -8,8 +8,9 @@ from choices import MIB, Choices, code
 from protocols import Request, http
 from server import Server
 
-# The keys and values of a state. Larger ones would take most of the search's time to build.
-STATE_BYTES = 40 * MIB
+# The keys and values of a state. Larger ones would take most of the search's time to build. Small ones are built at
+# once, and suffice for the stalls that come from a few large items.
+STATE_BYTES = {"large": 40 * MIB, "small": 3 * MIB}
 TARGET_BYTES = 16_000
 # Makes the `number`th of the requests that are sent together.
 Rule = Callable[[Any, Choices, int], Request]
@@ -39,6 +40,7 @@ class World:
     def __init__(self, state: Choices, server: Server) -> None:
         self.state, self.server = state, server
         self.serials = itertools.count()
+        self.room = STATE_BYTES[state.pick("room", *STATE_BYTES)]
         self.build()
         self.tokens = {"plain": server.admin, "large": self.large_token()}
         self.revision: int = server.member.get("/v1/status")["revision"]

@@ -6,7 +6,7 @@ from typing import Any
 
 from choices import KIB, Choices, batches, code
 from protocols import Request, consul, dns, http
-from world import STATE_BYTES, TARGET_BYTES, World, query, reads, writes
+from world import TARGET_BYTES, World, query, reads, writes
 
 DOCUMENT_BYTES = 62 * KIB
 BODY_BYTES = 511 * KIB
@@ -39,7 +39,7 @@ class Catalog(World):
         self.services = self.nodes = 1
         self.tags_count = len(self.instance(state, 0)["Tags"])
         size = len(self.registration(state, 0).body) + 200
-        self.count = state.count("instances", 19_000, STATE_BYTES, size)
+        self.count = state.count("instances", 19_000, self.room, size)
         self.services = state.amount("services", self.count)
         self.nodes = state.amount("nodes", self.count) if self.way == "catalog" else 1
         self.server.load((self.registration(state, n) for n in range(self.count)), min(128, 4 * KIB * KIB // size))
@@ -70,7 +70,7 @@ class Catalog(World):
                 "Checks": [check | {"ServiceID": instance["ID"]} for check in made]}
         if number >= self.nodes:
             return consul("PUT /v1/catalog/register", body | {"SkipNodeUpdate": True})
-        room = min(DOCUMENT_BYTES, STATE_BYTES // self.nodes)
+        room = min(DOCUMENT_BYTES, self.room // self.nodes)
         meta = choices.many("node meta", 7000, room, lambda n: (self.meta(n), ""))
         return consul("PUT /v1/catalog/register", body | {"NodeMeta": dict(meta)})
 
@@ -165,10 +165,10 @@ class ConsulKeys(World):
         self.keys = state.words("keys", 15_000)
         self.values = state.words("values", BODY_BYTES * 3 // 4 - 2 * len(self.key(0)), are_distinct=False)
         size = len(self.key(0)) + len(self.values(0)) * 4 // 3 + 130
-        self.count = state.count("keys", 50_000, STATE_BYTES, size)
+        self.count = state.count("keys", 50_000, self.room, size)
         body = {"Name": "x" * state.amount("session name", DOCUMENT_BYTES), "LockDelay": "1s",
                 "Behavior": state.pick("behavior", "release", "delete")}
-        count = state.count("sessions", 10_000, STATE_BYTES // 2, len(body["Name"]))
+        count = state.count("sessions", 10_000, self.room // 2, len(body["Name"]))
         answers = self.server.load((consul("PUT /v1/session/create", body) for _ in range(count)), 64)
         self.sessions = [json.loads(answer.start)["ID"] for answer in answers]
         locked = 9000 if state.flag("is locked") else 0

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from choices import KIB, MIB, Choices, code
 from protocols import Request, http
-from world import STATE_BYTES, TARGET_BYTES, World, query, reads, writes
+from world import TARGET_BYTES, World, query, reads, writes
 
 
 class Locks(World):
@@ -13,13 +13,13 @@ class Locks(World):
     def build(self) -> None:
         state = self.state
         self.names, self.values = state.words("names", 4000), state.words("values", 60 * KIB, are_distinct=False)
-        self.claims = state.count("claims", 10_000, STATE_BYTES, len(self.names(0)) + len(self.values(0)) + 100)
+        self.claims = state.count("claims", 10_000, self.room, len(self.names(0)) + len(self.values(0)) + 100)
         self.count = state.amount("locks", self.claims)
         # A lease claims each lock once, so it takes this many to make the rest wait.
         self.holders = self.leases(max(-(-self.claims // self.count), state.amount("leases", self.claims)))
         grants = self.server.load((self.claim(n, self.holder(n)) for n in range(self.count)), 128)
         self.fencing_tokens = [json.loads(grant.start)["token"] for grant in grants]
-        self.guards = state.count("guards", 10_000, STATE_BYTES // 4, 2 * len(self.names(0)))
+        self.guards = state.count("guards", 10_000, self.room // 4, 2 * len(self.names(0)))
         self.server.load((http(f"PUT /v1/guards/g/{self.names(n)}", {"lock": self.lock(n % self.count)})
                           for n in range(self.guards)), 128)
         waiters = range(self.count, min(self.claims, self.count + 4000))
@@ -93,7 +93,7 @@ class Topics(World):
     def build(self) -> None:
         state = self.state
         self.names, self.values = state.words("names", 240), state.words("values", MIB, are_distinct=False)
-        self.messages = state.count("messages", 30_000, STATE_BYTES, len(self.names(0)) + len(self.values(0)) + 161)
+        self.messages = state.count("messages", 30_000, self.room, len(self.names(0)) + len(self.values(0)) + 161)
         self.count = state.amount("topics", min(9000, self.messages))
         self.server.load([self.retention(0, 100_000)])
         self.server.load((http(f"POST /v1/topics/{self.names(n % self.count)}?timeout=60s", self.values(n).encode())

@@ -3,7 +3,7 @@ from collections.abc import Iterable
 
 from choices import KIB, MIB, Choices, batches
 from protocols import Message, Request, document, http, protobuf
-from world import STATE_BYTES, World, reads, writes
+from world import World, reads, writes
 
 REQUEST_BYTES = 3 * MIB // 2 - KIB
 METHODS = {
@@ -34,8 +34,8 @@ class Etcd(World):
         self.keys = state.words("keys", 65_000)
         self.values = state.words("values", REQUEST_BYTES - len(self.key(0)) - KIB, are_distinct=False)
         size = len(self.key(0)) + len(self.values(0)) + 40
-        self.count = state.count("keys", 100_000, STATE_BYTES, size)
-        rounds = state.count("versions", min(2000, 100_000 // self.count), STATE_BYTES, size * self.count)
+        self.count = state.count("keys", 100_000, self.room, size)
+        rounds = state.count("versions", min(2000, 100_000 // self.count), self.room, size * self.count)
         self.owners = state.amount("leases", min(self.count, 5000), 0)
         grants = (grpc("lease/grant", [(1, "TTL", 3600), (2, "ID", 1 + n)]) for n in range(self.owners))
         self.server.load(grants, 128)

@@ -4,7 +4,7 @@ from typing import Any
 
 from choices import KIB, MIB, Choices, batches, code
 from protocols import Request, http
-from world import STATE_BYTES, World, query, reads, writes
+from world import World, query, reads, writes
 from ZooKeeper import wire
 
 TRANSACTION_BYTES = 4 * MIB - KIB
@@ -24,8 +24,8 @@ class Tree(World):
         self.names, self.values = state.words("names", 3900), state.words("values", MIB, are_distinct=False)
         self.is_nested = state.flag("is nested")
         size = len(self.path(0)) * (1 + self.is_nested) + len(self.values(0)) + 100
-        self.count = state.count("nodes", 150_000, STATE_BYTES, size)
-        rounds = state.count("versions", 150_000 // self.count, STATE_BYTES, size * self.count)
+        self.count = state.count("nodes", 150_000, self.room, size)
+        rounds = state.count("versions", 150_000 // self.count, self.room, size * self.count)
         self.owners = self.leases(1 + self.count // 10_000)
         owners = self.owners if state.flag("is leased") else [None] * len(self.owners)
 

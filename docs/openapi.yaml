@@ -26,7 +26,7 @@ info:
     `ttl=30s` goes once it has had no children and no write for that long. A node written with `container` goes with
     its last child, in the next revision; with `container&ttl=10s`, that much later. A container that never had a child
     stays. A write without `ttl`, `container` or `lease` keeps the node's kind and restarts a TTL, and `lease=none`
-    makes it persistent. Both kinds need feature level 3.
+    makes it persistent.
 
     **JSON** must conform strictly to RFC 8259: UTF-8, at most 64 levels deep, no unknown or duplicate fields, and
     integers below 2^53. JSON responses end with a newline.
@@ -37,23 +37,22 @@ info:
     write to anything but a node refuses both headers. On reads,
     `If-None-Match: "17"` returns 304 while the node has that tag. If a child was created or deleted after the node's
     last write, the tag of the JSON form also has the child revision, as in `"17-c20"`. `If-Match` accepts both forms
-    and compares only the node's revision. Below feature level 3, the tag stays short and does not give 304 there.
+    and compares only the node's revision.
 
     **Retries.** A write with an `Idempotency-Key` (1 to 128 visible ASCII characters of your choice) takes effect once,
     however often it is sent and whichever member receives it. A retry returns the original outcome and
     `Idempotency-Replayed: true`. Client libraries send `Concord-Client: <32 hexadecimal digits>; seq=n; done=m`
     instead. `POST /v1/locks/{path}` takes neither header, because it is safe to repeat.
 
-    **Leases, locks, guards and services** need feature level 3, which becomes active once every member runs a build
-    that supports it. Until then, writes to them and keep-alives fail with `conflict` and `retryable: true`. See
-    docs/guarantees.md for their rules.
+    **Rules.** docs/reference/specification.md has the rules of leases, locks, guards and services. A request that needs
+    a newer release than some member runs fails with `conflict` and `retryable: true`; see docs/reference/upgrading.md.
 
     **Clusters.** Every response of a member that belongs to a cluster has `Concord-Cluster` with the cluster's id. Lease
     ids, fencing tokens, revisions and offsets mean something else in a cluster that was rebuilt at the same address, so
     send that header back with every request that uses one. Another cluster refuses the request with 409 `other_cluster`.
 
-    **Access control.** Once a cluster has tokens, requests need `Authorization: Bearer TOKEN` or a client certificate,
-    unless the role `anonymous` allows them. docs/guide/access.md lists the right that each request needs. A stream
+    **Access control.** Once a cluster has access tokens, requests need `Authorization: Bearer TOKEN` or a client certificate,
+    unless the role `anonymous` allows them. docs/reference/rights.md lists the right that each request needs. A stream
     that loses its right ends with the reason `forbidden`, and can be resumed with a valid token.
 
     **Long polls.** A read with `wait=30s&after=R` returns once something has changed after revision R, or when the wait
@@ -62,7 +61,7 @@ info:
     **Watches.** `GET /v1/watch` streams every node change in order. `?watch` on a lock or service streams its state
     after each change. The response is an open-ended `application/x-ndjson` stream with one JSON document per line.
 
-    **Console.** `/` and `/console/` serve the web console (docs/console.md), which is not part of this API.
+    **Console.** `/` and `/console/` serve the web console (docs/reference/console.md), which is not part of this API.
 
     **HTTP.** Members support HTTP/1.1 with keep-alive and pipelining, and HTTP/1.0 with one request per connection.
     Streams have `X-Accel-Buffering: no`; in HTTP/1.0 they end with the connection.
@@ -615,8 +614,7 @@ paths:
       description: |
         `concord import-zookeeper` uses this. All nodes are written in one revision, in order, so a parent must exist or
         come before its children. If a node fails, nothing changes and the response is its error with its `index`. An
-        ephemeral node is never replaced. The body has at most 4 MiB. It needs the right `kv:admin` on every path, and
-        feature level 3.
+        ephemeral node is never replaced. The body has at most 4 MiB. It needs the right `kv:admin` on every path.
 
         Only ZooKeeper clients see the metadata and the value of the root, and only they are bound by ACLs. Creating a
         child raises its parent's `next_sequence`, so send the parent again with `overwrite` after its children.
@@ -1062,7 +1060,7 @@ paths:
           in: header
           description: |
             Tells operators whose lease this is. It is encoded like a form, has at most 1,024 bytes, and needs one or
-            more of the four names. Leave out arguments, which may contain secrets. Ignored below feature level 4.
+            more of the four names. Leave out arguments, which may contain secrets.
           schema: {type: string}
           example: host=db1&pid=42&user=root&program=backup.sh
       requestBody:
@@ -1530,7 +1528,7 @@ paths:
       description: |
         If the period is due by the leader's clock, the lease gets the lock and a run is recorded. Only 201 is a start, and a
         lease whose run is going on gets the same answer again. After `blocked`, wait for the lock with
-        `POST /v1/locks/{path}`, and ask again as its holder. The path has at most 256 bytes. Needs feature level 5.
+        `POST /v1/locks/{path}`, and ask again as its holder. The path has at most 256 bytes.
       parameters: &scheduleWriting
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -1890,7 +1888,7 @@ paths:
         Re-registering under the same lease preserves the draining state, which the response reports in `draining`.
 
         With the lease `none`, the instance stays until it is deleted. A leased and a permanent instance cannot replace
-        each other (409). Both that and `checks` need feature level 4. Unchanged checks keep their status, and if nothing
+        each other (409). Unchanged checks keep their status, and if nothing
         differs, such a registration takes no revision. A check of an IP address outside `--probe-allow` gets 400.
       parameters:
         - $ref: "#/components/parameters/timeout"
@@ -2564,7 +2562,7 @@ paths:
       tags: [cluster]
       operationId: setQuota
       summary: Replace the quota of a prefix
-      description: A write that would exceed it gets 507 `no_space`. Needs `cluster:admin` and feature level 5.
+      description: A write that would exceed it gets 507 `no_space`. Needs `cluster:admin`.
       parameters:
         - name: prefix
           in: query
@@ -3493,7 +3491,7 @@ components:
         token: {type: integer, description: The revision of the grant.}
         value: {type: [string, "null"]}
         value_base64: {type: string, contentEncoding: base64}
-        since_ms: {type: integer, description: "When the lock was granted, in milliseconds since 1970, from feature level 4."}
+        since_ms: {type: integer, description: "When the lock was granted, in milliseconds since 1970."}
         process: {$ref: "#/components/schemas/Process"}
         ending: {$ref: "#/components/schemas/Ending"}
     LockGrant:
@@ -4037,7 +4035,7 @@ components:
           minimum: 100
           maximum: 86400000
           default: 1000
-          description: The shortest `ttl` of a new lease. Absent below feature level 3.
+          description: The shortest `ttl` of a new lease.
         service_panic_percent:
           type: integer
           minimum: 0
@@ -4046,19 +4044,18 @@ components:
           description: |
             A service is in panic while fewer than this share of its undrained instances are listed; 0 turns panic off.
             Any other value also keeps the instances of silent agents listed while the leader doubts its own view.
-            Absent below feature level 4.
         etcd_request_bytes_max:
           type: integer
           minimum: 1024
           maximum: 4194304
           default: 1572864
-          description: The largest write of an etcd client. Absent below feature level 4.
+          description: The largest write of an etcd client.
         etcd_txn_ops_max:
           type: integer
           minimum: 1
           maximum: 1000
           default: 128
-          description: The length of each list in a transaction of an etcd client. Absent below feature level 4.
+          description: The length of each list in a transaction of an etcd client.
     Version:
       type: object
       required: [version, build, api, feature_level, cluster_feature_level]
@@ -4091,7 +4088,7 @@ components:
           type: string
           maxLength: 512
           description: |
-            For the first four scopes, a path that starts and ends with a slash. For `etcd` and `consul` (feature level 4),
+            For the first four scopes, a path that starts and ends with a slash. For `etcd` and `consul`,
             any start of a key. The other scopes have none.
         key:
           type: string

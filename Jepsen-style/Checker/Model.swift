@@ -3,7 +3,7 @@ package enum Model: String, CaseIterable, Sendable {
     case register
     case casRegister = "cas-register"
     case keyValue = "key-value"
-    /// Concord's tree of nodes. docs/histories.md lists its functions.
+    /// Concord's tree of nodes. docs/reference/histories.md lists its functions.
     case tree
     case set
     case setFull = "set-full"

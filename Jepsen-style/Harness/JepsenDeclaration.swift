@@ -38,7 +38,7 @@ package enum JepsenDeclaration {
         "check", summary: "Checks a history.",
         discussion: """
             Reports whether the history is valid. If it is not, prints a small counterexample and its location. \
-            The file format is detected from the content; see docs/histories.md. \
+            The file format is detected from the content; see docs/reference/histories.md. \
             DIR/verdicts.json is a list of {"file", "model", "initial", "valid"}.
             """,
         arguments: [history], flags: [model, workload, RunDeclaration.target, initial, all, seconds],

@@ -89,7 +89,8 @@ import Testing
         #expect(voter.role == .candidate)
     }
 
-    /// A candidate in only one half must still count its own vote in that half (docs/bug-catalogue.md, row 13).
+    /// A candidate in only one half must still count its own vote in that half (docs/internals/bug-catalogue.md, row
+    /// 13).
     @Test func `an outgoing voter counts its own vote in the old half and also needs the new half`() {
         let joint = MembershipTests.configuration(
             [(1, .outgoing), (2, .outgoing), (3, .voter), (4, .incoming), (5, .incoming)])
@@ -103,7 +104,7 @@ import Testing
         #expect(node.role == .leader)
     }
 
-    /// See docs/bug-catalogue.md, row 6.
+    /// See docs/internals/bug-catalogue.md, row 6.
     @Test func `votes and acknowledgements from non-members are not counted`() {
         var node = TestNode(1)
         node.passDeadline()
@@ -136,7 +137,7 @@ import Testing
 
     // MARK: Truncation
 
-    /// See docs/bug-catalogue.md, rows 72 and 74.
+    /// See docs/internals/bug-catalogue.md, rows 72 and 74.
     @Test func `each overwritten configuration entry is rolled back`() {
         let (first, second) = (
             MembershipTests.configuration([(1, .voter), (2, .voter), (3, .voter), (4, .learner)]),
@@ -197,7 +198,7 @@ import Testing
         for _ in 0..<5 { #expect(node.passDeadline().isEmpty, "it no longer campaigns") }
     }
 
-    /// See docs/bug-catalogue.md, row 75.
+    /// See docs/internals/bug-catalogue.md, row 75.
     @Test func `when the leader of two members is removed, the other member takes over immediately`() {
         let cluster = SimulatedCluster(2, seed: 5)
         cluster.run(2000)

@@ -281,7 +281,8 @@ struct TransferTests {
         #expect(cluster.violations.isEmpty)
     }
 
-    /// A new leader's commit index may be stale until its first entry commits (docs/bug-catalogue.md, row 32).
+    /// A new leader's commit index may be stale until its first entry commits (docs/internals/bug-catalogue.md, row
+    /// 32).
     @Test(arguments: 0..<Sweep.scaled(UInt64(20)))
     func `reads during repeated transfers see all previously committed entries`(seed: UInt64) {
         let cluster = SimulatedCluster(3, seed: seed)

@@ -20,7 +20,7 @@ import Testing
         #expect(impossible == ["delete got a response that it must never get"])
     }
 
-    /// The checker accepts only the field names in docs/histories.md.
+    /// The checker accepts only the field names in docs/reference/histories.md.
     @Test func `the history uses only the documented field names`() {
         let arguments: [String: Set<String>] = [
             "get": ["at"], "list": ["at", "scope"], "count": ["at", "scope"], "put": ["value", "if", "parents"],

@@ -2,7 +2,7 @@ import ConcordClient
 import ConcordTestKit
 import Testing
 
-/// The example of docs/guide/test-kit.md.
+/// The example of docs/reference/test-kit.md.
 @Test(arguments: UInt64(1)...3)
 func `the standby takes over from a worker that is cut off`(seed: UInt64) async throws {
     try await VirtualCluster.run(seed: seed) { cluster in

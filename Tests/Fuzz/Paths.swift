@@ -1,8 +1,9 @@
 import ConcordAPI
 import ConcordModel
 
-/// Fuzzes the URL path after `/v1/kv` against a second implementation of the rules in docs/guarantees.md. Both must
-/// accept the same paths, each path must be decoded exactly once, and each node must have one canonical spelling.
+/// Fuzzes the URL path after `/v1/kv` against a second implementation of the rules in docs/reference/specification.md.
+/// Both must accept the same paths, each path must be decoded exactly once, and each node must have one canonical
+/// spelling.
 func fuzz(_ input: [UInt8]) {
     var parts = InputBytes(input)
     let second = parts.piece()

@@ -1,5 +1,5 @@
 # Tests of the alerts, for `promtool test rules`. Member a has trouble, and b stays just short of it.
-rule_files: [../../docs/monitoring/alerts.yml]
+rule_files: [../../docs/reference/monitoring/alerts.yml]
 tests:
   - interval: 1m
     input_series:

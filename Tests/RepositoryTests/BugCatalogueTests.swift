@@ -1,11 +1,11 @@
 import Testing
 
-/// Checks that the tests, faults and planted bugs named in docs/bug-catalogue.md exist.
+/// Checks that the tests, faults and planted bugs named in docs/internals/bug-catalogue.md exist.
 @Suite struct BugCatalogueTests {
     static let rows = 1...96
 
     @Test func `every row of the bug catalogue refers to checks that exist`() {
-        let page = Repository.text(of: "docs/bug-catalogue.md")
+        let page = Repository.text(of: "docs/internals/bug-catalogue.md")
         expectNone(BugCatalogueTests.findings(page: page, known: BugCatalogueTests.names))
         #expect(BugCatalogueTests.names.count > 500)
     }
@@ -38,17 +38,20 @@ import Testing
             let names = parts.indices.filter { $0 % 2 == 1 }.map { String(parts[$0]) }
             if names.isEmpty, !cells[2].hasPrefix("later: ") {
                 findings.append(
-                    Finding("docs/bug-catalogue.md", line: index + 1, "row \(row) names no check"))
+                    Finding("docs/internals/bug-catalogue.md", line: index + 1, "row \(row) names no check"))
             }
             for name in names where !known.contains(name) {
                 findings.append(
-                    Finding("docs/bug-catalogue.md", line: index + 1, "row \(row) names \(name), which does not exist"))
+                    Finding(
+                        "docs/internals/bug-catalogue.md", line: index + 1,
+                        "row \(row) names \(name), which does not exist"))
             }
         }
         for row in rows where seen[row] != 1 {
             findings.append(
                 Finding(
-                    "docs/bug-catalogue.md", "row \(row) of the catalogue appears \(seen[row] ?? 0) times, not once"))
+                    "docs/internals/bug-catalogue.md",
+                    "row \(row) of the catalogue appears \(seen[row] ?? 0) times, not once"))
         }
         return findings
     }

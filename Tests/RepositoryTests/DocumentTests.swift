@@ -22,21 +22,21 @@ import Testing
     }
 
     @Test func `every decision record has the standard sections and a unique number`() {
-        let pages = Repository.pages.filter { $0.path.hasPrefix("docs/decisions/") }
+        let pages = Repository.pages.filter { $0.path.hasPrefix("docs/internals/decisions/") }
         #expect(!pages.isEmpty)
         expectNone(pages.flatMap { DocumentTests.decisionFindings(path: $0.path, text: $0.text) })
-        let numbers = pages.map { $0.path.split(separator: "/")[2].prefix(4) }
+        let numbers = pages.map { $0.path.split(separator: "/")[3].prefix(4) }
         #expect(Set(numbers).count == numbers.count, "two decisions have the same number")
     }
 
     @Test func `a decision record without a section, title or number is flagged`() {
         let headings = ["## Context", "## Alternatives", "## Decision", "## Consequences"]
         let whole = "# 9. Title\n" + headings.map { "\($0)\ntext\n" }.joined()
-        func findings(_ text: String, _ path: String = "docs/decisions/0009-why-not.md") -> Int {
+        func findings(_ text: String, _ path: String = "docs/internals/decisions/0009-why-not.md") -> Int {
             DocumentTests.decisionFindings(path: path, text: text).count
         }
         #expect(findings(whole) == 0)
-        #expect(findings(whole, "docs/decisions/why-not.md") == 1)
+        #expect(findings(whole, "docs/internals/decisions/why-not.md") == 1)
         for heading in headings {
             #expect(findings(whole.split(separator: "\n").filter { $0 != heading }.joined(separator: "\n")) == 1)
         }

@@ -1,6 +1,6 @@
 import Testing
 
-/// Enforces the dependencies between modules that docs/architecture.md describes.
+/// Enforces the dependencies between modules that docs/internals/architecture.md describes.
 @Suite struct ImportTests {
     /// The Concord modules that each module may import. The compiler would also accept their dependencies.
     static let allowedImports = dependencies(package: Repository.package.lines.joined(separator: " "))

@@ -2,7 +2,7 @@ import Testing
 
 /// Checks that the operations reference explains every warning, error and exit code.
 @Suite struct OperationsTests {
-    static let page = "docs/operations-reference.md"
+    static let page = "docs/reference/operations.md"
 
     @Test func `every logged warning and error is documented`() {
         let files = Repository.product.filter(LoggedEvents.mayLog)

@@ -66,7 +66,8 @@ import Testing
         var found = fieldNames.filter { bug.fields[$0] == nil }.map { finding("has no \($0)") }
         let known = Set((1...96).map(String.init) + (1...6).map { "P\($0)" })
         let rows = bug.fields["rows", default: ""].split(separator: " ").map(String.init)
-        let isSection = Repository.text(of: "docs/guarantees.md").contains("## \(rows.joined(separator: " "))\n")
+        let isSection = Repository.text(of: "docs/reference/specification.md").contains(
+            "## \(rows.joined(separator: " "))\n")
         if rows.isEmpty || !known.isSuperset(of: rows) && !isSection {
             found.append(finding("names no row of the catalogue"))
         }

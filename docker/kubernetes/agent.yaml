@@ -1,5 +1,5 @@
 # An agent on each node, for the cluster in concord.yaml. It needs the secret concord-agent, with a token and ca.crt.
-# See "Agents" in docs/guide/kubernetes.md.
+# See "Run agents" in docs/guides/kubernetes.md.
 
 # Leads each pod to the agent of its own node.
 apiVersion: v1

@@ -1,5 +1,5 @@
 # A Concord cluster with TLS and tokens, for the namespace into which it is applied. It needs the secrets that
-# docker/kubernetes/install creates. See docs/guide/kubernetes.md.
+# docker/kubernetes/install creates. See docs/guides/kubernetes.md.
 
 # The members' names. They must resolve before the members are ready, or no cluster could form.
 apiVersion: v1

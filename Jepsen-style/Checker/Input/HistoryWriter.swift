@@ -1,4 +1,4 @@
-/// Writes operations in the JSON lines format of docs/histories.md.
+/// Writes operations in the JSON lines format of docs/reference/histories.md.
 package enum HistoryWriter {
     package static func lines(_ operations: [RecordedOperation]) -> String {
         var events: [(position: Int, text: String)] = []

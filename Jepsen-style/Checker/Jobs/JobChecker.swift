@@ -1,5 +1,5 @@
 /// Checks that no more jobs work at once than their lock allows, unless one was frozen or has just lost its lock, and
-/// that fencing then refuses its late writes. docs/histories.md lists the functions.
+/// that fencing then refuses its late writes. docs/reference/histories.md lists the functions.
 package enum JobChecker {
     /// How much a history has exercised.
     package struct Coverage: Equatable, Sendable {

@@ -1,5 +1,5 @@
 /// Checks that a scheduled job starts once in each period or, with retries, is recorded as a success at most once.
-/// docs/histories.md lists the functions.
+/// docs/reference/histories.md lists the functions.
 package enum ScheduleChecker {
     /// How much a history has exercised. All but `lost` count periods.
     package struct Coverage: Equatable, Sendable {

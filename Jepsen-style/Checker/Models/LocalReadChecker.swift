@@ -1,4 +1,5 @@
-/// Checks reads of registers that may be stale. Every value is written once. docs/histories.md lists the functions.
+/// Checks reads of registers that may be stale. Every value is written once. docs/reference/histories.md lists the
+/// functions.
 package enum LocalReadChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

@@ -1,4 +1,5 @@
-/// Checks that lists follow the health of backends that the members probe. docs/histories.md lists the functions.
+/// Checks that lists follow the health of backends that the members probe. docs/reference/histories.md lists the
+/// functions.
 package enum BackendChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

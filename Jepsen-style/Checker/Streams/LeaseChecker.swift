@@ -13,7 +13,7 @@ package struct LeaseBounds: Sendable {
 
 /// Checks leases. No lease expires within its TTL, measured on the client's clock from the start of the last
 /// acknowledged keep-alive. Every lease expires eventually. After expiry, no keep-alive or write with it succeeds and
-/// its nodes are gone. docs/histories.md lists the functions.
+/// its nodes are gone. docs/reference/histories.md lists the functions.
 package enum LeaseChecker {
     package static func check(_ operations: [RecordedOperation], bounds: LeaseBounds = LeaseBounds()) -> Verdict {
         .of { () throws(MalformedHistory) in

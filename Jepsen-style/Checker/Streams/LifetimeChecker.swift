@@ -1,5 +1,5 @@
 /// Checks that containers and TTL nodes are never removed early, and are removed in time. The operations on one node
-/// must not overlap. docs/histories.md lists the functions.
+/// must not overlap. docs/reference/histories.md lists the functions.
 package enum LifetimeChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

@@ -1,6 +1,7 @@
 /// Checks locks and fencing. Tokens increase, each grant has its own revision, and one token is valid at a time.
 /// Waiters are served in order and none is forgotten. A fenced resource accepts no token older than one it has
-/// accepted, and a guard never refuses a client that certainly holds the lock. docs/histories.md lists the functions.
+/// accepted, and a guard never refuses a client that certainly holds the lock. docs/reference/histories.md lists the
+/// functions.
 package enum LockChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

@@ -1,5 +1,5 @@
 /// Checks that the instances behind agents are listed as their machines' leases demand, and that an agent repeats only
-/// its own answers. docs/histories.md lists the functions.
+/// its own answers. docs/reference/histories.md lists the functions.
 package enum MachineChecker {
     /// How often each rule was put to the test.
     package struct Coverage: Equatable, Sendable {

@@ -1,5 +1,5 @@
 /// Checks the watches of ZooKeeper's sessions. Each fires for exactly the changes that it is set for, before any reply
-/// shows them. docs/histories.md lists the functions.
+/// shows them. docs/reference/histories.md lists the functions.
 package enum NotificationChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

@@ -1,5 +1,5 @@
 /// Checks long polls. An answer is a linearizable read, comes when the subject has changed or the wait is over, and does
-/// not come before. docs/histories.md lists the functions.
+/// not come before. docs/reference/histories.md lists the functions.
 package enum PollChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

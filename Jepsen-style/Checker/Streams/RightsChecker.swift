@@ -1,5 +1,5 @@
 /// Checks that each use of a token is judged by the rights that it had at that point. The changes of one token must not
-/// overlap. docs/histories.md lists the functions.
+/// overlap. docs/reference/histories.md lists the functions.
 package enum RightsChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

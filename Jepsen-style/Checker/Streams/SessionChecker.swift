@@ -1,5 +1,5 @@
 /// Checks ZooKeeper sessions: no ephemeral node of a living session goes, none of a dead one stays, and a session's
-/// requests take effect in the order sent. docs/histories.md lists the functions.
+/// requests take effect in the order sent. docs/reference/histories.md lists the functions.
 package enum SessionChecker {
     /// How long a session may stay silent in a healthy cluster before its nodes must be gone, in nanoseconds. The
     /// server aims at 1.1 timeouts. The rest allows for elections on a busy machine, which restart the timeout.

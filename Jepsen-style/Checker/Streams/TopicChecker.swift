@@ -1,5 +1,5 @@
 /// Checks total-order broadcast. All readers see one sequence without gaps or duplicates, which respects sender order
-/// and real time and contains every acknowledged message. docs/histories.md lists the functions.
+/// and real time and contains every acknowledged message. docs/reference/histories.md lists the functions.
 package enum TopicChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

@@ -1,6 +1,6 @@
 /// Checks watches. From its start revision, each stream delivers exactly the changes in its scope, in revision order,
 /// with each revision complete and delivered once. All streams agree, and no read returns a state older than a revision
-/// already delivered. docs/histories.md lists the functions.
+/// already delivered. docs/reference/histories.md lists the functions.
 package enum WatchChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in

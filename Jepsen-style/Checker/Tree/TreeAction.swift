@@ -1,4 +1,4 @@
-/// A parsed operation of the `tree` model and its result. See docs/histories.md.
+/// A parsed operation of the `tree` model and its result. See docs/reference/histories.md.
 package struct TreeAction {
     package enum Kind {
         case get

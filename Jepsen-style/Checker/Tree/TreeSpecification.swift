@@ -63,7 +63,8 @@ enum TreeContradiction: Equatable {
     case namesCount(Int64)
 }
 
-/// The tree's specification: the rules of docs/histories.md, written independently of the server's implementation.
+/// The tree's specification: the rules of docs/reference/histories.md, written independently of the server's
+/// implementation.
 enum TreeSpecification {
     /// The number of existing names that a sequential create skips before it gives up.
     static let sequentialTriesMax = 1000

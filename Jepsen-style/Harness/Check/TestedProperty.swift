@@ -1,6 +1,7 @@
 import ConcordChecker
 
-/// A property that a verdict is about, and how often it could have been seen to fail. docs/reports.md says what counts.
+/// A property that a verdict is about, and how often it could have been seen to fail. docs/reference/reports.md says
+/// what counts.
 struct TestedProperty: Sendable {
     let name: String
     let count: Int

@@ -12,7 +12,7 @@ package struct CompareCommand: Sendable {
         "only", .list(of: .name(of: Condition.all.map(\.name))), help: "The rows to run; by default all.")
     private static let jobs = Flag(
         "jobs", short: "j", .integer(in: 1...16), default: "5", help: "How many rows at a time; 'starved' runs alone.")
-    private static let secure = Switch("secure", help: "Give Concord TLS between its members, and tokens.")
+    private static let secure = Switch("secure", help: "Give Concord TLS between its members, and access tokens.")
     private static let tool = OptionalFlag(
         "concord", .path("PATH"), help: "The tool that --secure needs; by default the one beside this program.")
 

@@ -6,7 +6,7 @@ struct ClockNemesis: Nemesis {
 
     /// `nil` picks a change for each strike.
     let change: Change?
-    /// The clock drift that leases tolerate; see docs/guarantees.md.
+    /// The clock drift that leases tolerate; see docs/reference/specification.md.
     private static let rates = 0.99...1.01
 
     func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {

@@ -1,6 +1,6 @@
 import ConcordChecker
 
-// The procedures of docs/operations.md and docs/operations-recovery.md, carried out while clients work.
+// The procedures of docs/guides/runbooks, carried out while clients work.
 
 /// Removes a member, running or dead, and later adds a new one with the same name and addresses.
 struct MembershipNemesis: Nemesis {

@@ -143,7 +143,7 @@ extension HistoryEvent {
         }
     }
 
-    /// The event as a JSON line in the format of docs/histories.md.
+    /// The event as a JSON line in the format of docs/reference/histories.md.
     fileprivate var line: String {
         var text =
             "{\"type\":\"\(kind.rawValue)\",\"process\":\(process.json),\"f\":\(HistoryValue.text(function).json)"

@@ -15,7 +15,8 @@ extension TrialDeclaration {
             flags: [freezes, scopeTTL, seed, store, program]),
         CommandDeclaration(
             "frozen-client", summary: "A process that uses the library is frozen until its lock has passed on.",
-            discussion: "Passes if no call succeeds after SIGCONT, the body is cancelled and the old token is refused.",
+            discussion:
+                "Passes if no call succeeds after SIGCONT, the body is cancelled and the old fencing token is refused.",
             flags: [freezes, scopeTTL, seed, store, program]),
         CommandDeclaration(
             "lost-answers", summary: "The library increments a counter while a proxy breaks its connections.",

@@ -73,7 +73,8 @@ package enum TrialDeclaration {
     private static let crowd = CommandDeclaration(
         "crowd", summary: "Many clients of the library take one lock, while clients and leaders die.",
         discussion: """
-            Passes if no revision has two holders, tokens increase, no client waits forever and the queue ends up empty.
+            Passes if no revision has two holders, fencing tokens increase, no client waits forever and the queue \
+            ends up empty.
             """,
         flags: [clients, time] + common)
 

@@ -31,7 +31,7 @@ struct MemberLaunch: Sendable {
 }
 
 struct ConcordTarget: Target {
-    /// The exit codes of docs/operations-reference.md that faults can cause.
+    /// The exit codes of docs/reference/operations.md that faults can cause.
     enum Exit {
         static let corrupt: Int32 = 65
         static let removed: Int32 = 69

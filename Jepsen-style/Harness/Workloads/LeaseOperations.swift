@@ -18,7 +18,7 @@ enum LeaseState {
     case unknown
 }
 
-// Lease operations. Each sends one request and records it as described in docs/histories.md.
+// Lease operations. Each sends one request and records it as described in docs/reference/histories.md.
 extension WorkloadClient {
     func grantLease(ttl: Duration) -> HeldLease? {
         let milliseconds = Int64(ttl / .milliseconds(1))

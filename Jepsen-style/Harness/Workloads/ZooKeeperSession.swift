@@ -1,6 +1,7 @@
 import ConcordChecker
 
-/// A client's side of one ZooKeeper session. Each method records one operation, as described in docs/histories.md.
+/// A client's side of one ZooKeeper session. Each method records one operation, as described in
+/// docs/reference/histories.md.
 final class ZooKeeperSession {
     typealias Failure = ZooKeeperConnection.Failure
 

@@ -1,7 +1,7 @@
 import ConcordRaft
 import ConcordStorage
 
-// Keeps only the newest entries in memory, and has older ones read back from disk (docs/decisions/0041).
+// Keeps only the newest entries in memory, and has older ones read back from disk (docs/internals/decisions/0041).
 
 extension Replica {
     /// Evicts old entries, and asks the disk for those that are needed again.

@@ -9,7 +9,7 @@ package struct StepBudgetExceeded: Error {
 /// so nobody has to foresee their cost. A step is the cost of visiting one history event, about 50 ns.
 ///
 /// There are two limits. Beyond that of the request, it fails. Beyond that of the turn, its result is void, and it
-/// starts again as a job. See docs/decisions/0047-long-work-runs-on-a-copy.md.
+/// starts again as a job. See docs/internals/decisions/0047-long-work-runs-on-a-copy.md.
 package struct StepBudget: Sendable {
     /// More steps than any work takes, with room to multiply them.
     package static let unlimited = 1 << 50

@@ -5,7 +5,7 @@ package import ConcordReplica
 package import ConcordState
 
 /// Serves Consul's HTTP API for one member. It has no channels, which an `HTTPFrontEnd` keeps for it. See
-/// docs/decisions/0051.
+/// docs/internals/decisions/0051.
 package final class ConsulFrontEnd {
     let settings: ConsulSettings
     let gateway: Gateway

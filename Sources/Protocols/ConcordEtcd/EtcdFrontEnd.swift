@@ -7,7 +7,7 @@ internal import ConcordRaft
 package import ConcordReplica
 package import ConcordState
 
-/// Serves etcd's protocol for one member, over gRPC and over the JSON gateway. See docs/decisions/0050.
+/// Serves etcd's protocol for one member, over gRPC and over the JSON gateway. See docs/internals/decisions/0050.
 ///
 /// It has no port of its own. The HTTP front end hands over a channel for good if it begins with the preface of HTTP/2,
 /// and otherwise for one request.

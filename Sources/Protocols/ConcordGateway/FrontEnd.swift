@@ -2,7 +2,7 @@ package import ConcordReplica
 package import ConcordState
 
 /// One protocol. It has no socket, clock or randomness: bytes come and go through channels, and everything else through
-/// the gateway. See docs/decisions/0046.
+/// the gateway. See docs/internals/decisions/0046.
 ///
 /// The calls of one turn come in the order of their declaration. The state is lent between two entries. A front end
 /// must not keep it, or the next write would copy its pages.

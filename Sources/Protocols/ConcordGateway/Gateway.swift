@@ -4,7 +4,7 @@ package import ConcordReplica
 package import ConcordState
 
 /// The only way from a client to the replica. It owns what all protocols share: admission, read barriers, the memory
-/// budgets, rate limits and the audit log. See docs/decisions/0046.
+/// budgets, rate limits and the audit log. See docs/internals/decisions/0046.
 ///
 /// `Member` makes the calls of a turn.
 package final class Gateway {

@@ -4,7 +4,7 @@ import ConcordModel
 package import ConcordReplica
 package import ConcordState
 
-/// Serves ZooKeeper's protocol for one member. See docs/decisions/0043.
+/// Serves ZooKeeper's protocol for one member. See docs/internals/decisions/0043.
 ///
 /// Reads are answered from the member's state after a read barrier. Writes and renewals go through the gateway.
 package final class ZooKeeperFrontEnd: FrontEnd {

@@ -8,7 +8,7 @@ internal import ConcordLinux
 internal import ConcordProbe
 internal import Synchronization
 
-/// The process that stands for one machine. It has no data of its own. See docs/decisions/0055.
+/// The process that stands for one machine. It has no data of its own. See docs/internals/decisions/0055.
 ///
 /// It serves a few local programs, so each connection and each duty simply has a thread that blocks.
 package final class Agent: Sendable {

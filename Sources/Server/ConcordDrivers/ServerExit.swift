@@ -1,4 +1,4 @@
-/// The exit codes of `concordd`, which follow sysexits.h where possible. See docs/operations-reference.md.
+/// The exit codes of `concordd`, which follow sysexits.h where possible. See docs/reference/operations.md.
 package enum ServerExit: Int32, Sendable {
     case success = 0
     /// The command line is invalid.

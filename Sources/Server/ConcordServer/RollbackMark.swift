@@ -21,7 +21,7 @@ enum RollbackMark {
             "it has forgotten votes and writes, so replace it: run 'concord member remove \(name)' at another member, "
             + "empty the data directory, and start it with --join \(peerURL ?? "URL") instead of --cluster, and with "
             + "--join-token-file if the cluster has tokens. If a majority was rolled back, "
-            + "restore a backup: see docs/operations-recovery.md"
+            + "restore a backup: see docs/guides/runbooks/restore.md"
         log.error("directory_rolled_back", [("reason", .text(reason)), ("advice", .text(advice))])
     }
 }

@@ -77,6 +77,9 @@ package enum ToolDeclaration {
             Exit codes: 0 success; 1 not found, or another failure; 2 usage error; 3 partial success, with the \
             skipped items listed on standard error; 4 cluster unavailable; 5 cluster out of space; 6 output \
             cannot be written. Automatic retries do not apply a write twice.
+
+            A node is an entry in the tree of keys, and a member is a server. An access token identifies a \
+            client, and a fencing token numbers a grant of a lock. A guard ties nodes to a lock.
             """,
         version: Release.version,
         flags: [endpoints, timeout, json, caFile, certificateFile, keyFile, AccessDeclaration.tokenFile],
@@ -122,7 +125,7 @@ package enum ToolDeclaration {
             .init("put /config/db host=b --if-match 42", "Write only if the node is still at revision 42"),
             .init("put /results/7 done --ttl 1h", "Write a node that is removed after an hour"),
             .init("put /jobs --container", "Create a node that is removed with its last child"),
-            .init("put /billing/7 paid --fencing-token 500@/billing", "Write to a guarded path with token 500"),
+            .init("put /billing/7 paid --fencing-token 500@/billing", "Write to a guarded path with fencing token 500"),
         ])
 
     private static let remove = CommandDeclaration(
@@ -153,7 +156,10 @@ package enum ToolDeclaration {
 
     private static let status = CommandDeclaration(
         "status", summary: "Shows each member's role, health and replication progress.",
-        discussion: "If there is no leader, shows each member's own status and exits with 1.",
+        discussion: """
+            If there is no leader, shows each member's own status and exits with 1. TERM is a member's current \
+            Raft term, and EPOCH the term of the last entry that it has applied.
+            """,
         examples: [.init("status", "Show the cluster"), .init("status --json", "Print the result as JSON")])
 
     private static let member = CommandDeclaration(

@@ -18,8 +18,8 @@ struct Answer {
     var revision: Int64?
 }
 
-/// A simple sequential implementation of a model in docs/histories.md. Tests use it to generate valid histories and as
-/// an oracle for the checkers.
+/// A simple sequential implementation of a model in docs/reference/histories.md. Tests use it to generate valid
+/// histories and as an oracle for the checkers.
 protocol PlainObject {
     /// - Returns: `nil` if the request is blocked in the current state.
     mutating func perform(_ request: Request, by process: HistoryValue) -> Answer?

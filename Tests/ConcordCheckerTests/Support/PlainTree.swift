@@ -1,6 +1,6 @@
 import ConcordChecker
 
-/// A literal implementation of the tree rules in docs/histories.md that keeps every past revision.
+/// A literal implementation of the tree rules in docs/reference/histories.md that keeps every past revision.
 struct PlainTree: PlainObject {
     struct Node: Equatable {
         var value: HistoryValue

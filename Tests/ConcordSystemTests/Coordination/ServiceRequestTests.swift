@@ -72,7 +72,7 @@ import Testing
         let loop = try scripts.start(
             """
             root=$(dirname '\(#filePath)')/../../..
-            bash $root/.ci/block $root/docs/guide/services.md register |
+            bash $root/.ci/block $root/docs/reference/services.md register |
                 sed 's/127[.]0[.]0[.]1:74[0-9]*/127.0.0.1:\(scripts.cluster.slots[0].clientPort)/' >register
             . ./register
             echo $service >service

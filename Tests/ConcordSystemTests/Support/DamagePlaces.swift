@@ -1,6 +1,6 @@
 import ConcordBytes
 
-/// The outcome of starting a member on a corrupt directory (see docs/testing.md).
+/// The outcome of starting a member on a corrupt directory (see docs/internals/testing.md).
 enum DamageConsequence: String, CaseIterable {
     /// Nothing is logged, because the bytes are never read or no data is missing.
     case unnoticed = "not looked at"

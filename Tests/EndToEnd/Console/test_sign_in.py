@@ -17,7 +17,7 @@ class SignInTests(BrowserTest):
         token = member.call('PUT', '/v1/auth/tokens/ada', {'roles': ['app']})['token']
 
         self.open('', 'needs the right')
-        self.click('Sign in with a token')
+        self.click('Sign in with an access token')
         self.sign_in('wrong')
         self.see('unauthenticated', within='dialog')
         self.check_layout('sign-in')
@@ -40,7 +40,7 @@ class SignInTests(BrowserTest):
         self.submit('Cancel')
 
         member.call('DELETE', '/v1/auth/tokens/ada')
-        self.see('unauthenticated', 'Sign in with a token')
+        self.see('unauthenticated', 'Sign in with an access token')
         self.assertNotIn('fast', self.text())
         self.click('Sign in')
         self.sign_in(member.token)
@@ -49,5 +49,5 @@ class SignInTests(BrowserTest):
         self.find('#account').click()
         self.check_layout('account')
         self.click('Sign out')
-        self.see('Sign in with a token')
+        self.see('Sign in with an access token')
         self.assertEqual(self.script('return [sessionStorage.length, document.cookie]'), [0, ''])

@@ -1,4 +1,4 @@
-"""nginx, HAProxy and Prometheus, configured from docs/guide/services.md. Each reports the servers that it uses."""
+"""nginx, HAProxy and Prometheus, configured from docs/reference/services.md. Each reports the servers that it uses."""
 import contextlib
 import csv
 import json
@@ -14,7 +14,7 @@ DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def guide(block: str) -> str:
-    return run("bash", ROOT / ".ci/block", ROOT / "docs/guide/services.md", block)
+    return run("bash", ROOT / ".ci/block", ROOT / "docs/reference/services.md", block)
 
 
 def fetch(url: str) -> str:

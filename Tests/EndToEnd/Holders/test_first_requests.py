@@ -125,7 +125,8 @@ class Guide(Case):
 
     def take(self):
         """Runs the block as a reader would paste it, and returns `$token`."""
-        block = subprocess.check_output(['bash', '.ci/block', 'docs/guide/locks.md', 'take'], cwd=ROOT, text=True)
+        page = 'docs/reference/lock-holders.md'
+        block = subprocess.check_output(['bash', '.ci/block', page, 'take'], cwd=ROOT, text=True)
         Process('take', ['bash', '-c', f'trap \'printf %s "$token" >token\' EXIT\n{block}']).wait()
         return Path('token').read_text()
 

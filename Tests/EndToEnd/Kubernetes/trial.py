@@ -1,4 +1,4 @@
-"""Follows docs/guide/kubernetes.md under load, and checks that every acknowledged write survives. See `run`."""
+"""Follows docs/guides/kubernetes.md under load, and checks that every acknowledged write survives. See `run`."""
 import itertools
 import json
 import os

@@ -17,7 +17,7 @@ def certify():
 
 def from_guide(name, port, members):
     """Returns the guide's configuration with the addresses and files of this test."""
-    text = run('bash', ROOT / '.ci/block', ROOT / 'docs/guide/proxy.md', name)
+    text = run('bash', ROOT / '.ci/block', ROOT / 'docs/guides/proxy.md', name)
     for number, member in enumerate(members, 1):
         text = text.replace(f'10.0.0.{number}:7400', f'{member.host}:{member.port}')
     text = text.replace('listen 443', f'listen {LOOPBACK}:{port}').replace('bind :443', f'bind {LOOPBACK}:{port}')

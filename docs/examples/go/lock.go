@@ -1,6 +1,6 @@
 //go:build linux
 
-// Lock works under a Concord lock, by the rules of docs/guide/other-languages.md.
+// Lock works under a Concord lock, by the rules of docs/reference/lock-holders.md.
 //
 //	CONCORD_ENDPOINTS=URL,URL,... [CONCORD_TOKEN=SECRET] lock PATH TTL_SECONDS WORK_SECONDS
 //

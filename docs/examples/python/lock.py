@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Works under a Concord lock, by the rules of docs/guide/other-languages.md. Needs Linux and Python 3.9.
+"""Works under a Concord lock, by the rules of docs/reference/lock-holders.md. Needs Linux and Python 3.9.
 
     CONCORD_ENDPOINTS=URL,URL,... [CONCORD_TOKEN=SECRET] lock.py PATH TTL_SECONDS WORK_SECONDS
 

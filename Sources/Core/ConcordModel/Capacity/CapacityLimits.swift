@@ -1,4 +1,4 @@
-/// The limits of quotas, and of the room that the members have. See docs/decisions/0057.
+/// The limits of quotas, and of the room that the members have. See docs/internals/decisions/0057.
 package enum CapacityLimits {
     package static let featureLevel: UInt16 = 5
 

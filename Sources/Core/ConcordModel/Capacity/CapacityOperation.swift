@@ -1,6 +1,7 @@
 package import ConcordBytes
 
-/// How many bytes of state and history the members have room for, as the leader has found. See docs/decisions/0057.
+/// How many bytes of state and history the members have room for, as the leader has found. See
+/// docs/internals/decisions/0057.
 package struct Room: Equatable, Sendable {
     /// What the voter with the least memory can hold.
     package var memoryBytes: UInt64

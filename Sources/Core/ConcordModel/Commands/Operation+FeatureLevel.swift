@@ -1,4 +1,4 @@
-// The feature level determines which commands and formats every member understands. See docs/decisions/0024.
+// The feature level determines which commands and formats every member understands. See docs/internals/decisions/0024.
 
 extension Operation {
     /// The lowest feature level at which this operation may appear in the log. Older builds cannot decode it.

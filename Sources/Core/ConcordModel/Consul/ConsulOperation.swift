@@ -1,4 +1,4 @@
-/// A change that a client of Consul's API asks for. See docs/decisions/0051.
+/// A change that a client of Consul's API asks for. See docs/internals/decisions/0051.
 package enum ConsulOperation: Equatable, Sendable {
     /// A single write is a transaction of one step.
     case transaction([ConsulStep])

@@ -1,4 +1,4 @@
-/// A change that an etcd client asks for. See docs/decisions/0050.
+/// A change that an etcd client asks for. See docs/internals/decisions/0050.
 package enum EtcdOperation: Equatable, Sendable {
     case transaction(EtcdTransaction)
     case compact(Int64)

@@ -1,4 +1,4 @@
-/// The limits of the machines that agents stand for. See docs/decisions/0055.
+/// The limits of the machines that agents stand for. See docs/internals/decisions/0055.
 package enum MachineLimits {
     package static let featureLevel: UInt16 = 5
 

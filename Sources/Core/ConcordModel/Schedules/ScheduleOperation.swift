@@ -1,4 +1,4 @@
-/// An operation on the schedule of a lock. See docs/decisions/0058.
+/// An operation on the schedule of a lock. See docs/internals/decisions/0058.
 package enum ScheduleOperation: Equatable, Sendable {
     /// If the period is due, gives the lock to the lease and records a run.
     case start(RunStart)

@@ -1,4 +1,4 @@
-/// An operation of the ZooKeeper front end. A session is a lease with a password. See docs/decisions/0043.
+/// An operation of the ZooKeeper front end. A session is a lease with a password. See docs/internals/decisions/0043.
 package enum ZooKeeperOperation: Equatable, Sendable {
     /// The session's id is the revision of this operation, and its first attachment is number 1.
     case openSession(ttlMilliseconds: UInt64, passwordDigest: [UInt8])

@@ -27,7 +27,7 @@ extension Raft {
     ///
     /// One other voter is enough, because a quorum may never get ahead. A leader that reaches only one of its two
     /// followers keeps that follower from voting for the other, yet cannot commit without its own disk
-    /// (docs/decisions/0021).
+    /// (docs/internals/decisions/0021).
     @inline(__always) private var isHeldUpByItsDisk: Bool {
         guard let oldest = persistence.pending.first, now >= oldest.issuedAt + diskHangTimeout else { return false }
         return log.configuration.members.contains { member in
@@ -79,7 +79,7 @@ extension Raft {
     }
 
     /// Steps down if this leader has a quorum only with followers that cannot write, while voters that it cannot reach
-    /// are campaigning. They need the votes of the followers that this leader holds (docs/decisions/0021).
+    /// are campaigning. They need the votes of the followers that this leader holds (docs/internals/decisions/0021).
     mutating func giveUpIfQuorumHangs() {
         guard role == .leader, let campaignAt = leaderState.lastCampaignAt,
             now < campaignAt + settings.diskHangTimeoutMilliseconds

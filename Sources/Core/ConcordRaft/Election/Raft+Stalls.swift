@@ -1,4 +1,4 @@
-// Keeps a member from mistaking its own stall for the silence of its peers (docs/decisions/0031).
+// Keeps a member from mistaking its own stall for the silence of its peers (docs/internals/decisions/0031).
 
 extension Raft {
     /// Extends the timeouts that measure the peers' silence if this turn is much later than `nextDeadline` asked for.

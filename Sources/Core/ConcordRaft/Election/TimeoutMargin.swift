@@ -1,4 +1,5 @@
-/// What a member adds to the election timeout for one link, after messages on it were late (docs/decisions/0052).
+/// What a member adds to the election timeout for one link, after messages on it were late
+/// (docs/internals/decisions/0052).
 ///
 /// Invariant: the margin is at most `RaftSettings.marginMillisecondsMax`.
 struct TimeoutMargin: Sendable {

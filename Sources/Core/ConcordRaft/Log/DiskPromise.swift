@@ -1,4 +1,5 @@
-/// What a member has shown to be on its disk. Raft's safety rests on its never forgetting that (docs/decisions/0053).
+/// What a member has shown to be on its disk. Raft's safety rests on its never forgetting that
+/// (docs/internals/decisions/0053).
 package struct DiskPromise: Equatable, Sendable {
     /// It has stored this term or a later one.
     package var term = Term.zero

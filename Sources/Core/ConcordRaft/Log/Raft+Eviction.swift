@@ -1,4 +1,4 @@
-// Keeps only the newest entries in memory, and has older ones read back from disk (docs/decisions/0041).
+// Keeps only the newest entries in memory, and has older ones read back from disk (docs/internals/decisions/0041).
 
 struct PendingLogRead: Sendable {
     var first: LogIndex

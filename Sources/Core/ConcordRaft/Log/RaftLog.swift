@@ -3,7 +3,7 @@
 /// Entries before `firstIndex` were *released*, that is, compacted into a snapshot. They were committed, so they match
 /// every leader's log (dissertation §5.1). Only the position of the last one is kept.
 ///
-/// An *evicted* entry is still in the log, but its payload is only on disk (docs/decisions/0041).
+/// An *evicted* entry is still in the log, but its payload is only on disk (docs/internals/decisions/0041).
 package struct RaftLog: Sendable {
     /// A configuration and the index at which it takes effect.
     package struct IndexedConfiguration: Sendable {

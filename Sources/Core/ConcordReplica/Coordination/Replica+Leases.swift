@@ -4,7 +4,7 @@ import ConcordState
 import ConcordStorage
 
 // Lease renewal and expiry. Keep-alives go to the leader, which logs something only if a lease's deadline is in the way
-// (docs/decisions/0054). Only the leader expires leases, with a command that is valid only in its own term.
+// (docs/internals/decisions/0054). Only the leader expires leases, with a command that is valid only in its own term.
 
 extension Replica {
     // MARK: Clients

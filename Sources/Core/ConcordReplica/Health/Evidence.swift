@@ -1,7 +1,7 @@
 import ConcordModel
 import ConcordState
 
-// Tells dead machines from a partition that has cut the members off. See docs/decisions/0056.
+// Tells dead machines from a partition that has cut the members off. See docs/internals/decisions/0056.
 
 /// The rule for probed hosts and for agents alike: one silent machine is dead, and most of them are a partition.
 private func suggestsPartition(silent: Int, heard: Int) -> Bool { silent >= 2 && silent > heard }

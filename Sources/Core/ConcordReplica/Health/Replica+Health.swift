@@ -4,7 +4,7 @@ import ConcordState
 import ConcordStorage
 
 // Health checks. The leader probes, a voter confirms a failure, and only a change of status is logged, with a command
-// that is valid only in the leader's term. See docs/protocol.md#health-checks.
+// that is valid only in the leader's term. See docs/internals/protocol.md#health-checks.
 
 extension Replica {
     private var instancesPerTurn: Int { min(start.appliedCommandsPerTurn, ReplicaLimits.checkedInstancesPerTurn) }

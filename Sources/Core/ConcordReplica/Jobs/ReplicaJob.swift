@@ -3,7 +3,7 @@ import ConcordRaft
 import ConcordState
 
 /// Work that is too long for a turn. A job has its own copy of the state, so jobs may run on any thread and in any
-/// order. See docs/decisions/0047-long-work-runs-on-a-copy.md.
+/// order. See docs/internals/decisions/0047-long-work-runs-on-a-copy.md.
 package struct ReplicaJob: Sendable {
     enum Work: Sendable {
         case entry(id: UInt64, EntryWork)

@@ -3,7 +3,7 @@ import ConcordModel
 import ConcordRaft
 import ConcordStorage
 
-// Notices a data directory that has gone back in time, or has been removed. See docs/decisions/0053.
+// Notices a data directory that has gone back in time, or has been removed. See docs/internals/decisions/0053.
 
 /// What this member knows of its own run and of its peers'.
 struct RunDirectory: Sendable {

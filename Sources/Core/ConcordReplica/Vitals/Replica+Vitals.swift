@@ -3,7 +3,8 @@ import ConcordRaft
 import ConcordState
 import ConcordStorage
 
-// The members tell each other of their machines, and the leader logs how much room they have. See docs/decisions/0057.
+// The members tell each other of their machines, and the leader logs how much room they have. See
+// docs/internals/decisions/0057.
 
 /// A member of the cluster as this one sees it.
 package struct MemberCondition: Sendable {

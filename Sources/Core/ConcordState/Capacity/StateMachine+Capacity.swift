@@ -1,7 +1,7 @@
 import ConcordBytes
 package import ConcordModel
 
-// The room of the cluster, its quotas, and what its tables hold. See docs/decisions/0057.
+// The room of the cluster, its quotas, and what its tables hold. See docs/internals/decisions/0057.
 
 /// How full one of the state's bounded tables is.
 package struct TableUse: Equatable, Sendable {

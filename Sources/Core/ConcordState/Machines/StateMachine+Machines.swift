@@ -2,7 +2,7 @@ import ConcordBytes
 package import ConcordModel
 
 // The machines that agents stand for. A machine is a hidden node: its lease owns it while it is alive, and afterwards it
-// is a TTL node. See docs/decisions/0055.
+// is a TTL node. See docs/internals/decisions/0055.
 
 /// A machine as it is stored.
 package struct StoredMachine: Equatable, Sendable {

@@ -2,7 +2,7 @@ import ConcordBytes
 package import ConcordModel
 
 // Jobs that start at most once in each period. A schedule is a hidden node that is named by its lock. See
-// docs/decisions/0058.
+// docs/internals/decisions/0058.
 
 extension NodeRecord {
     func schedule(runsMax: Int = ScheduleLimits.runsMax) -> ScheduleRecord? {

@@ -4,7 +4,7 @@ import ConcordModel
 ///
 /// An offset never names two messages of one topic name. A deleted topic therefore leaves a tombstone, and its
 /// successor starts above the revision that creates it. A tombstone with the empty key stands for all unknown names.
-/// See docs/decisions/0033-an-offset-is-never-reused.md.
+/// See docs/internals/decisions/0033-an-offset-is-never-reused.md.
 struct TopicTable: Sendable {
     private(set) var records = OrderedIndex<TopicRecord>()
     private(set) var messages = OrderedIndex<MessageRecord>()

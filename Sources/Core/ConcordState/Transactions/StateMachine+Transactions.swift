@@ -1,6 +1,6 @@
 import ConcordModel
 
-// Applies transactions. See docs/decisions/0032-a-transaction-commits-its-net-effect.md.
+// Applies transactions. See docs/internals/decisions/0032-a-transaction-commits-its-net-effect.md.
 
 extension StateMachine {
     /// Runs one branch of a transaction. A refusal leaves the state exactly as it was.

@@ -19,7 +19,7 @@ struct DeadlineRecord: IndexedRecord {
     }
 }
 
-/// The deadlines of childless containers and TTL nodes. See docs/decisions/0044.
+/// The deadlines of childless containers and TTL nodes. See docs/internals/decisions/0044.
 struct NodeDeadlines: Sendable {
     @Indirect private(set) var records = OrderedIndex<DeadlineRecord>()
     /// Derived, so neither hashed nor serialized.

@@ -3,7 +3,7 @@ import ConcordModel
 
 /// The node tree: live nodes, directory records and the history, connected by chains of events.
 ///
-/// See docs/decisions/0001-one-structure-for-versions-history-and-listing.md for the rationale.
+/// See docs/internals/decisions/0001-one-structure-for-versions-history-and-listing.md for the rationale.
 struct Tree: Sendable {
     var nodes = OrderedIndex<NodeRecord>()
     var directories = OrderedIndex<DirectoryRecord>()

@@ -1,7 +1,7 @@
 import ConcordBytes
 package import ConcordModel
 
-// ZooKeeper sessions and imports. See docs/decisions/0043.
+// ZooKeeper sessions and imports. See docs/internals/decisions/0043.
 
 extension StateMachine {
     mutating func perform(_ operation: ZooKeeperOperation, of command: Command) throws(RefusalError) -> Outcome {

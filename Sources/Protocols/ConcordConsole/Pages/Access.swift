@@ -23,7 +23,7 @@ let accessJS: StaticString = #"""
       const value = input({ readonly: true, value: token, onfocus: (event) => event.target.select() });
       dialog({
         title: ['Token ', text(id)],
-        content: [field('Token', value), h('p', 'Copy it now. It cannot be shown again.')],
+        content: [field('Access token', value), h('p', 'Copy it now. It cannot be shown again.')],
       });
     }
 
@@ -148,7 +148,7 @@ let accessJS: StaticString = #"""
         const [tokens, roles] = await Promise.all([read('tokens'), read('roles')]);
         const columns = ['Token', 'Roles', 'Proof', 'Expires', 'Rate', 'Actions'];
         return [
-          card('Tokens', table(columns, tokens.tokens.map(tokenRow), 'None.'), tokens.controls()),
+          card('Access tokens', table(columns, tokens.tokens.map(tokenRow), 'None.'), tokens.controls()),
           card('Roles', table(['Role', 'Rights', 'Actions'], roles.roles.map((role) => roleRow(view, role)), 'None.'),
             roles.controls()),
         ];

@@ -13,7 +13,7 @@ let locksJS: StaticString = #"""
     function release({ path, holder: { lease, token } }) {
       dialog({
         title: ['Release ', text(path), '?'], action: 'Release', isDestructive: true,
-        content: h('p', `The next waiter gets the lock, and writes with token ${token} are refused. `,
+        content: h('p', `The next waiter gets the lock, and writes with fencing token ${token} are refused. `,
           'The holder stops only at its next renewal, so both jobs may run at once until then. Evict prevents that.'),
         async submit() {
           await write('DELETE', `v1/locks/${segment(path)}`, { query: { lease, token } });

@@ -8,7 +8,7 @@ let dialogsJS: StaticString = #"""
       guarded: 'Only the holder of the lock can write here. The Locks page shows who holds it.',
       not_empty: 'The node has gained children. Close this dialog and look at them first.',
       revision_mismatch: 'Another client changed the node after you opened it. Nothing was written.',
-      unauthenticated: 'Sign in with a token that has not expired or been revoked.',
+      unauthenticated: 'Sign in with an access token that has not expired or been revoked.',
       compacted: 'The cluster no longer keeps that part of its history.',
     };
 

@@ -31,7 +31,7 @@ let sessionJS: StaticString = #"""
         return card('Your rights cover only these paths', table(['Path'], prefixes.map((path) => [link(page, path)])));
       }
       return card(null, empty(`This page needs the right ${scope}:read.`, h('br'), h('br'),
-        button('Sign in with a token', signIn, { class: 'primary' })));
+        button('Sign in with an access token', signIn, { class: 'primary' })));
     }
 
     // Signing in must work without a quorum, when the console is needed most.
@@ -58,7 +58,7 @@ let sessionJS: StaticString = #"""
       dialog({
         title: 'Sign in', action: 'Sign in',
         content: [
-          field('Token', input),
+          field('Access token', input),
           h('p.muted', 'An administrator creates one with ', h('code', 'concord token create'), '. ',
             isSecureContext ? 'It is kept for this tab only.' : 'This connection is not encrypted.'),
         ],

@@ -5,7 +5,7 @@ import ConcordState
 
 /// What is wrong with a cluster or soon will be, as one member sees it. It needs no quorum.
 ///
-/// `concord doctor`, the console, the log and the metrics all show these findings. docs/guide/doctor.md lists them.
+/// `concord doctor`, the console, the log and the metrics all show these findings. docs/reference/doctor.md lists them.
 package struct Diagnosis {
     let state: StateMachine
     let status: StatusView
@@ -75,7 +75,7 @@ package struct Diagnosis {
         } else if members.count(where: \.isVoter) == 2 {
             add(
                 "two_voters", .warning, "The cluster has two voters, so the failure of either one stops it.",
-                advice: "Start a third with --join: docs/operations.md#add-a-member.")
+                advice: "Start a third with --join: docs/guides/runbooks/resize.md.")
         }
     }
 
@@ -89,7 +89,8 @@ package struct Diagnosis {
                 "mixed_versions", .warning, "The members run different builds: \(parts.joined(separator: "; ")).",
                 advice:
                     "Finish the upgrade, one member at a time, and ask 'concord doctor --stop NAME' before each. After "
-                    + "the last, there is no way back unless you set --feature-level-max: docs/operations.md#upgrade.")
+                    + "the last, there is no way back unless you set --feature-level-max: "
+                    + "docs/guides/runbooks/upgrade.md.")
         }
         let holders = members.filter { $0.featureLevel ?? .max < ModelLimits.featureLevel }.map(\.name)
         guard builds.count == 1, state.featureLevel < ModelLimits.featureLevel, !holders.isEmpty else { return }
@@ -107,13 +108,13 @@ package struct Diagnosis {
             add(
                 "open_cluster", exposed.isEmpty ? .notice : .warning,
                 "The cluster has no tokens, so anyone \(who) can read and change everything.",
-                advice: "Turn on TLS, and run 'concord token init' on a member's machine: docs/operations-security.md.")
+                advice: "Turn on TLS, and run 'concord token init' on a member's machine: docs/reference/security.md.")
         }
         let plain = exposed.filter { $0.vitals?.flags.contains(.acceptsPlaintext) == true }.map(\.name)
         if state.isAccessEnabled, !plain.isEmpty {
             add(
                 "plaintext", .notice, "Tokens can cross the network unencrypted to \(plain.joined(separator: ", ")).",
-                advice: "Unless a proxy adds TLS, give the members --tls-dir: docs/operations-security.md.")
+                advice: "Unless a proxy adds TLS, give the members --tls-dir: docs/reference/security.md.")
         }
         let end = status.clusterClock + DiagnosisLimits.expiryMilliseconds
         for token in state.access.tokens(expiringBefore: end, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1) {
@@ -136,7 +137,7 @@ package struct Diagnosis {
                 "member_down", .error, subject: name, "Nothing has come from \(name) for \(Diagnosis.span(silence)).",
                 advice:
                     "Start it. If it runs, it hangs or is cut off: check its log and its peer port, and restart it. If its "
-                    + "data is lost, it must be removed and --join again: docs/operations-recovery.md#replace-a-lost-member."
+                    + "data is lost, it must be removed and --join again: docs/guides/runbooks/replace-a-member.md."
             )
         }
         if member.stuckMilliseconds >= ReplicaLimits.stalledMilliseconds {
@@ -161,7 +162,7 @@ package struct Diagnosis {
             "A certificate of \(name) \(when).",
             advice:
                 "Issue new ones with 'concord tls member DIRECTORY \(name) --host HOST', copy them to its --tls-dir "
-                + "and send it SIGHUP. Its log names the file; an authority needs docs/operations-security.md.")
+                + "and send it SIGHUP. Its log names the file; an authority needs docs/reference/security.md.")
     }
 
     private mutating func checkMachine(of name: String, _ vitals: Vitals) {
@@ -174,7 +175,7 @@ package struct Diagnosis {
                     + "are free, and its data takes \(SizeText.text(vitals.diskUsedBytes)).",
                 advice:
                     "It should have \(SizeText.text(needed)) free. Remove other programs' files, but none in its --data. "
-                    + "Or enlarge the disk, or move the directory: docs/operations-recovery.md#make-space.")
+                    + "Or enlarge the disk, or move the directory: docs/guides/runbooks/full-disk.md.")
         }
         if vitals.syncMicroseconds >= DiagnosisLimits.slowSyncMicroseconds {
             let isLeading = name == status.name && status.roleName == "leader"

@@ -74,7 +74,7 @@ extension ServerFlags {
         discussion: """
             The agent holds one lease for the machine. When that ends, the services that were registered through the \
             agent are unlisted, and Consul's sessions on the machine end. It keeps no data, and a restart within --ttl \
-            changes nothing. SIGHUP reads the service files and the tokens again.
+            changes nothing. SIGHUP reads the service files and the access tokens again.
             """,
         flags: [
             agentMembers, agentName, agentAddress, agentToken, anonymousToken, agentAuthorities, agentCertificate,

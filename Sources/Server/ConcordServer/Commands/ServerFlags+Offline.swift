@@ -19,7 +19,7 @@ extension ServerFlags {
             + "revision or fencing token is reused")
     static let raiseEpoch = Flag(
         "raise-epoch", .integer(in: 1...(1 << 52)), default: "\(BackupLimits.epochRaise)",
-        help: "how far to advance the epoch; must exceed the old cluster's elections since the backup")
+        help: "how far to advance the epoch (Raft's term); must exceed the old cluster's elections since the backup")
     static let dumpLog = Switch(
         "dump-log",
         help: "print the log entries to standard output as JSON lines, and the report to standard error")

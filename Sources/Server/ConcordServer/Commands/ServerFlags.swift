@@ -47,7 +47,7 @@ package enum ServerFlags {
         help: "a file with the old secret, which is accepted too while the members change to a new one")
     static let allowUnauthenticated = Switch(
         "allow-unauthenticated", environment: "CONCORD_ALLOW_UNAUTHENTICATED",
-        help: "let --listen be reached from other machines without TLS, and by anyone until tokens exist")
+        help: "let --listen be reached from other machines without TLS, and by anyone until access tokens exist")
     static let heartbeat = Flag(
         "heartbeat", environment: "CONCORD_HEARTBEAT", .duration(in: .milliseconds(5)...(.seconds(10))),
         default: "50ms", help: "how often the leader sends heartbeats")
@@ -78,7 +78,8 @@ package enum ServerFlags {
     static let port = Flag(
         "port", .integer(in: 1...65_000, "PORT"), default: "7400",
         help: "the first member's client port; its peer port is the next one, the next member's ports are 10 above")
-    static let secure = Switch("secure", help: "use TLS on all ports and require a token; both are created in --data")
+    static let secure = Switch(
+        "secure", help: "use TLS on all ports and require an access token; both are created in --data")
     static let devDNS = Switch("dns", help: "also answer DNS queries, on each member's port + 1200: 8600, 8610, 8620")
     static let members = Flag("members", .integer(in: 1...9), default: "3", help: "how many members")
 

@@ -1,4 +1,4 @@
-// The right that each request needs, as docs/guide/access.md lists them.
+// The right that each request needs, as docs/reference/rights.md lists them.
 
 struct Caller {
     /// The id of the token.

@@ -1,6 +1,6 @@
 import ConcordScripted
 
-/// Predicts the answers of DNS from the registered instances, by docs/guide/services.md.
+/// Predicts the answers of DNS from the registered instances, by docs/reference/services.md.
 struct ZoneModel {
     typealias Answer = DNSScenario.Answer
     typealias Record = DNSScenario.Record

@@ -1,7 +1,7 @@
 import ConcordSimulator
 import ConcordModel
 
-/// etcd's users, roles and permissions, by the rules of docs/guide/from-etcd.md.
+/// etcd's users, roles and permissions, by the rules of docs/reference/etcd.md.
 struct EtcdUsers {
     enum Caller: Equatable {
         case anonymous

@@ -8,7 +8,8 @@ import ConcordReplica
 import ConcordScripted
 import ConcordSimulator
 
-// Which requests the member takes, and how long they wait (docs/guarantees.md, "Overload" and "Access control").
+// Which requests the member takes, and how long they wait (docs/reference/specification.md, "Overload" and "Access
+// control").
 extension HTTPScenario {
     static let renewal = Request("POST /v1/leases/00000000ffffffff/keepalive")
 

@@ -6,7 +6,7 @@ import ConcordModel
 import ConcordReplica
 import ConcordSimulator
 
-// What the gateway promises to the ports and to the front ends of all protocols (docs/decisions/0046).
+// What the gateway promises to the ports and to the front ends of all protocols (docs/internals/decisions/0046).
 extension HTTPScenario {
     /// Idle front ends get no calls until one of them wakes up.
     func skipIdleFrontEnds(_ stub: Stub) throws {

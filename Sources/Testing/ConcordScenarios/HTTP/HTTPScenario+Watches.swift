@@ -4,7 +4,7 @@ import ConcordModel
 import ConcordReplica
 import ConcordScripted
 
-// Watches with large revisions, slow readers and a short history (docs/guarantees.md, "Watches").
+// Watches with large revisions, slow readers and a short history (docs/reference/specification.md, "Watches").
 extension HTTPScenario {
     func watch(_ query: String, isHTTP10: Bool = false) throws -> Link {
         let link = try connect()

@@ -7,7 +7,8 @@ import ConcordSimulator
 import ConcordState
 import ConcordStorage
 
-/// Leads small clusters into the situations that docs/protocol.md describes, and checks what the members do and when.
+/// Leads small clusters into the situations that docs/internals/protocol.md describes, and checks what the members do
+/// and when.
 ///
 /// The cluster simulation demands that a cluster stays correct and recovers. It cannot tell whether a timer, a budget or
 /// a notice is right if another mechanism makes up for it.

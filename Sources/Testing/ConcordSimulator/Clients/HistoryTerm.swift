@@ -1,7 +1,7 @@
 import ConcordChecker
 import ConcordModel
 
-// Converts operations and results to the history format of docs/histories.md, model `tree`.
+// Converts operations and results to the history format of docs/reference/histories.md, model `tree`.
 
 extension SimulatedClient.PendingOperation {
     /// The function, key and argument to record in the history, or `nil` if the model does not cover the operation.

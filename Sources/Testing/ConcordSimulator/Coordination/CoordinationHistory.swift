@@ -2,8 +2,8 @@ import ConcordChecker
 import ConcordModel
 import ConcordReplica
 
-/// The history of lease holders and watchers in the format of docs/histories.md, for `LeaseChecker`, `LockChecker` and
-/// `WatchChecker`.
+/// The history of lease holders and watchers in the format of docs/reference/histories.md, for `LeaseChecker`,
+/// `LockChecker` and `WatchChecker`.
 struct CoordinationHistory {
     private(set) var operations: [RecordedOperation] = []
     private var positions = 0

@@ -20,7 +20,7 @@ package struct DistanceLayout: Sendable {
     /// The round trips between the sites 0 and 1, 0 and 2, and 1 and 2, in microseconds.
     package let roundTrips: [UInt64]
 
-    /// The default, or ten times the longest round trip if that is more, as `docs/operations-reference.md` advises.
+    /// The default, or ten times the longest round trip if that is more, as `docs/reference/operations.md` advises.
     package var electionTimeoutMilliseconds: UInt64 {
         max(RaftSettings().electionTimeoutMilliseconds, 10 * (roundTrips.max() ?? 0) / 1000)
     }

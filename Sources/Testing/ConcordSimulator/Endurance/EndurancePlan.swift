@@ -24,7 +24,7 @@ struct EndurancePlan: Sendable {
     let movesLeader: Bool
     /// Whether the operator holds the cluster at feature level 4.
     let holdsLevel: Bool
-    /// The promise of docs/guarantees.md: every request to a running member succeeds within this time.
+    /// The promise of docs/reference/specification.md: every request to a running member succeeds within this time.
     let promiseMicroseconds: UInt64
     /// The time between two steps of the episode.
     let stepMicroseconds: UInt64

@@ -52,8 +52,8 @@ extension ClusterSimulation {
     }
 
     /// Connects a moved member to a healed leader that it does not know, if only old builds keep the leader from
-    /// learning its address: they neither send nor understand `memberMet`. This is a known issue in docs/guarantees.md.
-    /// Ending the situation here spares every liveness check an exception of its own.
+    /// learning its address: they neither send nor understand `memberMet`. This is a known issue in
+    /// docs/reference/specification.md. Ending the situation here spares every liveness check an exception of its own.
     func excuseUnreportedMove(of moved: SimulatedMember, to leader: SimulatedMember) {
         let level = ReplicaLimits.memberMetFeatureLevel
         guard moved.moves > 0, let quorum = healing?.quorum, !moved.targets.contains(leader.address),

@@ -1,8 +1,8 @@
 package import ConcordModel
 package import ConcordState
 
-/// A reference model of the retry guarantees in docs/guarantees.md. It uses plain dictionaries, independent of the
-/// product's idempotency tables, to decide which outcomes each command may have.
+/// A reference model of the retry guarantees in docs/reference/specification.md. It uses plain dictionaries,
+/// independent of the product's idempotency tables, to decide which outcomes each command may have.
 ///
 /// A record must exist during its retention. After that it may or may not exist, until an outcome reveals which.
 package struct RetryModel {

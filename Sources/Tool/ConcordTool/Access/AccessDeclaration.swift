@@ -55,7 +55,7 @@ enum AccessDeclaration {
     }
 
     static let token = CommandDeclaration(
-        "token", summary: "Manages the tokens that identify clients.",
+        "token", summary: "Manages the access tokens that identify clients.",
         discussion: "A token is shown once, when it is created or rotated. The cluster stores only its digest.",
         flags: [socket], examples: [.init("token list", "List the tokens")],
         subcommands: [
@@ -82,7 +82,7 @@ enum AccessDeclaration {
         ])
 
     static let role = CommandDeclaration(
-        "role", summary: "Manages the roles that give tokens their rights.",
+        "role", summary: "Manages the roles that give access tokens their rights.",
         discussion: "The role admin has all rights. The role anonymous, if it exists, is for callers without a token.",
         flags: [socket], examples: [.init("role list", "List the roles")],
         subcommands: [

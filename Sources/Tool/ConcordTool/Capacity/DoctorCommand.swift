@@ -74,7 +74,7 @@ extension Tool {
         }
         let tooOld = DoctorFinding(
             "mixed_versions", .warning, "\(best.status.name) runs \(best.status.build), which cannot be examined.",
-            advice: "Upgrade it: docs/operations.md#upgrade. 'concord status' works meanwhile.")
+            advice: "Upgrade it: docs/guides/runbooks/upgrade.md. 'concord status' works meanwhile.")
         var report = examined ?? DoctorDocument(member: best.status.name, findings: [tooOld])
         if let other = statuses.first(where: { $0.status.clusterID ?? best.status.clusterID != best.status.clusterID })
         {

@@ -12,7 +12,7 @@ extension ToolDeclaration {
         discussion: "A guard covers the node and its subtree, and remains in place if the node is deleted.",
         arguments: [path], flags: [guardingLock, removesGuard, fencingTokens],
         examples: [
-            .init("guard /billing --lock /billing", "Require the token of the lock /billing for writes"),
+            .init("guard /billing --lock /billing", "Require the fencing token of the lock /billing for writes"),
             .init("guard /billing", "Show the guard"),
             .init("guard /billing --remove", "Remove the guard (requires holding the lock)"),
         ])

@@ -1,11 +1,11 @@
-"""Compares Concord's outcomes with etcd's, and with the table of reasons in docs/etcd-suites.md."""
+"""Compares Concord's outcomes with etcd's, and with the table of reasons in docs/internals/etcd-suites.md."""
 import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from launcher import ROOT
 
-PAGE = "docs/etcd-suites.md"
+PAGE = "docs/internals/etcd-suites.md"
 PERCENT_MIN = 95
 
 

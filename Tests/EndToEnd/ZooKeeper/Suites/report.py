@@ -1,4 +1,4 @@
-"""Compares Concord's outcomes with ZooKeeper's, and writes the tables of docs/zookeeper-suites.md.
+"""Compares Concord's outcomes with ZooKeeper's, and writes the tables of docs/internals/zookeeper-suites.md.
 
 Outcomes are {test: {"outcome": "passed" | "failed" | "skipped" | "not run", "uses_server": bool}}.
 """

@@ -1,0 +1,206 @@
+"""What a page leaves out for its readers: the set-up, the waiting, and which output varies.
+
+The commands here are shell, with the functions of support.sh. Every page with a block of `sh` or `console` has a plan.
+"""
+from dataclasses import dataclass, field, fields
+
+
+@dataclass(frozen=True)
+class Rule:
+    before: str = ""
+    after: str = ""
+    code: int = 0
+    # The command is typed again until it has the exit code and the output of the page.
+    repeated: bool = False
+    # It is typed again only after this exit code.
+    undecided: int | None = None
+    # The reader leaves it running in another terminal. Its output is compared at the end of the page.
+    background: bool = False
+    skipped: bool = False
+    # A regular expression for the parts of the output that differ from run to run.
+    varying: str = ""
+    # The lines of the output may come in any order.
+    unordered: bool = False
+
+    def __or__(self, other):
+        return Rule(*(getattr(other, it.name) or getattr(self, it.name) for it in fields(self)))
+
+
+@dataclass(frozen=True)
+class Plan:
+    rules: dict[str, Rule] = field(default_factory=dict)
+    before: str = ""
+    after: str = ""
+    # Pages that the reader has followed earlier, in another shell.
+    follows: tuple[str, ...] = ()
+
+
+NUMBER = r"\b[0-9a-f]{8,}\b|\d+([.,]\d+)*( ?(ms|s|[KMG]i?B?|B|bytes)\b)?"
+NUMBERS = Rule(varying=NUMBER)
+REPEATED = Rule(repeated=True)
+SKIPPED = Rule(skipped=True)
+# Any member may lead.
+MEMBERS = Rule(repeated=True, unordered=True, varying=NUMBER + r"|\b(leader|follower|voter)\b")
+
+
+def runbook(rules, before="true", after="true"):
+    """Whatever the runbook does, the cluster ends up healthy and with its data."""
+    admin = "cd ~/concord-admin && . ./admin.env"
+    healthy = "await 'voters 3'; await 'concord doctor'; [ $(concord get /greeting) = hello ]"
+    return Plan(rules, f"({admin} && {before})", f"{healthy}; {after}", follows=("docs/guides/deploy.md",))
+
+
+DEPLOYMENT = {
+    "docs/guides/deploy.md": Plan({
+        "docker/debian/build": SKIPPED,
+        "concord tls init": NUMBERS | Rule(before="touch concord.deb"),
+        "concord status#1": MEMBERS,
+        "concord doctor": REPEATED,
+    }, before="machine a 10.0.0.1; machine b 10.0.0.2; machine c 10.0.0.3"),
+    "docs/guides/runbooks/upgrade.md": runbook({
+        "concord doctor#1": REPEATED,
+        "snapshot save": NUMBERS,
+        "concord status#2": MEMBERS | Rule(after="grep -x 'CONCORD_FEATURE_LEVEL_MAX=[0-9][0-9]*' a.env"),
+        "leader move": NUMBERS | Rule(before="await 'voters 3'; await 'concord leader move a'"),
+        "--stop a": REPEATED,
+    }),
+    "docs/guides/runbooks/replace-a-member.md": runbook({
+        "concord status": MEMBERS,
+        "member remove": NUMBERS,
+        "scp concord.deb": Rule(before="machine c 10.0.0.3"),
+        "member list": MEMBERS,
+    }, before="destroy c", after="ssh c systemctl restart concord; await 'voters 3'"),
+    "docs/guides/runbooks/resize.md": runbook({
+        "tls member pki d": Rule(before="machine d 10.0.0.4"),
+        "member list": MEMBERS,
+        "member remove": NUMBERS,
+        "--host 10.0.0.9": Rule(before="ssh c 'ip address flush dev eth0; ip address add 10.0.0.9/16 dev eth0'"),
+    }),
+    "docs/guides/runbooks/back-up.md": runbook({
+        "save monday": NUMBERS,
+        "ls /mnt/offsite": NUMBERS,
+        "concord export": NUMBERS,
+        "concord import": NUMBERS,
+    }, before="ssh a mkdir /mnt/offsite", after="ssh a 'concord snapshot inspect /mnt/offsite/*'"),
+    "docs/guides/runbooks/undo.md": runbook({
+        "--from": NUMBERS,
+        "--dry-run": Rule(before="concord put /greeting oops"),
+    }, before="""concord snapshot save monday.snapshot &&
+        concord put --parents /shop/currency EUR && concord put /shop/open yes"""),
+    "docs/guides/runbooks/restore.md": runbook({
+        "snapshot inspect": NUMBERS,
+        "head -n": NUMBERS,
+        "member list": MEMBERS,
+    }, before="concord snapshot save monday.snapshot && concord put /greeting later"),
+    "docs/guides/runbooks/lost-quorum.md": runbook({
+        "concord doctor": NUMBERS | Rule(code=1, repeated=True),
+        "concordd verify": NUMBERS,
+        "member list": MEMBERS,
+    }, before="concord -e https://10.0.0.1:7400 get /greeting && lose_disk b && lose_disk c"),
+    "docs/guides/runbooks/full-disk.md": runbook({
+        "concord doctor#1": NUMBERS | Rule(code=1, repeated=True),
+        "df -h": NUMBERS | Rule(before="grow_disk c"),
+        "concord doctor#2": REPEATED,
+    }, before="head -c 900000 /dev/zero | concord put -p /reports/daily - && fill_disk c"),
+    "docs/guides/runbooks/rotate.md": runbook({
+        "tls member pki a": Rule(after='for m in a b c; do await "grep tls_reloaded $MACHINES/$m.log"; done'),
+        "token rotate": Rule(before="concord role set billing --allow kv:read:/; concord token create billing"),
+        "token list": NUMBERS,
+        "concord doctor#3": REPEATED,
+    }),
+}
+
+DEPLOYED = ("docs/guides/deploy.md",)
+BACKGROUND = Rule(background=True)
+FAILS = Rule(code=1)
+# A run that tests too little ends as `unknown`, and is no failure of the page.
+HARNESS = Rule(before="rm -rf ./*-run", undecided=2,
+               varying=r"^(sizes|faults|\w+ .*(stale token|a quorum)).*|" + NUMBER)
+
+USES = {
+    "README.md": Plan({
+        "make run": BACKGROUND | Rule(after="await \"grep '^ready' $MACHINES/make.log\""),
+        "make test": SKIPPED,
+        "concord-jepsen": HARNESS,
+    }, before="in_clone", after="same_api"),
+    "docs/guides/concepts.md": Plan({"concordd dev": BACKGROUND | NUMBERS}),
+    "docs/guides/keys.md": Plan({
+        "size 12": FAILS,
+        "concord watch": BACKGROUND,
+        "concord history": NUMBERS,
+    }, before="cluster"),
+    "docs/guides/locks.md": Plan({
+        "/deploy -- sleep": BACKGROUND | NUMBERS,
+        "locks list": NUMBERS | REPEATED,
+        "locks evict": NUMBERS,
+        "--as": BACKGROUND | NUMBERS,
+        "--show": NUMBERS | REPEATED,
+    }, before="cluster"),
+    "docs/guides/fencing.md": Plan({
+        "put /invoices paid": FAILS,
+        "put /invoices late": FAILS,
+        "set-state overdue": Rule(code=3),
+        "publish $old": FAILS,
+        "serve --data empty": BACKGROUND | Rule(
+            after="await 'curl -f 127.0.0.1:7430/readyz'; kill $(pgrep -f 'data [e]mpty')"),
+        "--from empty": Rule(before="stop_cluster; await 'concordd verify --data empty'"),
+    }, before="cluster; postgresql", after="""
+        concordd serve --data rebuilt 2>rebuilt.log &
+        concord lock --wait 2m /billing -- sh set-state archived
+        [ $(psql -XAtc 'SELECT state, token > 1000000000000 FROM invoices, fences') = 'archived|t' ]"""),
+    "docs/guides/schedules.md": Plan({
+        "/report -- echo#2": NUMBERS | Rule(code=124),
+        "role set": Rule(after="concord --token-file report.token lock --once-per 1d /report/other -- true"),
+        "schedules show": NUMBERS,
+        "-- false": FAILS,
+        "/backup -- echo#2": NUMBERS | Rule(code=124),
+    }, before="secure_cluster; not_near_midnight"),
+    "docs/guides/services.md": Plan({
+        "http.server -b": BACKGROUND | Rule(after="await 'curl -f 127.0.0.1:8080'"),
+        "service list": REPEATED,
+        "list api": NUMBERS,
+        "service register": BACKGROUND,
+        "curl": NUMBERS,
+        "service drain": NUMBERS,
+        "service remove": NUMBERS,
+        "web --all": Rule(before="kill $(pgrep -f 'http[.]server')"),
+    }, before="cluster --dns"),
+    "docs/guides/agent.md": Plan({
+        "readyz": REPEATED,
+        "service list": REPEATED,
+        "dig": REPEATED,
+        "web --all": Rule(before="await 'concord service list web --all | grep unreachable'"),
+    }, before="""
+        machine web1 10.0.1.7
+        ssh web1 python3 -m http.server -b 127.0.0.1 8080 >web.log 2>&1 &
+        await 'ssh web1 curl -f 127.0.0.1:8080'""", follows=DEPLOYED),
+    "docs/guides/transactions.md": Plan({"concord txn#2": FAILS}, before="cluster"),
+    "docs/guides/access.md": Plan({"/payroll": FAILS, "get /billing": FAILS}, before="cluster --secure"),
+    "docs/guides/proxy.md": Plan({"get /greeting": REPEATED}, follows=DEPLOYED, after="""
+        ssh a systemctl stop concord
+        ready='curl -f --cacert pki/ca.crt https://127.0.0.1:7400/readyz'
+        await "$ready && $ready && $ready"
+    """),
+    "docs/guides/from-etcd.md": Plan({
+        "tls client": Rule(before="stop_cluster; rm -r concord-data; secure_cluster; cp -r concord-data/tls pki"),
+    }, before="cluster --etcd"),
+    "docs/guides/from-zookeeper.md": Plan({
+        "role set": Rule(before="stop_cluster; rm -r concord-data; secure_cluster"),
+    }, before="cluster --zookeeper"),
+    "docs/guides/from-consul.md": Plan({
+        "concordd agent": BACKGROUND | Rule(after="await 'curl -f 127.0.0.1:7430/readyz'"),
+    }, before="cluster"),
+    "docs/guides/harness.md": Plan({"concord-jepsen": HARNESS}),
+    "docs/reference/capacity.md": Plan({"/reports/weekly": Rule(code=5)}, before="""
+        cluster
+        head -c 90000 /dev/zero >blob
+        for _ in 1 2 3; do concord put /reports/daily @blob --parents; done
+        concord put /billing/7 paid --parents"""),
+    "docs/reference/lock-holders.md": Plan(before="cluster"),
+    "docs/reference/services.md": Plan({
+        "sleep 1000": Rule(after="await 'concord service list web | grep 10.0.0.7'"),
+    }, before="cluster"),
+}
+
+# The long pages come first, so that the processors have work until the end.
+PLANS = DEPLOYMENT | USES

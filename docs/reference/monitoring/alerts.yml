@@ -1,0 +1,178 @@
+# Prometheus alert rules for Concord. docs/reference/monitoring.md explains the metrics.
+groups:
+  - name: concord
+    rules:
+      - alert: ConcordMemberDown
+        expr: up{job=~"concordd.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped. Check the process and its network."
+      - alert: ConcordNoLeader
+        expr: concord_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader. Check that it reaches a majority of the voters."
+      - alert: ConcordStateDiverged
+        expr: concord_state_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} disagrees with other members about the state. Read its log."
+      - alert: ConcordDiskFull
+        expr: concord_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no space for its log. Free space on its disk."
+      - alert: ConcordFrequentElections
+        expr: increase(concord_raft_leader_changes_total[15m]) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sees many leader changes. Check disks, network and --election-timeout."
+      - alert: ConcordPeerSilent
+        expr: concord_raft_peer_silence_seconds > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not hear from {{ $labels.peer }}. Check its peer port."
+      - alert: ConcordPeerBehind
+        expr: concord_raft_peer_lag_entries > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is far ahead of {{ $labels.peer }}. Check its disk and network."
+      - alert: ConcordPeerStalled
+        expr: concord_raft_peer_stalled_seconds > 30 and concord_raft_peer_silence_seconds <= 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} answers {{ $labels.instance }}, but stores none of its entries. Check its disk."
+      - alert: ConcordAppliesNothing
+        expr: concord_raft_apply_stalled_seconds > 30
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} applies none of its committed entries. Read its log, or restart it."
+      - alert: ConcordStateNearlyFull
+        expr: concord_state_bytes / concord_state_limit_bytes > 0.8 or concord_nodes / concord_nodes_limit > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near a limit of the state. Run concord doctor."
+      - alert: ConcordTableNearlyFull
+        expr: concord_table_used / concord_table_limit > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.table }} is near its limit. Run concord doctor."
+      # The other findings have alerts of their own.
+      - alert: ConcordFinding
+        expr: max by (job, id) (concord_findings{id=~"disk_low|memory_high|quota_full|history_short|token_expires|two_voters|open_cluster",severity!="notice"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "concord doctor reports {{ $labels.id }}."
+      - alert: ConcordSlowDisk
+        expr: histogram_quantile(0.99, rate(concord_log_fsync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} syncs its log slowly. Give it a faster or a dedicated disk."
+      - alert: ConcordSlowCommits
+        expr: histogram_quantile(0.99, rate(concord_raft_commit_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} commits slowly. Check the disks and the network of the followers."
+      - alert: ConcordLoopSaturated
+        expr: rate(concord_loop_turn_duration_seconds_sum[5m]) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near its capacity. Spread or reduce the load."
+      - alert: ConcordOverloaded
+        expr: rate(concord_overload_refusals_total[5m]) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests ({{ $labels.reason }}). Find the clients that cause it."
+      - alert: ConcordConnectionsNearLimit
+        expr: concord_connections / concord_connections_limit > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near its connection limit. Spread the clients."
+      - alert: ConcordRequestsFailing
+        expr: sum by (job, instance) (rate(concord_http_requests_total{code=~"5.."}[5m]))
+          / sum by (job, instance) (rate(concord_http_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of its requests. Read its log."
+      - alert: ConcordEtcdCallsFailing
+        expr: sum by (job, instance) (rate(concord_etcd_requests_total{code=~"unavailable|deadlineExceeded|resourceExhausted|internal"}[5m]))
+          / sum by (job, instance) (rate(concord_etcd_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of the calls of etcd's clients. Check its leader, load and quotas."
+      - alert: ConcordConsulRequestsFailing
+        expr: sum by (job, instance) (rate(concord_consul_requests_total{code=~"5.."}[5m]))
+          / sum by (job, instance) (rate(concord_consul_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of the requests of Consul's clients. Check its leader and its log."
+      - alert: ConcordZooKeeperRequestsFailing
+        expr: sum by (job, instance) (rate(concord_zookeeper_responses_total{result=~"sessionExpired|sessionMoved|quotaExceeded|marshallingError|unimplemented"}[5m]))
+          / sum by (job, instance) (rate(concord_zookeeper_responses_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of the requests of ZooKeeper's clients. Check its quotas and its log."
+      - alert: ConcordDNSQueriesFailing
+        expr: sum by (job, instance) (rate(concord_dns_queries_total{code="SERVFAIL"}[5m]))
+          / sum by (job, instance) (rate(concord_dns_queries_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of its DNS queries. Check its leader and load."
+      - alert: ConcordClusterDown
+        expr: max by (job) (up{job=~"concordd.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} can be scraped."
+      - alert: ConcordCertificateExpires
+        expr: concord_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within two weeks. Rotate it."
+      - alert: ConcordServiceInPanic
+        expr: max by (job) (concord_services_in_panic) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} lists instances that it cannot reach. Run 'concord service list', and check the network."
+      - alert: ConcordProbesDelayed
+        expr: concord_probe_delay_seconds > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} probes late. Shorten the timeouts of checks, or lengthen their intervals."
+      - alert: ConcordProbesVoid
+        expr: sum by (job, instance) (rate(concord_probes_total{result="void"}[5m]))
+          / sum by (job, instance) (rate(concord_probes_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot finish its probes. Check its processor, open file limit and name server."
+      - alert: ConcordScheduleMissed
+        # The first part sees a single miss among short periods. A member that lags, or whose clock is ahead, is outvoted.
+        expr: min by (job, lock) (delta(concord_schedule_missed_periods[15m])) > 0
+          or min by (job, lock) (concord_schedule_due_seconds - concord_schedule_period_seconds) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A period of {{ $labels.lock }} has ended without a successful run. Run 'concord schedules show {{ $labels.lock }}'."

@@ -104,7 +104,8 @@ DEPLOYMENT = {
     }, before="head -c 900000 /dev/zero | concord put -p /reports/daily - && fill_disk c"),
     "docs/guides/runbooks/rotate.md": runbook({
         "tls member pki a": Rule(after='for m in a b c; do await "grep tls_reloaded $MACHINES/$m.log"; done'),
-        "token rotate": Rule(before="concord role set billing --allow kv:read:/; concord token create billing"),
+        "token rotate": Rule(before="""concord role set billing --allow kv:read:/
+            concord token create billing --role billing"""),
         "token list": NUMBERS,
         "concord doctor#3": REPEATED,
     }),

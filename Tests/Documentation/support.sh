@@ -55,7 +55,7 @@ machine() { # name, address
     await "[ -e $files/up ]"
     echo $keeper >"$MACHINES/$1"
     ip link add "to-$1" up master lan type veth peer name eth0 address "02:00:00:00:00:0${2##*.}" netns $keeper
-    ssh "$1" "ip link set lo up && ip address add $2/16 dev eth0 && ip link set eth0 up"
+    ssh "$1" <<<"ip link set lo up && ip address add $2/16 dev eth0 && ip link set eth0 up"
 }
 
 # Ends a machine with all its processes and files.

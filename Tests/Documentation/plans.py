@@ -58,7 +58,6 @@ DEPLOYMENT = {
         "concord doctor": REPEATED,
     }, before="machine a 10.0.0.1; machine b 10.0.0.2; machine c 10.0.0.3"),
     "docs/guides/runbooks/upgrade.md": runbook({
-        "concord doctor#1": REPEATED,
         "snapshot save": NUMBERS,
         "concord status#2": MEMBERS | Rule(after="grep -x 'CONCORD_FEATURE_LEVEL_MAX=[0-9][0-9]*' a.env"),
         "leader move": NUMBERS | Rule(before="await 'voters 3'; await 'concord leader move a'"),

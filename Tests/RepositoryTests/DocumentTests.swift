@@ -208,7 +208,7 @@ import Testing
         let programs = ["concordd ", "concord ", "concord-bench "]
         return text.split(separator: "\n", omittingEmptySubsequences: false).enumerated().flatMap { index, line in
             guard let program = programs.compactMap({ line.firstRange(of: $0) }).first else { return [Finding]() }
-            let words = line[program.upperBound...].split { " `,;()[]|=".contains($0) }
+            let words = line[program.upperBound...].split { " `',;()[]|=".contains($0) }
             let flags = words.filter { $0.hasPrefix("--") && $0.count > 2 }.map { String($0.dropFirst(2)) }
             let unknown = flags.filter { !source.contains("\"\($0)\"") && !source.contains("\"--\($0)") }
             return unknown.map { Finding(path, line: index + 1, "no program knows --\($0)") }

@@ -22,21 +22,21 @@ import Testing
     }
 
     @Test func `every decision record has the standard sections and a unique number`() {
-        let pages = Repository.pages.filter { $0.path.hasPrefix("docs/decisions/") }
+        let pages = Repository.pages.filter { $0.path.hasPrefix("docs/internals/decisions/") }
         #expect(!pages.isEmpty)
         expectNone(pages.flatMap { DocumentTests.decisionFindings(path: $0.path, text: $0.text) })
-        let numbers = pages.map { $0.path.split(separator: "/")[2].prefix(4) }
+        let numbers = pages.map { $0.path.split(separator: "/")[3].prefix(4) }
         #expect(Set(numbers).count == numbers.count, "two decisions have the same number")
     }
 
     @Test func `a decision record without a section, title or number is flagged`() {
         let headings = ["## Context", "## Alternatives", "## Decision", "## Consequences"]
         let whole = "# 9. Title\n" + headings.map { "\($0)\ntext\n" }.joined()
-        func findings(_ text: String, _ path: String = "docs/decisions/0009-why-not.md") -> Int {
+        func findings(_ text: String, _ path: String = "docs/internals/decisions/0009-why-not.md") -> Int {
             DocumentTests.decisionFindings(path: path, text: text).count
         }
         #expect(findings(whole) == 0)
-        #expect(findings(whole, "docs/decisions/why-not.md") == 1)
+        #expect(findings(whole, "docs/internals/decisions/why-not.md") == 1)
         for heading in headings {
             #expect(findings(whole.split(separator: "\n").filter { $0 != heading }.joined(separator: "\n")) == 1)
         }
@@ -208,7 +208,7 @@ import Testing
         let programs = ["concordd ", "concord ", "concord-bench "]
         return text.split(separator: "\n", omittingEmptySubsequences: false).enumerated().flatMap { index, line in
             guard let program = programs.compactMap({ line.firstRange(of: $0) }).first else { return [Finding]() }
-            let words = line[program.upperBound...].split { " `,;()[]|=".contains($0) }
+            let words = line[program.upperBound...].split { " `',;()[]|=".contains($0) }
             let flags = words.filter { $0.hasPrefix("--") && $0.count > 2 }.map { String($0.dropFirst(2)) }
             let unknown = flags.filter { !source.contains("\"\($0)\"") && !source.contains("\"--\($0)") }
             return unknown.map { Finding(path, line: index + 1, "no program knows --\($0)") }

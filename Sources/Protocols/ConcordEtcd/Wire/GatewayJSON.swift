@@ -93,7 +93,8 @@ enum GatewayJSON {
     static func document(_ response: Response, of type: MessageType, isStream: Bool) -> [UInt8] {
         var writer = ByteWriter(capacity: response.size * 3 / 2 + 128)
         if isStream { writer.writeRaw(#"{"result":"#) }
-        writeObject(ProtoReader(response.encoded()), type, into: &writer)
+        var reader = ResponseReader(response)
+        writeObject(&reader, count: response.size, type, into: &writer)
         if isStream { writer.writeRaw("}\n") }
         return writer.bytes
     }
@@ -110,14 +111,18 @@ enum GatewayJSON {
     }
 
     /// The elements of a repeated field follow each other, as `Response` writes them.
-    private static func writeObject(_ reader: ProtoReader, _ type: MessageType, into writer: inout ByteWriter) {
-        let (fields, wireTypes) = (type.fields, type.wireTypes)
-        var reader = reader
+    private static func writeObject(
+        _ reader: inout ResponseReader, count: Int, _ type: MessageType, into writer: inout ByteWriter
+    ) {
+        let (fields, end) = (type.fields, reader.offset + count)
         var previous: MessageType.Field?
         writer.write(UInt8(ascii: "{"))
-        while let value = try? reader.next(of: wireTypes),
-            let field = fields.first(where: { $0.number == value.number })
-        {
+        while reader.offset < end {
+            let (number, varint, hasContent) = reader.field()
+            guard let field = fields.first(where: { $0.number == number }) else {
+                _ = reader.take(hasContent ? Int(varint) : 0)
+                continue
+            }
             let isNew = previous?.number != field.number
             if isNew, previous?.isRepeated == true { writer.write(UInt8(ascii: "]")) }
             if previous != nil { writer.write(UInt8(ascii: ",")) }
@@ -126,15 +131,16 @@ enum GatewayJSON {
                 writer.write(UInt8(ascii: ":"))
                 if field.isRepeated { writer.write(UInt8(ascii: "[")) }
             }
-            writeValue(value, field.kind, of: reader, into: &writer)
+            writeValue(varint, field.kind, of: &reader, into: &writer)
             previous = field
         }
         if previous?.isRepeated == true { writer.write(UInt8(ascii: "]")) }
         writer.write(UInt8(ascii: "}"))
     }
 
+    /// - Parameter varint: a number, or the length of the content that follows.
     private static func writeValue(
-        _ value: ProtoReader.Field, _ kind: MessageType.Field.Kind, of reader: ProtoReader,
+        _ varint: UInt64, _ kind: MessageType.Field.Kind, of reader: inout ResponseReader,
         into writer: inout ByteWriter
     ) {
         func quoted(_ body: (inout ByteWriter) -> Void) {
@@ -142,16 +148,15 @@ enum GatewayJSON {
             body(&writer)
             writer.write(UInt8(ascii: "\""))
         }
-        let content = reader.bytes[value.content ?? 0..<0]
         switch kind {
-        case .signed where value.varint >> 63 == 1: quoted { $0.bytes += "\(Int64(bitPattern: value.varint))".utf8 }
-        case .signed, .unsigned: quoted { $0.writeDecimal(value.varint) }
+        case .signed where varint >> 63 == 1: quoted { $0.bytes += "\(Int64(bitPattern: varint))".utf8 }
+        case .signed, .unsigned: quoted { $0.writeDecimal(varint) }
         case .bool: writer.writeRaw("true")
-        case .choice(let names) where value.varint < names.count: quoted { $0.bytes += names[Int(value.varint)].utf8 }
-        case .choice: writer.writeDecimal(value.varint)
-        case .text: writer.writeJSONStringLossy(Array(content))
-        case .bytes: quoted { $0.bytes += Base64.encode(content) }
-        case .message(let type): writeObject(reader.inner(value), type, into: &writer)
+        case .choice(let names) where varint < names.count: quoted { $0.bytes += names[Int(varint)].utf8 }
+        case .choice: writer.writeDecimal(varint)
+        case .text: writer.writeJSONStringLossy(Array(reader.take(Int(varint))))
+        case .bytes: quoted { $0.bytes += Base64.encode(reader.take(Int(varint))) }
+        case .message(let type): writeObject(&reader, count: Int(varint), type, into: &writer)
         }
     }
 }

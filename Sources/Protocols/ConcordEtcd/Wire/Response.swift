@@ -127,13 +127,6 @@ struct Response: Sendable {
         }
         return true
     }
-
-    consuming func encoded() -> [UInt8] {
-        var output: [UInt8] = []
-        output.reserveCapacity(size + 4 * protoFieldBytesMax)
-        _ = move(.max, into: &output)
-        return output
-    }
 }
 
 extension Response {

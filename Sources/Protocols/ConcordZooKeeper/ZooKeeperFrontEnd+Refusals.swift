@@ -7,8 +7,7 @@ import ConcordState
 extension ZooKeeperFrontEnd {
     /// Returns the result of a request that lacks a right, or `nil` if it has all.
     func refusal(of steps: [ZNodeStep], by caller: ZNodeCaller, _ state: StateMachine) -> ZNodeResult? {
-        let caller = state.prepare(caller, forChecks: steps.count)
-        guard let position = steps.firstIndex(where: { !state.allows(caller, $0) }) else { return nil }
+        guard let position = state.firstDenied(of: steps, to: caller) else { return nil }
         // Clients create each ancestor of their path, and ignore only this error.
         if case .create(let node) = steps[position], !node.isSequential, state.isOnPath(of: caller, node.key),
             state.znode(node.key) != nil

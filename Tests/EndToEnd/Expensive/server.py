@@ -42,7 +42,11 @@ class Server:
         self.member.launch().ready(level=4).require_tokens()
         self.admin = str(self.member.token)
         self.proc = Path(f"/proc/{self.member.process.pid}")
-        names = {(task / "comm").read_text().strip(): task for task in (self.proc / "task").iterdir()}
+        names = {}
+        for task in (self.proc / "task").iterdir():
+            # Some threads end soon after the start.
+            with contextlib.suppress(OSError):
+                names[(task / "comm").read_text().strip()] = task
         threads = [self.proc / "task" / self.proc.name, names["state"], names["responses"]]
         self.files = {name: [os.open(task / name, os.O_RDONLY) for task in threads] for name in ("stat", "schedstat")}
         self.held: list[Connection] = []

@@ -130,7 +130,7 @@ def load(cluster: Cluster, client: Callable[[Visit], None], end: float) -> None:
     for number in itertools.count():
         with contextlib.ExitStack() as stack:
             client(Visit(cluster.members[number % 3], number, stack))
-        if (due := due + 1 / VISITS_PER_SECOND) > end:
+        if (due := max(due, time.monotonic() - 10) + 1 / VISITS_PER_SECOND) > end:
             return
         time.sleep(max(0, due - time.monotonic()))
 

@@ -12,7 +12,7 @@ struct ConsulDraft {
     private(set) var failures: [ConsulFailure] = []
     private var entries: [ConsulEntry] = []
     /// The keys that were written or deleted, which take precedence over `deletedPrefixes`.
-    private var changed: [[UInt8]: ConsulEntry?] = [:]
+    private var changed: [Key: ConsulEntry?] = [:]
     private var deletedPrefixes: [[UInt8]] = []
     /// The index of the writes.
     private let index: UInt64
@@ -60,10 +60,10 @@ struct ConsulDraft {
         case .delete, .deleteCAS:
             guard let old else { return }
             guard step.verb == .delete || old.modifyIndex == step.index else { throw .staleIndex }
-            changed[step.key] = .some(nil)
+            changed[Key(step.key)] = .some(nil)
             effects.append(.delete(step.key))
         case .deleteTree:
-            changed = changed.filter { !$0.key.starts(with: step.key) }
+            changed = changed.filter { !$0.key.bytes.starts(with: step.key) }
             deletedPrefixes.append(step.key)
             effects.append(.deleteTree(step.key))
         case .getTree: if (try? list(step.key, in: tree)) == nil { keysLeft = -1 }
@@ -78,7 +78,7 @@ struct ConsulDraft {
     }
 
     private func entry(_ key: [UInt8], in tree: Tree) -> ConsulEntry? {
-        if let known = changed[key] { return known }
+        if let known = changed[Key(key)] { return known }
         return isDeleted(key[...]) ? nil : tree.nodes.record(ConsulSpace.key.stored(key))?.consulEntry
     }
 
@@ -94,7 +94,7 @@ struct ConsulDraft {
         entry.modifyIndex = old?.modifyIndex ?? 0
         if entry != old {
             entry.modifyIndex = index
-            changed[step.key] = entry
+            changed[Key(step.key)] = entry
             effects.append(.put(entry))
         }
         entry.value = []
@@ -111,7 +111,8 @@ struct ConsulDraft {
         let passesCount = deletedPrefixes.count + (changed.isEmpty ? 0 : 1)
         try tree.nodes.forEach(startingWith: ConsulSpace.key.stored(prefix), &budget) { node, budget in
             try budget.spend(scanning: passesCount * node.keyCount)
-            if let entry = node.consulEntry, !isDeleted(entry.key), changed.isEmpty || changed[Array(entry.key)] == nil
+            if let entry = node.consulEntry, !isDeleted(entry.key),
+                changed.isEmpty || changed[Key(Array(entry.key))] == nil
             {
                 found.append(entry)
             }

@@ -79,16 +79,14 @@ extension Tree {
     ) throws(RefusalError) {
         var (created, added, removed) = (UInt64(0), 0, 0)
         var acquired: [LeaseID: UInt64] = [:]
-        var seen: Set<ArraySlice<UInt8>> = []
+        var seen: Set<Key> = []
         var (writes, areLocks) = ([NodeGrowth](), true)
         for case .put(let entry) in effects {
-            let old = nodes.record(ConsulSpace.key.stored(entry.key))?.body
+            let key = Key(ConsulSpace.key.stored(entry.key))
+            let old = nodes.record(key.bytes)?.body
             let size = 2 + entry.key.count + Body.consulHeaderBytes + entry.value.count + (entry.session == nil ? 0 : 8)
-            let isFirst = seen.insert(entry.key).inserted
-            if hasQuotas {
-                let key = Key(ConsulSpace.key.stored(entry.key))
-                writes.append(NodeGrowth(key, from: isFirst ? old?.bytes.count : 0, to: size))
-            }
+            let isFirst = seen.insert(key).inserted
+            if hasQuotas { writes.append(NodeGrowth(key, from: isFirst ? old?.bytes.count : 0, to: size)) }
             areLocks = areLocks && entry.session != nil
             added += size
             if isFirst {

@@ -37,12 +37,6 @@ extension StateMachine {
             identities: identities)
     }
 
-    /// Returns the same caller in the form in which this many checks take least.
-    package func prepare(_ caller: ZNodeCaller, forChecks count: Int) -> ZNodeCaller {
-        ZNodeCaller(
-            identity: caller.identity.map { accessTable.prepare($0, forChecks: count) }, identities: caller.identities)
-    }
-
     package func allows(_ caller: ZNodeCaller, _ level: Right.Level, on key: Key) -> Bool {
         guard let identity = caller.identity else { return false }
         if case .unrestricted = identity { return true }
@@ -50,12 +44,17 @@ extension StateMachine {
     }
 
     /// Returns whether the caller has the right that a step needs. The ACL is checked when the step runs.
-    package func allows(_ caller: ZNodeCaller, _ step: ZNodeStep) -> Bool {
-        switch step {
-        case .create(let node): allows(caller, .write, on: node.isSequential ? node.key.parent ?? .root : node.key)
-        case .delete(let key, _), .setValue(let key, _, _), .setACL(let key, _, _): allows(caller, .write, on: key)
-        case .check(let key, _), .failToCreate(let key): allows(caller, .read, on: key)
-        case .fail: true
+    func allows(_ caller: ZNodeCaller, _ step: ZNodeStep) -> Bool {
+        step.right.map { allows(caller, $0.level, on: $0.path) } ?? true
+    }
+
+    /// Returns the position of the first step that `allows` would refuse.
+    package func firstDenied(of steps: [ZNodeStep], to caller: ZNodeCaller) -> Int? {
+        let table = accessTable
+        let identity = caller.identity.map { table.prepare($0, forChecks: steps.count) }
+        return steps.firstIndex { step in
+            guard let right = step.right else { return false }
+            return identity.map { !table.allows($0, right) } ?? true
         }
     }
 
@@ -115,6 +114,17 @@ extension StateMachine {
                 return nil
             }
             return ZNodeChange(kind: kind, key: key, revision: Revision(event.revision), acl: attributes?.acl ?? .open)
+        }
+    }
+}
+
+extension ZNodeStep {
+    fileprivate var right: Right? {
+        switch self {
+        case .create(let node): Right(.kv, .write, node.isSequential ? node.key.parent ?? .root : node.key)
+        case .delete(let key, _), .setValue(let key, _, _), .setACL(let key, _, _): Right(.kv, .write, key)
+        case .check(let key, _), .failToCreate(let key): Right(.kv, .read, key)
+        case .fail: nil
         }
     }
 }

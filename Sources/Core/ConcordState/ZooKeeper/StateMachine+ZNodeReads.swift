@@ -43,12 +43,7 @@ extension StateMachine {
         return accessTable.allows(identity, Right(.kv, level, key))
     }
 
-    /// Returns whether the caller has the right that a step needs. The ACL is checked when the step runs.
-    func allows(_ caller: ZNodeCaller, _ step: ZNodeStep) -> Bool {
-        step.right.map { allows(caller, $0.level, on: $0.path) } ?? true
-    }
-
-    /// Returns the position of the first step that `allows` would refuse.
+    /// Returns the position of the first step whose right the caller lacks. The ACL is checked when a step runs.
     package func firstDenied(of steps: [ZNodeStep], to caller: ZNodeCaller) -> Int? {
         let table = accessTable
         let identity = caller.identity.map { table.prepare($0, forChecks: steps.count) }

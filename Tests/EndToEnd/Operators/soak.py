@@ -122,7 +122,9 @@ def dns_port(member: Member) -> int:
 
 
 def resident_mebibytes(member: Member) -> float:
-    return int(Path(f"/proc/{member.process.pid}/status").read_text().split("VmRSS:")[1].split()[0]) * 1024 / MEBIBYTE
+    """Leaves out the pages of programs and libraries, which the kernel takes and gives as it likes."""
+    status = Path(f"/proc/{member.process.pid}/status").read_text()
+    return int(status.split("RssAnon:")[1].split()[0]) * 1024 / MEBIBYTE
 
 
 def load(cluster: Cluster, client: Callable[[Visit], None], end: float) -> None:

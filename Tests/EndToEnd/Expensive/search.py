@@ -220,7 +220,7 @@ class Search:
                     pool[key] = result
 
     def confirm(self) -> None:
-        """Replays a long turn on a new member. A virtual machine may charge a thread for the time that its host took."""
+        """Replays a long turn on a new member. A virtual machine may charge a thread for its host's time."""
         for key, result in self.suspects.items():
             measure, known = key[1], self.findings.get(key)
             if known and result.amount(measure) < 2 * known.amount(measure):

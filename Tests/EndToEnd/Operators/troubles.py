@@ -38,7 +38,7 @@ def dead_member(cluster: Cluster) -> None:
     cluster.members[2].process.kill()
     check("trouble: c" in cluster.type("doctor", "--stop", "a", code=1), "the answer does not name the dead member")
     cluster.type("doctor", "--stop", "c")
-    cluster.finds("member_down", "from c", "#replace-a-lost-member")
+    cluster.finds("member_down", "from c", "replace-a-member.md")
     cluster.members[2].start()
 
 
@@ -60,7 +60,7 @@ def slow_disk(cluster: Cluster) -> None:
 def full_disk(cluster: Cluster) -> None:
     space = os.statvfs("b.disk")
     run("mount", "-o", f"remount,size={(space.f_blocks - space.f_bavail) * space.f_frsize + 60 * MEBIBYTE}", "b.disk")
-    cluster.finds("disk_low", "disk of b", "#make-space")
+    cluster.finds("disk_low", "disk of b", "full-disk.md")
     until(lambda: cluster.members[0].events("finding", id="disk_low"), "the log warns")
     run("mount", "-o", "remount,size=2000m", "b.disk")
 

@@ -104,7 +104,7 @@ package enum ReplicaLimits {
     /// The maximum number of leases in one keep-alive request.
     package static let leasesPerKeepAliveMax = 10_000
     /// How long a member gathers the renewals of agents. A round costs the leader several times as much as a renewal.
-    package static let gatheringMilliseconds: UInt64 = 50
+    package static let gatheringMilliseconds: UInt64 = 100
     /// A member's vitals count for this long. They come once a second.
     package static let vitalsValidMilliseconds: UInt64 = 4000
     /// The resolution of the event loop's timers.

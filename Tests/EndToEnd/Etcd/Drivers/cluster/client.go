@@ -17,6 +17,7 @@ func (m *Member) Client() (*clientv3.Client, error) {
 	silent := zap.NewProductionConfig()
 	silent.Level.SetLevel(zap.FatalLevel)
 	return clientv3.New(clientv3.Config{Endpoints: []string{m.Address}, LogConfig: &silent, DialTimeout: Patience,
+		TLS: m.credentials.tls, Username: m.credentials.user, Password: m.credentials.password,
 		DialOptions: []grpc.DialOption{grpc.WithBlock(), grpc.WithNoProxy()}})
 }
 

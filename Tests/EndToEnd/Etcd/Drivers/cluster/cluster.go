@@ -29,12 +29,13 @@ const (
 )
 
 type Member struct {
-	Name    string
-	Address string
-	peer    string
-	log     string
-	process *os.Process
-	exited  chan struct{}
+	Name        string
+	Address     string
+	peer        string
+	log         string
+	process     *os.Process
+	exited      chan struct{}
+	credentials credentials
 }
 
 type Cluster struct {
@@ -78,7 +79,11 @@ func Main(body func() error) {
 
 // Start returns a new cluster once every member serves etcd's protocol. Each member gets the flags.
 func Start(kind Kind, size int, flags ...string) (*Cluster, error) {
-	cluster, err := launch(kind, size, flags)
+	return start(kind, size, nil, flags)
+}
+
+func start(kind Kind, size int, access *Access, flags []string) (*Cluster, error) {
+	cluster, err := launch(kind, size, access, flags)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +102,7 @@ func Start(kind Kind, size int, flags ...string) (*Cluster, error) {
 	return cluster, nil
 }
 
-func launch(kind Kind, size int, flags []string) (*Cluster, error) {
+func launch(kind Kind, size int, access *Access, flags []string) (*Cluster, error) {
 	started.Lock()
 	defer started.Unlock()
 	directory, err := os.MkdirTemp("", "concord-")
@@ -113,8 +118,17 @@ func launch(kind Kind, size int, flags []string) (*Cluster, error) {
 		cluster.Members = append(cluster.Members, member)
 		founders = append(founders, member.Name+"="+member.peer)
 	}
+	if access != nil {
+		if err := cluster.issueCertificates(*access); err != nil {
+			return nil, err
+		}
+	}
 	for _, member := range cluster.Members {
-		if err := member.launch(directory, append(member.words(kind, strings.Join(founders, ",")), flags...)); err != nil {
+		words := member.words(kind, strings.Join(founders, ","))
+		if access != nil {
+			words = append(words, member.tlsFlags(kind, *access)...)
+		}
+		if err := member.launch(directory, append(words, flags...)); err != nil {
 			return nil, err
 		}
 	}
@@ -128,8 +142,8 @@ func (m *Member) words(kind Kind, founders string) []string {
 	}
 	return []string{filepath.Join(os.Getenv("ETCD_DIRECTORY"), "usr/bin/etcd"), "--name", m.Name, "--data-dir", m.Name,
 		"--listen-client-urls", m.URL(), "--advertise-client-urls", m.URL(), "--log-level", "error",
-		"--listen-peer-urls", "http://" + m.peer, "--initial-advertise-peer-urls", "http://" + m.peer,
-		"--initial-cluster", strings.ReplaceAll(founders, "=", "=http://")}
+		"--listen-peer-urls", m.scheme() + m.peer, "--initial-advertise-peer-urls", m.scheme() + m.peer,
+		"--initial-cluster", strings.ReplaceAll(founders, "=", "="+m.scheme())}
 }
 
 func (m *Member) launch(directory string, words []string) error {
@@ -251,9 +265,14 @@ func (c *Cluster) Leader() (leader *Member, term uint64, err error) {
 	return leader, term, nil
 }
 
-func (m *Member) URL() string { return "http://" + m.Address }
+func (m *Member) URL() string { return m.scheme() + m.Address }
 
-var client = http.Client{Timeout: Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+func (m *Member) scheme() string {
+	if m.credentials.tls != nil {
+		return "https://"
+	}
+	return "http://"
+}
 
 // Call makes an HTTP request that must succeed, and decodes the JSON reply into result unless that is nil.
 func (m *Member) Call(method, target, body string, result any) error {
@@ -262,6 +281,11 @@ func (m *Member) Call(method, target, body string, result any) error {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	if m.credentials.bearer != "" {
+		request.Header.Set("Authorization", "Bearer "+m.credentials.bearer)
+	}
+	client := http.Client{Timeout: Patience,
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: m.credentials.tls}}
 	response, err := client.Do(request)
 	if err != nil {
 		return err

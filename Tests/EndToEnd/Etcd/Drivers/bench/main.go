@@ -9,6 +9,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"time"
@@ -23,14 +24,21 @@ func main() {
 	seconds := flag.Float64("seconds", 3, "how long a round lasts")
 	rounds := flag.Int("rounds", 3, "the rounds of each load; 0 measures only the memory")
 	keys := flag.Int("keys", 1_000_000, "the keys whose memory is measured; 0 measures only the rates")
+	headline := flag.Bool("headline", false, "measure only the README's rates: with TLS and tokens, and Concord's API too")
 	flag.Parse()
 	// The client shares the processors with the servers, so it collects garbage rarely.
 	debug.SetGCPercent(800)
 	cluster.Main(func() error {
 		if flag.NArg() > 0 || *seconds <= 0 {
-			return errors.New("usage: bench [--seconds N] [--rounds N] [--keys N]")
+			return errors.New("usage: bench [--seconds N] [--rounds N] [--keys N] [--headline]")
+		}
+		if *headline && (*rounds < 1 || *seconds != math.Trunc(*seconds)) {
+			return errors.New("--headline needs whole seconds and at least one round")
 		}
 		fmt.Printf("three members and the client share %d processors\n", runtime.NumCPU())
+		if *headline {
+			return compareHeadline(*rounds, time.Duration(*seconds)*time.Second)
+		}
 		if *rounds > 0 {
 			if err := compareRates(*rounds, time.Duration(*seconds*float64(time.Second))); err != nil {
 				return err
@@ -55,6 +63,10 @@ func start(kind cluster.Kind) (*subject, error) {
 	if err != nil {
 		return nil, err
 	}
+	return connect(servers)
+}
+
+func connect(servers *cluster.Cluster) (*subject, error) {
 	leader, term, err := servers.Leader()
 	if err != nil {
 		return nil, err

@@ -28,12 +28,14 @@ type load struct {
 	// goal is Concord's least multiple of etcd's rate.
 	goal    float64
 	request func(ctx context.Context, client *clientv3.Client, key string) error
+	// command is the same load in concord-bench.
+	command string
 }
 
 var loads = []load{
-	{"writes", 256, 4, write},
-	{"linearizable reads", 64, 5, read},
-	{"linearizable reads", 256, 5, read},
+	{"writes", 256, 4, write, "put"},
+	{"linearizable reads", 64, 5, read, "get"},
+	{"linearizable reads", 256, 5, read, "get"},
 }
 
 var value = strings.Repeat("x", valueBytes)
@@ -74,11 +76,7 @@ func compareRates(rounds int, duration time.Duration) error {
 		samples := make([][]sample, len(subjects))
 		for round := 0; round < rounds; round++ {
 			for index, s := range subjects {
-				// A short round warms up the connections and the heaps.
-				if _, err := measure(s, load, duration/10); err != nil {
-					return err
-				}
-				result, err := measure(s, load, duration)
+				result, err := measureWarm(s, load, duration)
 				if err != nil {
 					return err
 				}
@@ -88,6 +86,14 @@ func compareRates(rounds int, duration time.Duration) error {
 		report(load, samples)
 	}
 	return nil
+}
+
+// measureWarm first runs a short round, which warms up the connections and the heaps.
+func measureWarm(s *subject, load load, duration time.Duration) (sample, error) {
+	if _, err := measure(s, load, duration/10); err != nil {
+		return sample{}, err
+	}
+	return measure(s, load, duration)
 }
 
 func measure(s *subject, load load, duration time.Duration) (sample, error) {

@@ -18,6 +18,22 @@ import Testing
         #expect(sent == Set(requests(.put, keys: 5).all))
     }
 
+    @Test func `a conditional write names the revision of the last response, and has a new retry id`() {
+        var writes = requests(.conditionalPut(.client, keysEach: 1), keys: 2)
+        var random = SeededRandom(seed: 1)
+        func next(client: Int) -> String {
+            let index = writes.first(client: client, &random)
+            return String(decoding: writes.all[index], as: UTF8.self)
+        }
+        #expect(next(client: 1).hasSuffix("; seq=1; done=0\r\n\r\nxxx"))
+        writes.acknowledge(client: 1, revision: 17)
+        let second = next(client: 1)
+        #expect(second.hasPrefix("PUT /v1/kv/bench/k000001 ") && second.contains(#"If-Match: "17""#))
+        #expect(second.hasSuffix("; seq=2; done=1\r\n\r\nxxx"))
+        let other = next(client: 0)
+        #expect(other.hasPrefix("PUT /v1/kv/bench/k000000 ") && other.contains("If-Match: *"))
+    }
+
     @Test func `transactions write a hundred distinct keys each, and together all keys`() {
         let paths = requests(.transaction, keys: 250).all.map { request in
             Set(String(decoding: request, as: UTF8.self).split(separator: "\"").filter { $0.hasPrefix("/bench/") })

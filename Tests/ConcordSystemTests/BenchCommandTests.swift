@@ -196,6 +196,11 @@ import Testing
         #expect(run.ending == .exited(code: isMet ? 0 : 1), "\(run.errorOutput)")
     }
 
+    @Test(arguments: ["key", "client"])
+    func `no request of compare-production is refused`(_ retry: String) throws {
+        _ = try measure("compare-production --retry-id \(retry) --clients 2 --keys 10 --rounds 1 --seconds 1", goals: 2)
+    }
+
     @Test func `compare-members measures both clusters`() throws {
         let run = try measure("compare-members --members 5 --clients 2 --keys 10 --rounds 1 --seconds 1", goals: 1)
         let entries = run.list("contests").first?["entries"] as? [[String: Any]] ?? []

@@ -37,6 +37,7 @@ package struct Bench {
         case "compare": try await compare()
         case "compare-builds": try await compareBuilds()
         case "compare-tls": try await compareTLS()
+        case "compare-production": try await compareProduction()
         case "compare-members": try await compareMembers()
         case "call": try await call()
         case "locks": try await locks()

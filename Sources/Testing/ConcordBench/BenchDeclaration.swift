@@ -71,6 +71,14 @@ package enum BenchDeclaration {
     static let manyMembers = Flag(
         "members", .integer(in: 1...9), default: "7", help: "Number of members to compare with three.")
     static let withToken = Switch("with-token", help: "Also require a token in the cluster with TLS.")
+    static let productionClients = Flag(
+        "clients", short: "c", .list(of: .integer(in: 1...10_000)), default: "64",
+        help: "Number of concurrent clients, each on its own connection. Each value gets its own run.")
+    static let productionSeconds = Flag(
+        "seconds", short: "s", .integer(in: 1...3600), default: "2", help: "Duration of each run, in seconds.")
+    static let retryID = Flag(
+        "retry-id", .choice(of: ["key", "client"]), default: "key",
+        help: "Send Idempotency-Key, or Concord-Client as the client library does.")
     static let comparedBuild = Flag(
         required: "old", .path("CONCORDD"), help: "Server binary to compare against.")
     static let baselines = Flag(
@@ -99,9 +107,8 @@ package enum BenchDeclaration {
         ],
         subcommands: [
             put, get, transactions, latency, call, locks, watches, idleWatches, stalledWatcher, leases, leaseExpiry,
-            nodes, limits, overload, compare, compareBuilds, compareTLS, compareMembers, failover, durability,
-            frozenLeader,
-            rollingUpgrade, disk, snapshot, followerCatchUp,
+            nodes, limits, overload, compare, compareBuilds, compareTLS, compareProduction, compareMembers, failover,
+            durability, frozenLeader, rollingUpgrade, disk, snapshot, followerCatchUp,
         ])
 
     private static let load: [any FlagProtocol] = [
@@ -165,6 +172,17 @@ package enum BenchDeclaration {
             """,
         flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, withToken, plot],
         examples: [.init("compare-tls --clients 64 --work put,get", "Compare writes and reads")])
+
+    private static let compareProduction = CommandDeclaration(
+        "compare-production", summary: "Compares the CPU time of production requests with that of plain ones.",
+        discussion: """
+            Runs two local three-member clusters in alternating rounds. One has TLS on both ports, a token with a \
+            limited role and a guard on another path, and its writes have If-Match and a retry id. The other has none \
+            of these. Exits with 1 if a request is refused, as it is with status 429 after a million idempotency \
+            keys. Needs the concord program next to the server.
+            """,
+        flags: [compareRounds, productionSeconds, productionClients, valueBytes, keys, threads, retryID, plot],
+        examples: [.init("compare-production --retry-id client", "With the retry ids of the client library")])
 
     private static let compareMembers = CommandDeclaration(
         "compare-members", summary: "Compares the write rate of a larger cluster with that of three members.",

@@ -11,8 +11,13 @@ package struct HTTPResponseScanner: Sendable {
 
     /// The number of header bytes already searched for the blank line.
     private var searched = 0
+    private let readsRevisions: Bool
+    /// With `readsRevisions`, the revision in the `ETag` of the last response, or 0 if it has none.
+    package private(set) var revision: UInt64 = 0
 
-    package init() {}
+    package init(readsRevisions: Bool = false) {
+        self.readsRevisions = readsRevisions
+    }
 
     /// Consumes the next response from `input`.
     package mutating func next(_ input: inout ByteQueue) -> Progress {
@@ -23,6 +28,9 @@ package struct HTTPResponseScanner: Sendable {
             let bodyBytes = HTTPResponseScanner.bodyBytes(input, headBytes, status)
         else { return .malformed }
         guard input.count >= headBytes + bodyBytes else { return .needMore }
+        if readsRevisions {
+            revision = UInt64(HTTPResponseScanner.number(after: "etag: \"", until: 0x22, input, headBytes) ?? 0)
+        }
         input.consume(headBytes + bodyBytes)
         searched = 0
         return .response(status: status)
@@ -57,22 +65,28 @@ package struct HTTPResponseScanner: Sendable {
 
     /// Returns the `Content-Length`, or 0 for a status that never has a body.
     private static func bodyBytes(_ input: ByteQueue, _ headBytes: Int, _ status: Int) -> Int? {
+        number(after: "content-length:", until: 0x0D, input, headBytes) ?? (status == 204 || status == 304 ? 0 : nil)
+    }
+
+    /// Returns the number in the header line that begins with `prefix`, which is in lower case.
+    private static func number(after prefix: StaticString, until last: UInt8, _ input: ByteQueue, _ headBytes: Int)
+        -> Int?
+    {
         let bytes = input.storage
         let (start, end) = (input.head, input.head + headBytes)
         var line = start
         while line < end {
-            if bytes[line] | 0x20 == 0x63, line + 15 <= end,
-                bytes.matchesIgnoringCase("content-length:", in: line..<line + 15)
-            {
-                return number(bytes, from: line + 15, end)
+            let value = line + prefix.utf8CodeUnitCount
+            if value <= end, bytes.matchesIgnoringCase(prefix, in: line..<value) {
+                return number(bytes, from: value, end, until: last)
             }
             while line < end, bytes[line] != 0x0A { line += 1 }
             line += 1
         }
-        return status == 204 || status == 304 ? 0 : nil
+        return nil
     }
 
-    private static func number(_ bytes: [UInt8], from start: Int, _ end: Int) -> Int? {
+    private static func number(_ bytes: [UInt8], from start: Int, _ end: Int, until last: UInt8) -> Int? {
         var index = start
         while index < end, bytes[index] == 0x20 { index += 1 }
         var value = 0
@@ -82,6 +96,6 @@ package struct HTTPResponseScanner: Sendable {
             digits += 1
             index += 1
         }
-        return digits > 0 && index < end && bytes[index] == 0x0D ? value : nil
+        return digits > 0 && index < end && bytes[index] == last ? value : nil
     }
 }

@@ -7,6 +7,8 @@ package struct LoadPlan: Sendable {
         case put
         /// A write whose request is assembled when it is sent, because there are too many keys to do so in advance.
         case scatteredPut
+        /// A write with a condition and a retry id, to one of the client's own keys.
+        case conditionalPut(ConditionalWrites.RetryID, keysEach: Int)
         /// A transaction of `LoadRequests.transactionSteps` writes, each of which counts as an operation.
         case transaction
         /// A linearizable read.
@@ -40,6 +42,8 @@ package struct LoadPlan: Sendable {
     package var firstClient = 0
     package var tls: TLSContext?
     package var token: String?
+    /// Whether a refusal or a broken connection fails the run, instead of counting as an error.
+    package var failsOnError = false
 
     package init(
         work: Work, clients: Int, seconds: Double, valueBytes: Int = 64, keys: Int = 1, endpoints: [HostAndPort],
@@ -80,9 +84,10 @@ package final class LoadGenerator {
     private final class Client {
         let endpoint: HostAndPort
         let tls: TLSContext?
+        let readsRevisions: Bool
         var socket: StreamSocket
         var input = ByteQueue()
-        var scanner = HTTPResponseScanner()
+        var scanner: HTTPResponseScanner
         /// The index of the current request and the number of its bytes sent so far.
         var request = 0
         var sent = 0
@@ -92,9 +97,11 @@ package final class LoadGenerator {
         /// Whether the connection has failed and is waiting to be replaced.
         var isBroken = false
 
-        init(_ endpoint: HostAndPort, tls: TLSContext?) throws(SystemError) {
+        init(_ endpoint: HostAndPort, tls: TLSContext?, readsRevisions: Bool) throws(SystemError) {
             self.tls = tls
             self.endpoint = endpoint
+            self.readsRevisions = readsRevisions
+            scanner = HTTPResponseScanner(readsRevisions: readsRevisions)
             socket = try LoadGenerator.connect(endpoint, tls)
         }
 
@@ -102,7 +109,7 @@ package final class LoadGenerator {
         func reconnect() throws(SystemError) {
             socket = try LoadGenerator.connect(endpoint, tls)
             input = ByteQueue()
-            scanner = HTTPResponseScanner()
+            scanner = HTTPResponseScanner(readsRevisions: readsRevisions)
             isWriting = false
             isBroken = false
         }
@@ -111,6 +118,7 @@ package final class LoadGenerator {
     private static let errorsMax: UInt64 = 1_000_000
 
     private let loop: EventLoop
+    private let failsOnError: Bool
     private let scratch = ScratchBuffer()
     private var clients: [Client] = []
     private var broken: [Int] = []
@@ -121,11 +129,13 @@ package final class LoadGenerator {
     /// Connects all clients.
     package init(_ plan: LoadPlan) throws(SystemError) {
         loop = try EventLoop()
+        failsOnError = plan.failsOnError
         random = SeededRandom(seed: plan.seed)
         requests = LoadRequests(plan)
         for index in 0..<plan.clients {
             let client = try Client(
-                plan.endpoints[(plan.firstClient + index) % plan.endpoints.count], tls: plan.tls)
+                plan.endpoints[(plan.firstClient + index) % plan.endpoints.count], tls: plan.tls,
+                readsRevisions: requests.needsRevisions)
             try loop.watch(client.socket.number, token: UInt64(index), interest: .readable)
             clients.append(client)
         }
@@ -197,10 +207,12 @@ package final class LoadGenerator {
             return
         case .response(let status):
             guard (200...299).contains(status) else {
+                if failsOnError { throw SystemError(operation: "run a load", text: "a request got status \(status)") }
                 outcome.errors += 1
                 return try startOperation(index)
             }
             if requests.isLast(client.request) {
+                requests.acknowledge(client: index, revision: client.scanner.revision)
                 outcome.latencyNanoseconds.record(SystemClock.monotonicNanoseconds() - client.startedAt)
                 return try startOperation(index)
             }
@@ -228,6 +240,7 @@ package final class LoadGenerator {
         let waiting = broken
         broken.removeAll(keepingCapacity: true)
         for index in waiting {
+            if failsOnError { throw SystemError(operation: "run a load", text: "a connection broke") }
             outcome.errors += 1
             guard outcome.errors < LoadGenerator.errorsMax else {
                 throw SystemError(operation: "run a load", text: "a million requests have failed")

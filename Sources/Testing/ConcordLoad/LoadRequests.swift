@@ -10,6 +10,7 @@ package struct LoadRequests {
     private let perOperation: Int
     /// For scattered writes, the number of keys and the bytes before and after a key's path.
     private var template: (keys: Int, head: [UInt8], tail: [UInt8])?
+    private var conditional: ConditionalWrites?
 
     package init(_ plan: LoadPlan) {
         let value = String(repeating: "x", count: plan.valueBytes)
@@ -29,6 +30,10 @@ package struct LoadRequests {
             all = Array(repeating: [], count: plan.clients)
             let head = [UInt8]("PUT /v1/kv".utf8)
             template = (plan.keys, head, Array(LoadRequests.request(plan, "/v1/kv", value).dropFirst(head.count)))
+        case .conditionalPut(let retry, let keysEach):
+            perOperation = 1
+            all = Array(repeating: [], count: plan.clients)
+            conditional = ConditionalWrites(plan, retry: retry, keysEach: keysEach)
         case .lock(let leases, let isShared):
             perOperation = 2
             all = (plan.firstClient..<plan.firstClient + plan.clients).flatMap { client in
@@ -54,7 +59,7 @@ package struct LoadRequests {
 
     private static func request(_ plan: LoadPlan, _ path: String, _ value: String) -> [UInt8] {
         switch plan.work {
-        case .put, .scatteredPut: HTTPConnection.request("PUT", path, body: value, token: plan.token)
+        case .put, .scatteredPut, .conditionalPut: HTTPConnection.request("PUT", path, body: value, token: plan.token)
         case .localGet: HTTPConnection.request("GET", "\(path)?consistency=local", token: plan.token)
         case .get, .lock, .transaction: HTTPConnection.request("GET", path, token: plan.token)
         }
@@ -62,6 +67,10 @@ package struct LoadRequests {
 
     /// Returns the index of the first request of a client's next operation.
     package mutating func first(client: Int, _ random: inout SeededRandom) -> Int {
+        if let request = conditional?.next(client: client, &random) {
+            all[client] = request
+            return client
+        }
         if let template {
             all[client].removeAll(keepingCapacity: true)
             all[client] += template.head
@@ -70,6 +79,13 @@ package struct LoadRequests {
             return client
         }
         return perOperation == 1 ? Int(random.below(UInt64(all.count))) : client * perOperation
+    }
+
+    var needsRevisions: Bool { conditional != nil }
+
+    /// Records the revision in the response to a client's operation.
+    package mutating func acknowledge(client: Int, revision: UInt64) {
+        conditional?.acknowledge(client: client, revision: revision)
     }
 
     package func isLast(_ request: Int) -> Bool { request % perOperation == perOperation - 1 }

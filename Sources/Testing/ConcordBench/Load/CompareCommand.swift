@@ -71,6 +71,40 @@ extension Bench {
         return .success
     }
 
+    func compareProduction() async throws -> ExitCode {
+        let keys = parsed[BenchDeclaration.keys]
+        guard parsed[BenchDeclaration.productionClients].allSatisfy({ $0 <= keys }) else {
+            throw BenchFailure(description: "each client needs a key of its own; raise --keys")
+        }
+        let retry: ConditionalWrites.RetryID = parsed[BenchDeclaration.retryID] == "key" ? .key : .client
+        var report = ContestReport(
+            parsed, works: ["put", "get"], valueBytes: parsed[BenchDeclaration.valueBytes], keys: keys,
+            services: ["production", "plain"])
+        try await withCluster(usesTLS: true) { production in
+            let client = try production.client()
+            defer { client.shutdown() }
+            _ = try await client.guardPath("/other", by: "/other")
+            try production.requireToken()
+            try await withCluster { plain in
+                for cluster in [production, plain] { try await fill(cluster) }
+                try await alternate([production, plain], into: &report) { index, plan in
+                    plan.failsOnError = true
+                    guard index == 0, plan.work == .put else { return }
+                    plan.work = .conditionalPut(retry, keysEach: keys / plan.clients)
+                }
+                return ((), true)
+            }
+            return ((), true)
+        }
+        let goals = report.contests.map { contest in
+            Goal(
+                "members' time for a \(contest.work) against the plain one, \(contest.clients) clients",
+                contest.entries[0].ratio(of: \.serverMicroseconds, to: contest.entries[1]), atMost: 1.5, "×")
+        }
+        try show(report, ratioTitle: "production is", goals: goals)
+        return .success
+    }
+
     func compareMembers() async throws -> ExitCode {
         let count = parsed[BenchDeclaration.manyMembers]
         var report = ContestReport(

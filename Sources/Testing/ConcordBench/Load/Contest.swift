@@ -33,10 +33,10 @@ package struct Contest: Encodable, Sendable {
             errors += Int(clamping: row.errors)
         }
 
-        /// Returns the throughput relative to `other`, or `nil` without data. Uses the median of the per-round ratios,
+        /// Returns a figure relative to `other`, or `nil` without data. Uses the median of the per-round ratios,
         /// because the speed of a shared machine varies between rounds.
-        package func ratio(to other: Entry) -> Double? {
-            let ratios = zip(operationsPerSecond, other.operationsPerSecond).filter { $1 > 0 }.map { $0 / $1 }
+        package func ratio(of figure: (Entry) -> [Double] = \.operationsPerSecond, to other: Entry) -> Double? {
+            let ratios = zip(figure(self), figure(other)).filter { $1 > 0 }.map { $0 / $1 }
             return ratios.isEmpty ? nil : Sample(ratios).median
         }
     }

@@ -64,7 +64,7 @@ import Testing
         #expect(cluster.instances.isEmpty)
     }
 
-    @Test func `an instance cancelled while registering does not stay registered`() async throws {
+    @Test func `an instance cancelled while registering does not stay listed`() async throws {
         let client = try clock.client(of: cluster)
         cluster.setFault { $0.method == "PUT" ? .lost : nil }
         let latch = Latch()
@@ -75,10 +75,25 @@ import Testing
         service.cancel()
         cluster.setFault(nil)
         await clock.pass(.seconds(10))
-        #expect(cluster.count("PUT /v1/services/web") == 2)
-        #expect(registered.isEmpty)
+        #expect(cluster.instances.map(\.draining) == [true])
         latch.open()
         try await service.value
+        #expect(cluster.instances.isEmpty)
+    }
+
+    @Test func `an instance that is listed before its reply arrives is drained all the same`() async throws {
+        let client = try clock.client(of: cluster)
+        cluster.setFault { $0.method == "PUT" ? .answerLost : nil }
+        let service = Task {
+            try await client.withRegistration(of: instance, as: "web") { try await workUntilCancelled() }
+        }
+        await eventually { registered.count == 1 }
+        cluster.setFault(nil)
+        service.cancel()
+        await clock.pass(.seconds(6))
+        #expect(cluster.instances.map(\.draining) == [true])
+        _ = await clock.pass(until: service)
+        #expect(cluster.instances.isEmpty)
     }
 
     @Test func `an instance is re-registered after a lost lease while its body keeps running`() async throws {

@@ -17,7 +17,7 @@ final class Registrar: Sendable {
     let progress = RegistrationProgress()
 
     private struct State {
-        /// The lease under which the instance is currently registered.
+        /// The lease under which the instance is registered, or is about to be.
         var lease: KeptLease?
         /// A lease that was lost in an outage. The cluster may still list the instance under it.
         var lapsed: KeptLease?
@@ -177,14 +177,14 @@ final class Registrar: Sendable {
     /// the lease owns; the reply shows whether the instance still belongs to this lease.
     private func keepRegistered(_ lease: KeptLease) async throws(ConcordError) {
         defer { state.withLock { $0.lease = nil } }
-        var known = try await register(lease)
-        endLapsed()
+        // Callers may find the instance before the reply arrives, so a drain counts from here on.
         let wasDrained = state.withLock { state in
             state.lease = lease
             return state.isDraining
         }
-        // A concurrent `drain` saw no lease and did nothing, so return and let the caller revoke the lease.
         if wasDrained { return }
+        var known = try await register(lease)
+        endLapsed()
         var reported: [String: HealthStatus] = [:]
         while !Task.isCancelled {
             let change = OneShot()
@@ -216,7 +216,10 @@ final class Registrar: Sendable {
         let call = RequestExecutor.Call(request: .json("PUT", target, body), isWrite: false, lease: lease)
         let reply =
             if checks.isEmpty { try await executor.run(call) } else { try await executor.runNeedingChecks(call) }
-        return try reply.decode(InstanceDocument.self).revision
+        let document = try reply.decode(InstanceDocument.self)
+        // A drain may have overtaken the registration, and found nothing.
+        if isDraining, !document.draining { _ = try await executor.run(drainCall(lease)) }
+        return document.revision
     }
 
     /// Sends the statuses that the cluster is not known to have, and returns the first error.
@@ -269,14 +272,20 @@ final class Registrar: Sendable {
     private func drain(_ lease: KeptLease?, for duration: Duration) async {
         if progress.advance(to: .draining) { executor.events.report(event(.draining, .info, "is draining")) }
         guard let lease else { return }
-        let request = TransportRequest.json(
-            "PUT", "\(target)/drain?lease=\(lease.id)", JSONDocument.encode(DrainRequest(draining: true)))
         let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
         do {
-            _ = try await limited.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
+            _ = try await limited.run(drainCall(lease))
         } catch {
-            if progress.status != .ended { reportTrouble("could not be drained", error.description) }
+            if progress.status != .ended, error.code != .notFound {
+                reportTrouble("could not be drained", error.description)
+            }
         }
         await executor.environment.sleep(duration)
+    }
+
+    private func drainCall(_ lease: KeptLease) -> RequestExecutor.Call {
+        let body = JSONDocument.encode(DrainRequest(draining: true))
+        return RequestExecutor.Call(
+            request: .json("PUT", "\(target)/drain?lease=\(lease.id)", body), isWrite: false, lease: lease)
     }
 }

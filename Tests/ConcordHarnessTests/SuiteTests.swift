@@ -67,7 +67,9 @@ import Testing
         let lines = SuiteCommand(try parse("suite full --seed 1 --dry-run")).run().output.split(separator: "\n")
         let long = lines.filter { $0.contains("--time 5m") }
         #expect(long.map { $0.split(separator: " ")[3] } == ["schedule", "schedule-retry"])
-        #expect(long.allSatisfy { $0.contains("kill-one,leader-alone,clock-jump,run-kill,run-freeze") })
+        // The command leaves the clocks alone on a machine without libfaketime.
+        let faults = SuitePlan.runs(of: "full", seed: 1).filter(\.isLong).map { $0.nemeses.joined(separator: ",") }
+        #expect(Set(faults) == ["kill-one,leader-alone,clock-jump,run-kill,run-freeze"])
         #expect(RunCommand(try parse("run --nemesis run-kill")).run().error.contains("needs the workload 'schedule'"))
         #expect(RunCommand(try parse("run -w schedule --nemesis clock")).run().error.contains("only 'clock-jump'"))
     }

@@ -7,7 +7,7 @@ package enum SuitePlan {
         /// Whether the run takes half of the suite's usual time, and needs half as many operations.
         var isBrief = false
         /// Whether the run takes five times as long.
-        var isLong = false
+        package var isLong = false
 
         /// Among three members, these partitions only isolate one member or cut one direction.
         var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }

@@ -18,12 +18,13 @@ package final class BarrierQueue {
         let deadline: UInt64
         /// Whether the call goes on at its deadline instead of failing.
         let isOptional: Bool
-        let body: (StateMachine) -> Void
+        var body: (StateMachine) -> Void
+        var isOver = false
     }
 
     private let gateway: Gateway
     private var waiting: ArraySlice<Waiter> = []
-    /// Those that need no barrier, or have given up on theirs.
+    /// Those that need no barrier, have given up on theirs, or have ended and are yet to be freed.
     private var ready: ArraySlice<Waiter> = []
     private var checkedAt: UInt64 = 0
 
@@ -53,14 +54,23 @@ package final class BarrierQueue {
     /// - Returns: false if no call can go on.
     package func serveNext(_ state: StateMachine) -> Bool {
         let isConfirmed = waiting.first.map { $0.barrier <= gateway.confirmedBarrier } ?? false
-        guard let waiter = isConfirmed ? waiting.popFirst() : ready.popFirst() else {
+        guard let waiter = isConfirmed ? Self.takeFirst(&waiting) : Self.takeFirst(&ready) else {
             ready = []
             if waiting.isEmpty { waiting = [] } else { checkOverdue() }
             return false
         }
+        guard !waiter.isOver else { return true }
         waiter.call.check(state)
         if waiter.call.isOpen { waiter.body(state) }
         return true
+    }
+
+    /// A slice keeps what it has dropped, and would free the requests of all its calls in one turn.
+    private static func takeFirst(_ waiters: inout ArraySlice<Waiter>) -> Waiter? {
+        guard let first = waiters.first else { return nil }
+        waiters[waiters.startIndex].body = { _ in }
+        waiters.removeFirst()
+        return first
     }
 
     private func checkOverdue() {
@@ -68,12 +78,10 @@ package final class BarrierQueue {
         checkedAt = gateway.now
         let all = waiting
         waiting = all.filter { $0.call.isOpen && gateway.now < $0.deadline }[...]
-        for waiter in all where gateway.now >= waiter.deadline {
-            if waiter.isOptional {
-                ready.append(waiter)
-            } else {
-                waiter.call.timeOut()
-            }
+        for var waiter in all where gateway.now >= waiter.deadline || !waiter.call.isOpen {
+            waiter.isOver = !waiter.isOptional
+            if waiter.isOver, gateway.now >= waiter.deadline { waiter.call.timeOut() }
+            ready.append(waiter)
         }
         // A later barrier also serves those that waited for a failed one, and the patient ones.
         if !waiting.isEmpty, !gateway.isBarrierUnderWay { gateway.requestBarrier() }
@@ -109,14 +117,16 @@ package final class JobQueue {
     }
 
     package func serve(_ state: StateMachine) {
+        guard canStart else { return }
+        // To free the requests of clients that have gone takes time too.
+        let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
         while !isRunning, let job = waiting.first {
             // A slice keeps what it has dropped, and a job may come to hold a large reply.
             waiting[waiting.startIndex] = ({ false }, { _ in })
             waiting.removeFirst()
             if waiting.isEmpty { waiting = [] }
-            guard job.isWanted() else { continue }
-            isRunning = true
-            job.start(state)
+            isRunning = job.isWanted()
+            if isRunning { job.start(state) } else if gateway.environment.nanoseconds() > end { return }
         }
     }
 }

@@ -4,6 +4,16 @@ import Testing
 @Suite struct BytesMatchingTests {
     private let bytes = [UInt8]("Content-Length: 12".utf8)
 
+    @Test(arguments: 0...17) func `every byte of a secret counts`(count: Int) {
+        let (range, secret) = (1..<1 + count, Array(bytes[1..<1 + count]))
+        #expect(bytes.matches(secret: secret, in: range) && !bytes.matches(secret: secret + [0], in: range))
+        for position in secret.indices {
+            var other = secret
+            other[position] ^= 0x80
+            #expect(!bytes.matches(secret: other, in: range))
+        }
+    }
+
     @Test func `a range matches only the exact text`() {
         #expect(bytes.matches("Content", in: 0..<7))
         #expect(!bytes.matches("content", in: 0..<7))

@@ -14,7 +14,9 @@ import Testing
 
     @Test func `numbers of every length are written in decimal`() {
         let powers = (0..<19).reduce([UInt64(1)]) { powers, _ in powers + [powers[powers.count - 1] * 10] }
-        for number in powers + powers.map({ $0 - 1 }) + [.max] {
+        // These have every value in each half of their digits.
+        let halves = (0..<10_000 as Range<UInt64>).flatMap { [$0, $0 * 10_000 + 9999 - $0] }
+        for number in powers + powers.map({ $0 - 1 }) + [.max] + halves {
             #expect([UInt8](atMost: ReservedBytes.digitsMax) { $0.writeDecimal(number) } == Array("\(number)".utf8))
         }
     }
@@ -24,6 +26,14 @@ import Testing
         let copy = bytes
         bytes.refill(from: [4, 5, 6, 7, 8], in: 0..<count)
         #expect(copy == [1, 2, 3] && bytes == Array([4, 5, 6, 7, 8].prefix(count)))
+    }
+
+    @Test(arguments: 0...3) func `an element is moved to its place, and a copy stays as it was`(position: Int) {
+        var (moved, expected) = ([[1], [2], [3]], [[1], [2], [3]])
+        let copy = moved
+        moved.insertByMoving([9], at: position)
+        expected.insert([9], at: position)
+        #expect(moved == expected && copy == [[1], [2], [3]])
     }
 
     @Test(arguments: 0..<5) func `draining yields the elements in order`(count: Int) {

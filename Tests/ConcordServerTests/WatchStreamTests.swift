@@ -5,6 +5,24 @@ import ConcordServer
 import Testing
 
 @Suite struct WatchStreamTests {
+    @Test(.optimized) func `more watches than a turn wakes all get their change, and the next one`() throws {
+        let driver = try WatchDriver()
+        let paths = (0..<130).map { stream in (0..<100).map { "/t/\(stream)-\($0)" } }
+        func put(_ path: String, _ value: String) -> Operation {
+            .put(PutOperation(key: Key(text: path), value: Array(value.utf8), createsParents: true))
+        }
+        try driver.write(.changeSettings([SettingValue(.nodesChangedMax, 20_000)]))
+        let channels = try paths.map(driver.watch(all:))
+        for some in paths {
+            try driver.write(.transaction(Transaction(success: some.map { .write(put($0, "old")) })))
+        }
+        try driver.writeInTurns(
+            .delete(DeleteOperation(key: Key(text: "/t"), recursive: true)), put("/t/129-99", "new"))
+        let texts = channels.map(driver.response)
+        #expect(texts.allSatisfy { $0.ranges(of: #""delete""#).count == 100 })
+        #expect(texts[129].contains(#""new""#))
+    }
+
     @Test(arguments: [(1, [true, true, false]), (1000, [true, true, true])])
     func `a member keeps 256 MiB of compacted revisions for stalled streams`(free: Int, expected: [Bool]) throws {
         let member = try WatchDriver()

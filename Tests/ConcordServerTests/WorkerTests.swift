@@ -5,6 +5,7 @@ import ConcordLinux
 import ConcordModel
 import ConcordReplica
 import ConcordServer
+import ConcordState
 import Testing
 
 /// What the HTTP front end leaves to the worker thread.
@@ -12,6 +13,36 @@ import Testing
     private let member: WatchDriver
 
     init() throws { member = try WatchDriver() }
+
+    @Test(arguments: [(10, false), (200, true), (5000, true)])
+    func `a registration with many tags is answered by the worker`(tagsCount: Int, needsWorker: Bool) throws {
+        let tags = (0..<tagsCount).map { #""t\#($0)""# }.joined(separator: ",")
+        let body = #"{"lease":"none","address":"10.0.0.1","port":80,"tags":[\#(tags)]}"#
+        member.holdsJobs = true
+        let channel = try member.send(
+            "PUT /v1/services/web/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(body.count)\r\n\r\n\(body)")
+        #expect(channel.output.isEmpty == needsWorker)
+        member.holdsJobs = false
+        #expect(try member.read(channel, until: "weight").hasPrefix("HTTP/1.1 201"))
+    }
+
+    @Test func `a call that has been served is freed while others still wait`() {
+        final class Call: QueuedCall {
+            let isOpen = true
+            func check(_: StateMachine) {}
+            func timeOut() {}
+        }
+        let queue = BarrierQueue(member.gateway)
+        weak var request: Call?
+        do {
+            let held = Call()
+            request = held
+            queue.appendReady(Call()) { _ in withExtendedLifetime(held) {} }
+        }
+        queue.appendReady(Call()) { _ in }
+        #expect(request != nil && queue.serveNext(StateMachine()))
+        #expect(request == nil && queue.nextDeadline == 0)
+    }
 
     @Test func `one job serves all filters of a service, and a change during it is sent afterwards`() throws {
         let lease = try grantLease()

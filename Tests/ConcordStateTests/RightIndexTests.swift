@@ -36,14 +36,16 @@ import Testing
         var random = SeededRandom(seed: seed)
         var roles = (0..<3).map { _ in (0..<2 + random.below(12)).map { _ in drawRight(&random, levelsMin: 1) } }
         roles[0].append(random.draw(from: [Right(.auth, .admin), Right(.auth, .read), Right(.kv, .read)]))
-        let (machine, rights) = (machine(roles: roles), roles.joined())
+        var machine = machine(roles: roles)
+        let rights = roles.joined()
         for _ in 0..<200 {
             let needed = drawRight(&random, levelsMin: 0)
             let isAllowed = rights.contains { $0.includes(needed) }
             #expect((machine.access.denial(of: needed, to: caller, clock: 0) == nil) == isAllowed, "\(needed.text)")
             guard needed.scope == .kv, needed.level == .read else { continue }
             let long = Transaction(success: .init(repeating: .get(needed.path), count: 200))
-            #expect((machine.denial(of: .transaction(long), tokens: [], to: caller, clock: 0) == nil) == isAllowed)
+            let denial = machine.denial(of: .transaction(long), tokens: [], to: caller, clock: 0)
+            #expect((denial == nil) == isAllowed)
         }
     }
 
@@ -64,6 +66,10 @@ import Testing
                 let reads = (Array(repeating: roles[0][0], count: count) + [needed]).map { EtcdRead(range($0)) }
                 let need = EtcdNeed.transaction(EtcdTransaction(then: reads.map { .read($0) }))
                 #expect((machine.denial(of: need, to: caller, clock: 0) == nil) == isAllowed, "\(needed)")
+            }
+            let isKeyAllowed = roles.joined().contains { $0.contains(needed.lowerBound) }
+            for key in [[needed.lowerBound], [needed.lowerBound] + [UInt8](repeating: 255, count: 9)] {
+                #expect((machine.denial(of: .reading(EtcdRange(key)), to: caller, clock: 0) == nil) == isKeyAllowed)
             }
         }
     }

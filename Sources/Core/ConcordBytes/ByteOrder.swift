@@ -1,12 +1,20 @@
 /// Lexicographic ordering of byte strings. Bytes are unsigned, and a prefix sorts before any longer string.
-package enum ByteOrder {
+@usableFromInline package enum ByteOrder {
     /// Compares the first `leftCount` bytes of `left` with the first `rightCount` bytes of `right`. The result is
     /// negative, zero or positive, like that of `memcmp`.
     @inlinable package static func compare(
         _ left: [UInt8], _ leftCount: Int, _ right: [UInt8], _ rightCount: Int
     ) -> Int {
+        compare(left, from: 0, leftCount, right, rightCount)
+    }
+
+    /// The same for `leftCount` bytes of `left` from `offset` on.
+    @inlinable @inline(__always) package static func compare(
+        _ left: [UInt8], from offset: Int, _ leftCount: Int, _ right: [UInt8], _ rightCount: Int
+    ) -> Int {
         precondition(
-            leftCount >= 0 && rightCount >= 0 && leftCount <= left.count && rightCount <= right.count,
+            offset >= 0 && leftCount >= 0 && rightCount >= 0 && leftCount <= left.count &- offset
+                && rightCount <= right.count,
             "a comparison reaches beyond its bytes")
         let common = Swift.min(leftCount, rightCount)
         // Safe: both buffers outlive the closures and every load lies within both checked counts.
@@ -16,13 +24,13 @@ package enum ByteOrder {
                 while position < common, common >= 8 {
                     // The last word overlaps bytes that are known to be equal.
                     let start = Swift.min(position, common &- 8)
-                    let one = unsafe left.loadUnaligned(fromByteOffset: start, as: UInt64.self)
+                    let one = unsafe left.loadUnaligned(fromByteOffset: offset &+ start, as: UInt64.self)
                     let other = unsafe right.loadUnaligned(fromByteOffset: start, as: UInt64.self)
                     if one != other { return UInt64(bigEndian: one) < UInt64(bigEndian: other) ? -1 : 1 }
                     position &+= 8
                 }
                 while position < common {
-                    let (one, other) = unsafe (left[position], right[position])
+                    let (one, other) = unsafe (left[offset &+ position], right[position])
                     if one != other { return one < other ? -1 : 1 }
                     position &+= 1
                 }
@@ -37,6 +45,11 @@ package enum ByteOrder {
     ) -> Int {
         let common = Swift.min(leftCount, rightCount)
         var position = 0
+        while position + 8 <= common,
+            word(left, from: position, count: common) == word(right, from: position, count: common)
+        {
+            position += 8
+        }
         while position < common, left[position] == right[position] { position += 1 }
         return position
     }

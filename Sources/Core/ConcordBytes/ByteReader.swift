@@ -80,7 +80,7 @@
 
     package mutating func readBytes(count: Int) throws(ByteError) -> [UInt8] {
         let start = try advance(count)
-        return count == 0 ? [] : [UInt8](atMost: count) { $0.writeRaw(bytes, in: start..<start + count) }
+        return [UInt8](copying: bytes, in: start..<start + count)
     }
 
     /// Reads up to `limit` bytes with a 32-bit length prefix.
@@ -91,7 +91,7 @@
     }
 
     /// Like `readBytes(limit:)`, but returns where the bytes are instead of copying them.
-    @inlinable package mutating func skipBytes(limit: Int) throws(ByteError) -> Range<Int> {
+    @inlinable @inline(__always) package mutating func skipBytes(limit: Int) throws(ByteError) -> Range<Int> {
         let count = Int(try readInteger() as UInt32)
         guard count <= limit else { throw .tooLong }
         return try advance(count)..<position

@@ -15,6 +15,34 @@ extension Array where Element == UInt8 {
         }
     }
 
+    /// The same for secrets and their digests, in a time that depends only on their length.
+    @inline(never) @_effects(releasenone) package func matches(secret other: [UInt8], in range: Range<Int>) -> Bool {
+        guard range.count == other.count, range.lowerBound >= 0, range.upperBound <= count else { return false }
+        // Safe: both buffers live during the closures, and the range was checked above.
+        return unsafe other.withUnsafeBytes { expected in
+            unsafe withUnsafeBytes { bytes in
+                var (difference, offset) = (0 as UInt64, 0)
+                while offset &+ 8 <= expected.count {
+                    difference |=
+                        unsafe bytes.loadUnaligned(fromByteOffset: range.lowerBound &+ offset, as: UInt64.self)
+                        ^ expected.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+                    offset &+= 8
+                }
+                if expected.count >= 8 {
+                    // The last word overlaps the one before.
+                    let last = unsafe bytes.loadUnaligned(fromByteOffset: range.upperBound &- 8, as: UInt64.self)
+                    return unsafe difference
+                        | (last ^ expected.loadUnaligned(fromByteOffset: expected.count &- 8, as: UInt64.self)) == 0
+                }
+                while offset < expected.count {
+                    difference |= UInt64(unsafe bytes[range.lowerBound &+ offset] ^ expected[offset])
+                    offset &+= 1
+                }
+                return difference == 0
+            }
+        }
+    }
+
     /// Whether the bytes from `start` on begin with `text`.
     @_effects(releasenone) @usableFromInline package func has(_ text: StaticString, at start: Int) -> Bool {
         hasInlined(text, at: start)
@@ -109,6 +137,15 @@ extension ArraySlice where Element == UInt8 {
             }
             return true
         }
+    }
+}
+
+extension StaticString {
+    /// The last byte of a literal that has several.
+    @inlinable package var lastByte: UInt8 {
+        precondition(utf8CodeUnitCount > 0, "an empty text has no last byte")
+        // Safe: a static string lives as long as the program, and has that many bytes.
+        return unsafe utf8Start[utf8CodeUnitCount &- 1]
     }
 }
 

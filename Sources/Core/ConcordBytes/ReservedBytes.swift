@@ -45,8 +45,30 @@
 
     @inlinable @inline(__always) package mutating func writeDecimal(_ value: UInt64) {
         guard value >= 10 else { return write(UInt8(truncatingIfNeeded: value) | 0x30) }
+        guard value >= 100_000_000 else { return writeShortDecimal(value) }
         let digits = ReservedBytes.digitsCount(of: value)
         unsafe ReservedBytes.store(value, digits: digits, at: claim(digits))
+    }
+
+    /// Writes 2 to 8 digits. It splits the number into halves, quarters and eighths within one word, and divides by
+    /// multiplying: 10,486 / 2²⁰ stands for 1 / 100, and 103 / 2¹⁰ for 1 / 10.
+    @inlinable @inline(__always) mutating func writeShortDecimal(_ value: UInt64) {
+        let halves = value / 10_000 | (value % 10_000) << 32
+        let hundreds = (halves &* 10_486) >> 20 & 0x0000_007F_0000_007F
+        let quarters = hundreds | (halves &- hundreds &* 100) << 16
+        let tens = (quarters &* 103) >> 10 & 0x000F_000F_000F_000F
+        let digits = tens | (quarters &- tens &* 10) << 8
+        let (zeros, text) = (digits.trailingZeroBitCount / 8, digits | 0x3030_3030_3030_3030)
+        let target = unsafe claim(8 &- zeros)
+        // The first and the last digits are stored apart, and may overlap.
+        if zeros <= 4 {
+            unsafe target.storeBytes(
+                of: UInt32(truncatingIfNeeded: text &>> (8 &* zeros)).littleEndian, as: UInt32.self)
+            unsafe (target + (4 &- zeros)).storeBytes(of: UInt32(text >> 32).littleEndian, as: UInt32.self)
+        } else {
+            unsafe target.storeBytes(of: UInt8(truncatingIfNeeded: text &>> (8 &* zeros)), as: UInt8.self)
+            unsafe (target + (6 &- zeros)).storeBytes(of: UInt16(text >> 48).littleEndian, as: UInt16.self)
+        }
     }
 
     @inlinable package static func digitsCount(of value: UInt64) -> Int {
@@ -90,6 +112,11 @@ extension Array where Element == UInt8 {
         self = []
         reserveCapacity(limit)
         append(atMost: limit, body)
+    }
+
+    package init(copying bytes: borrowing [UInt8], in range: Range<Int>) {
+        let source = copy bytes
+        self = range.isEmpty ? [] : [UInt8](atMost: range.count) { $0.writeRaw(source, in: range) }
     }
 
     /// Lets `body` write over the bytes from `offset` on.

@@ -3,15 +3,12 @@
 /// The key is fixed so that every member computes the same hash. The hash detects differences between records but does
 /// not authenticate them.
 package enum SipHash128 {
-    package static func hash(_ bytes: [UInt8]) -> UInt128 {
+    @_effects(releasenone) package static func hash(_ bytes: [UInt8]) -> UInt128 {
         var stream = SipHashStream()
         let whole = bytes.count & ~7
         stream.addWords(of: bytes, count: whole)
-        var last = UInt64(bytes.count & 0xFF) << 56
-        for offset in whole..<bytes.count {
-            last |= UInt64(bytes[offset]) << UInt64(8 * (offset - whole))
-        }
-        return stream.finish(last: last)
+        let rest = ByteOrder.word(bytes, from: whole, count: bytes.count).byteSwapped
+        return stream.finish(last: UInt64(bytes.count & 0xFF) << 56 | rest)
     }
 }
 
@@ -40,6 +37,11 @@ package enum SipHash128 {
 
     /// Adds `count` bytes from `start`, prefixed with their length and zero-padded to a whole number of words.
     @_effects(releasenone) package mutating func add(_ bytes: [UInt8], from start: Int, count: Int) {
+        addInlined(bytes, from: start, count: count)
+    }
+
+    /// The same for the digest that every write takes.
+    @inlinable @inline(__always) package mutating func addInlined(_ bytes: [UInt8], from start: Int, count: Int) {
         precondition(start >= 0 && count >= 0 && count <= bytes.count &- start, "a hash reaches beyond its bytes")
         // A local copy stays in registers.
         var stream = self

@@ -85,7 +85,6 @@ extension Replica {
         case .commands:
             let (eventsBefore, revisionBefore) = (state.eventCounts().made, state.revision.rawValue)
             var work = decoded.count + decoded.extraWork
-            for position in decoded.puts.indices { apply(decoded.puts[position], in: entry.payload) }
             decoded.commands.reverseByMoving()
             while !decoded.commands.isEmpty { work += apply(decoded.commands.removeLast()) }
             state.endEntry()
@@ -101,9 +100,6 @@ extension Replica {
         if let bytes = decoded.writtenBytes, let work = state.estimatedWork(ofWrites: count, bytes: bytes, limit: limit)
         {
             return work
-        }
-        if !decoded.puts.isEmpty, (try? decoded.decodeCommands(entry.payload)) == nil {
-            preconditionFailure("plain writes cannot be decoded as commands")
         }
         for position in decoded.commands.indices where decoded.commands[position].operation.searches { return .max }
         return state.estimatedWork(of: decoded.commands, limit: limit)
@@ -128,17 +124,6 @@ extension Replica {
         return max(applied.changesCount, revisionsCount, decoded.count + decoded.extraWork + searched + copied)
     }
 
-    @inline(__always) private mutating func apply(_ put: PlainPut, in payload: [UInt8]) {
-        if put.origin.member == record.id.rawValue, put.origin.boot == record.boot {
-            if let outcome = state.apply(put, in: payload) {
-                return answerWrite(put.origin.sequence, wallMilliseconds: put.wallMilliseconds, outcome)
-            }
-        } else if state.applyUnanswered(put, in: payload) {
-            return
-        }
-        _ = apply(put.command(in: payload))
-    }
-
     /// Frees the commands of an entry that is not applied now.
     private mutating func dropDecoded() -> Int? {
         decoded.commands = []
@@ -159,14 +144,14 @@ extension Replica {
     }
 
     /// - Returns: the work of the command's reads.
-    @inline(never) private mutating func apply(_ command: Command) -> Int {
+    @inline(__always) private mutating func apply(_ command: Command) -> Int {
         var work = 0
         let isOwn = command.isFrom(record.id, boot: record.boot)
         if let outcome = isOwn ? state.apply(command) : state.applyUnanswered(command) {
             if case .transaction = command.operation { work += outcome.readWork }
             report(outcome, of: command, isOwn: isOwn)
+            settleClaims()
         }
-        settleClaims()
         return work
     }
 

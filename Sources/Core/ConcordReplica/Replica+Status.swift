@@ -22,8 +22,11 @@ extension Replica {
         }
         fill(&status, raftPosition)
         gate.isCatchingUp = !hasCaughtUp
-        if state.isAccessEnabled || gate.isEnabled { gate = accessGate }
+        guard state.isAccessEnabled || gate.isEnabled else { return }
+        if gate.isEnabled, gate.version == state.accessVersion { gate.clock = accessClock } else { renew(&gate) }
     }
+
+    @inline(never) private mutating func renew(_ gate: inout AccessGate) { gate = accessGate }
 
     @inline(__always) private func fill(_ status: inout StatusView, _ position: RaftPosition) {
         status.clusterID = record.clusterID

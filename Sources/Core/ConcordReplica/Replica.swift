@@ -255,16 +255,6 @@ package struct Replica: Sendable {
     /// The same as `step(.request(request))`, without wrapping the request.
     package mutating func submit(_ request: ReplicaRequest) {
         if !abandoned.isEmpty { dropAbandoned() }
-        guard case .write(.put(let put), .none, let tokens) = request.body, tokens.isEmpty,
-            request.principal.bytes.isEmpty, needsNoAdmission, !isStateDiverged, !consistencyCheck.isReadOnly,
-            waitingCount < ReplicaLimits.waitingRequestsMax,
-            let command = EncodedCommand(
-                plain: put, origin: unsentOrigin, featureLevel: state.featureLevel, wallMilliseconds: wallMilliseconds)
-        else { return receive(request) }
-        enqueue(command, request: request.id, deadline: now + request.timeoutMilliseconds)
-    }
-
-    @inline(never) private mutating func receive(_ request: ReplicaRequest) {
         guard isFormed || awaitsFormation(request.body) else { return reply(request.id, .failed(.recovering)) }
         guard !isStateDiverged else { return reply(request.id, .failed(.diverged)) }
         guard waitingCount < ReplicaLimits.waitingRequestsMax || hasRoom(forRenewal: request.body) else {
@@ -273,6 +263,14 @@ package struct Replica: Sendable {
         let deadline = now + request.timeoutMilliseconds
         switch request.body {
         case .write where consistencyCheck.isReadOnly: reply(request.id, .failed(.readOnly))
+        case .write(let operation, let retry, let tokens):
+            admit(operation, retry, tokens, of: request, deadline: deadline, isCurrent: false)
+        default: submit(other: request, deadline: deadline)
+        }
+    }
+
+    @inline(never) private mutating func submit(other request: ReplicaRequest, deadline: UInt64) {
+        switch request.body {
         case .write, .keepAlive, .transferLeadership: admit(request, deadline: deadline, isCurrent: false)
         case .poll(let query, let subject, let after, let minimum, let waitMilliseconds):
             let poll = Poll(query: query, subject: subject, after: after, until: now + waitMilliseconds)
@@ -293,7 +291,7 @@ package struct Replica: Sendable {
         }
     }
 
-    private func hasRoom(forRenewal body: ReplicaRequest.Body) -> Bool {
+    @inline(__always) private func hasRoom(forRenewal body: ReplicaRequest.Body) -> Bool {
         guard case .keepAlive(let keepAlive) = body else { return false }
         return waitingCount < keepAlive.waitingMax
     }

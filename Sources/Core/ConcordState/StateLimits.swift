@@ -57,8 +57,9 @@ package enum StateLimits {
     static let extraStepsPerView = 30
     /// A key or a document of this size takes as long to remove or rewrite as one more record.
     static let rewrittenBytesPerChange = 1024
-    /// A role with more rights has an index, and a request with more checks gets one for all roles of its caller.
-    static let unindexedRightsMax = 4
+    /// `KnownCallers` has 1,024 slots of 24 bytes, which an entry that is tried on a copy may have to copy.
+    static var knownCallersBits: UInt64 { 10 }
+    /// A request with more checks gets one index for all roles of its caller.
     static let unindexedChecksMax = 128
     /// An etcd transaction with more reads and comparisons of single keys is applied within a budget, like a range.
     static let unbudgetedLookupsMax = 16

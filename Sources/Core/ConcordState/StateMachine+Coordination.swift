@@ -17,8 +17,13 @@ extension StateMachine {
 
     /// Checks that a write presents the required fencing tokens. Leader operations are exempt, so lease expiry deletes
     /// ephemeral nodes even under a guard.
-    func checkTokens(_ command: Command) throws(RefusalError) {
-        guard !command.operation.isLeaderOnly, guards.records.count > 0 || !command.tokens.isEmpty else { return }
+    @inline(never) mutating func checkTokens(_ command: Command) throws(RefusalError) {
+        if command.tokens.isEmpty, !guards.mayConcern(command.operation) { return }
+        try checkGuardsAndTokens(command)
+    }
+
+    @inline(never) private mutating func checkGuardsAndTokens(_ command: Command) throws(RefusalError) {
+        guard !command.operation.isLeaderOnly else { return }
         var needed: Set<Key> = []
         switch command.operation {
         case .put(let put): needed = guards.locks(guarding: put.key, andBelow: false)

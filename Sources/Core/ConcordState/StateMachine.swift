@@ -18,8 +18,19 @@ package struct StateMachine: Sendable {
     var tree = Tree()
     var locks = LockTable()
     var guards = GuardTable()
-    @Indirect var accessTable = AccessTable() { didSet { isAccessEnabled = accessTable.isEnabled } }
+    @Indirect var accessTable = AccessTable() {
+        didSet {
+            isAccessEnabled = accessTable.isEnabled
+            accessVersion = accessTable.digest
+            nextTokenExpiry = accessTable.nextExpiry
+        }
+    }
+    /// Every turn asks for these three, and to ask the table would copy it.
     package private(set) var isAccessEnabled = false
+    package private(set) var accessVersion: UInt128 = 0
+    package private(set) var nextTokenExpiry: UInt64?
+    /// Derived, so neither hashed nor serialized.
+    var writers = KnownCallers()
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     package internal(set) var membership = Membership()
@@ -53,7 +64,7 @@ package struct StateMachine: Sendable {
 
     /// The number of nodes, excluding the root and the hidden node for its value.
     @inline(__always) package var nodesCount: UInt64 {
-        tree.nodes.count - (tree.uncountedNodes > 0 && tree.rootRecord != nil ? 2 : 1)
+        tree.nodes.count - (tree.uncountedNodes > 0 && tree.nodes.find(Tree.rootKey.bytes) != nil ? 2 : 1)
     }
 
     /// The oldest revision whose events are all retained; `revision + 1` if all events have been evicted.
@@ -122,14 +133,9 @@ extension StateMachine {
     }
 
     /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.
-    private mutating func removeEmptiedContainers(after command: Command) {
+    @inline(__always) private mutating func removeEmptiedContainers(after command: Command) {
         guard tree.deadlines.next == 0, command.operation != .expireNodes else { return }
-        removeEmptiedContainers(wallMilliseconds: command.wallMilliseconds)
-    }
-
-    @inline(__always) mutating func removeEmptiedContainers(wallMilliseconds: UInt64) {
-        guard tree.deadlines.next == 0 else { return }
-        enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: wallMilliseconds))
+        enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: command.wallMilliseconds))
     }
 
     private enum Execution {
@@ -148,14 +154,25 @@ extension StateMachine {
         }
     }
 
-    private mutating func execute(_ command: Command, isAnswered: Bool) -> Execution {
+    // A method that is not mutating gets a copy of the state, which its caller makes even if it never calls it. These two
+    // keep that copy off the path of a command that succeeds.
+
+    @inline(never) private mutating func refuse(_ command: Command, _ refused: RefusalError) -> Outcome {
+        outcome(refused, of: command.operation)
+    }
+
+    @inline(never) private mutating func replay(_ stored: StoredOutcome, to command: Command) -> Outcome {
+        replay(stored, of: command.operation)
+    }
+
+    @inline(__always) private mutating func execute(_ command: Command, isAnswered: Bool) -> Execution {
         if let requiredEpoch = command.requiredEpoch, requiredEpoch != epoch {
-            return .outcome(outcome(RefusalError(.otherTerm), of: command.operation))
+            return .outcome(refuse(command, RefusalError(.otherTerm)))
         }
         if let origin = command.origin {
             switch idempotency.origins.lookUp(origin) {
-            case .refused(let refused): return .outcome(outcome(refused, of: command.operation))
-            case .known(let stored): return .outcome(replay(stored, of: command.operation))
+            case .refused(let refused): return .outcome(refuse(command, refused))
+            case .known(let stored): return .outcome(replay(stored, to: command))
             case .fresh: break
             }
         }
@@ -177,100 +194,90 @@ extension StateMachine {
 
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
     @inline(__always) private mutating func applyOnce(_ command: Command, isAnswered: Bool) -> Execution {
-        let operation = command.operation
         // Rights come first, so that a replay is shown only to a caller who may still send the operation.
-        if mayDeny(operation), let refused = accessRefusal(of: command) {
-            return .outcome(outcome(refused, of: operation))
+        if mayDeny(command.operation), let refused = accessRefusal(of: command) {
+            return .outcome(refuse(command, refused))
         }
         if case .none = command.retry { return perform(command, isAnswered: isAnswered) }
         return applyDeduplicated(command)
     }
 
-    private mutating func applyDeduplicated(_ command: Command) -> Execution {
-        let operation = command.operation
-        let lookupResult: IdempotencyTables.LookupResult
-        // The capacity check comes before the results are known, so it assumes that every step runs.
-        let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
-        var hash: UInt128 = 0
-        switch command.retry {
-        case .none:
-            return perform(command)
-        case .client(let call):
-            hash = StateMachine.hash(of: operation)
-            lookupResult = idempotency.lookUp(call, hash: hash, outcomeBytes: needed, clock: clock, settings)
-        case .key(let key):
-            hash = StateMachine.hash(of: operation)
-            lookupResult = idempotency.lookUp(key, hash: hash, outcomeBytes: needed, clock: clock, settings)
+    @inline(never) private mutating func applyDeduplicated(_ command: Command) -> Execution {
+        switch idempotency.lookUp(command.retry, of: command.operation, clock: clock, settings) {
+        case .refused(let refused): return .outcome(refuse(command, refused))
+        case .known(let stored): return .outcome(replay(stored, to: command))
+        case .fresh(let place):
+            let execution = perform(command, isAnswered: true)
+            idempotency.store(stored(execution), at: place, clock: clock)
+            return execution
         }
-        switch lookupResult {
-        case .refused(let refused): return .outcome(outcome(refused, of: operation))
-        case .known(let stored): return .outcome(replay(stored, of: operation))
-        case .fresh: break
-        }
-        let execution = perform(command)
-        switch command.retry {
-        case .none: break
-        case .client(let call): idempotency.store(stored(execution), for: call, hash: hash, clock: clock)
-        case .key(let key): idempotency.store(stored(execution), for: key, hash: hash, clock: clock)
-        }
-        return execution
     }
 
-    private mutating func perform(_ command: Command, isAnswered: Bool = true) -> Execution {
+    @inline(__always) private mutating func perform(_ command: Command, isAnswered: Bool) -> Execution {
         let change = change(.client, wallMilliseconds: command.wallMilliseconds)
-        let operation = command.operation
         do throws(RefusalError) {
             guard command.formatFeatureLevel <= featureLevel else {
                 throw RefusalError(.featureLevelTooLow, number: UInt64(featureLevel))
             }
             if guards.records.count > 0 || !command.tokens.isEmpty { try checkTokens(command) }
-            let done: NodeWriteResult
-            switch operation {
-            case .put(let put): done = try tree.put(put, settings, change)
-            case .createSequential(let create): done = try tree.createSequential(create, settings, change)
-            case .increment(let increment): done = try tree.increment(increment, settings, change)
-            case .delete(let delete): done = try tree.delete(delete, settings, change)
-            case .changeSettings(let values):
-                try changeSettings(values)
-                return .outcome(settingsChanged)
-            case .capacity(let operation):
-                try perform(operation)
-                return .outcome(settingsChanged)
-            case .raiseFeatureLevel(let level):
-                guard level >= featureLevel else {
-                    throw RefusalError(.invalidRequest, number: UInt64(featureLevel))
-                }
-                featureLevel = level
-                return .outcome(settingsChanged)
-            case .changeMembers(let change):
-                return .outcome(membershipChanged(.memberChangeBegun, try membership.begin(change)))
-            case .cancelMemberChange:
-                return .outcome(membershipChanged(.memberChangeCancelled, try membership.cancel()))
-            case .memberInfo(let update):
-                try membership.updateInfo(update)
-                return .outcome(membershipChanged(.memberInfoChanged, nil))
-            case .lease(let lease): return .outcome(try perform(lease, of: command))
-            case .lock(let lock): return .outcome(try perform(lock, wallMilliseconds: command.wallMilliseconds))
-            case .pathGuard(let pathGuard):
-                return .outcome(try perform(pathGuard, wallMilliseconds: command.wallMilliseconds))
-            case .transaction(let transaction): return .outcome(perform(transaction, of: command))
-            case .topic(let topic): return .outcome(try perform(topic, change))
-            case .access(let change): return .outcome(try perform(change))
-            case .zooKeeper(let operation): return .outcome(try perform(operation, of: command))
-            case .etcd(let operation):
-                return .outcome(
-                    try perform(operation, wallMilliseconds: change.wallMilliseconds, isAnswered: isAnswered))
-            case .consul(let operation): return .outcome(try perform(operation, of: command, isAnswered: isAnswered))
-            case .expireNodes:
-                let count = removeNodes(dueAt: clock, wallMilliseconds: command.wallMilliseconds)
-                return .outcome(outcome(.nodesExpired, number: count))
-            case .service(let service): return .outcome(try perform(service, wallMilliseconds: change.wallMilliseconds))
+            guard case .put(let put) = command.operation else {
+                return try perform(other: command, change, isAnswered: isAnswered)
             }
+            let done = try tree.put(put, settings, change)
             revision = Revision(change.revision)
             return .nodeWrite(done)
         } catch {
-            return .outcome(outcome(error, of: operation))
+            return .outcome(refuse(command, error))
         }
+    }
+
+    @inline(never) private mutating func perform(other command: Command, _ change: ChangeContext, isAnswered: Bool)
+        throws(RefusalError) -> Execution
+    {
+        let done: NodeWriteResult
+        switch command.operation {
+        case .put: preconditionFailure("a put is performed by the caller")
+        case .createSequential(let create): done = try tree.createSequential(create, settings, change)
+        case .increment(let increment): done = try tree.increment(increment, settings, change)
+        case .delete(let delete): done = try tree.delete(delete, settings, change)
+        case .changeSettings(let values):
+            try changeSettings(values)
+            return .outcome(settingsChanged)
+        case .capacity(let operation):
+            try perform(operation)
+            return .outcome(settingsChanged)
+        case .raiseFeatureLevel(let level):
+            guard level >= featureLevel else {
+                throw RefusalError(.invalidRequest, number: UInt64(featureLevel))
+            }
+            featureLevel = level
+            return .outcome(settingsChanged)
+        case .changeMembers(let change):
+            return .outcome(membershipChanged(.memberChangeBegun, try membership.begin(change)))
+        case .cancelMemberChange:
+            return .outcome(membershipChanged(.memberChangeCancelled, try membership.cancel()))
+        case .memberInfo(let update):
+            try membership.updateInfo(update)
+            return .outcome(membershipChanged(.memberInfoChanged, nil))
+        case .lease(let lease): return .outcome(try perform(lease, of: command))
+        case .lock(let lock): return .outcome(try perform(lock, wallMilliseconds: command.wallMilliseconds))
+        case .pathGuard(let pathGuard):
+            return .outcome(try perform(pathGuard, wallMilliseconds: command.wallMilliseconds))
+        case .transaction(let transaction): return .outcome(perform(transaction, of: command))
+        case .topic(let topic): return .outcome(try perform(topic, change))
+        case .access(let change): return .outcome(try perform(change))
+        case .zooKeeper(let operation): return .outcome(try perform(operation, of: command))
+        case .etcd(let operation):
+            return .outcome(
+                try perform(operation, wallMilliseconds: change.wallMilliseconds, isAnswered: isAnswered))
+        case .consul(let operation): return .outcome(try perform(operation, of: command, isAnswered: isAnswered))
+        case .expireNodes:
+            let count = removeNodes(dueAt: clock, wallMilliseconds: command.wallMilliseconds)
+            return .outcome(outcome(.nodesExpired, number: count))
+        case .service(let service): return .outcome(try perform(service, wallMilliseconds: change.wallMilliseconds))
+        }
+        revision = Revision(change.revision)
+        return .nodeWrite(done)
     }
 
     private var settingsChanged: Outcome {
@@ -288,97 +295,20 @@ extension StateMachine {
 
     /// Trims the history and expires old idempotency records after a command.
     @inline(__always) mutating func enforceRetention(added: UInt64) {
-        let isHistoryFull = tree.history.exceeds(
+        if tree.history.exceeds(
             bytes: settings[.historyBytesMax], revisions: settings[.historyRevisionsMax], at: revision)
-        if isHistoryFull || idempotency.keysCount > 0 || idempotency.clients.count > 0 { dropOldest(added: added) }
+        {
+            trimHistory(added: added)
+        }
+        guard idempotency.keysCount > 0 || idempotency.clients.count > 0 else { return }
+        idempotency.expire(clock: clock, settings, limit: StateLimits.expiriesPerCommandMax)
     }
 
-    @inline(never) private mutating func dropOldest(added: UInt64) {
+    @inline(never) private mutating func trimHistory(added: UInt64) {
         // Keep the current entry's events, because watchers can read only between entries.
         tree.trimHistory(
             to: revision, keepingAfter: featureLevel >= 3 ? entryRevision : Revision(.max),
             bytesMax: historyBytesMax, revisionsMax: settings[.historyRevisionsMax],
             added: added)
-        guard idempotency.keysCount > 0 || idempotency.clients.count > 0 else { return }
-        idempotency.expire(clock: clock, settings, limit: StateLimits.expiriesPerCommandMax)
-    }
-
-    /// Hashes an operation, to detect an idempotency token that is reused for a different operation.
-    private static func hash(of operation: Operation) -> UInt128 {
-        var writer = ByteWriter()
-        operation.essence.encode(into: &writer)
-        return SipHash128.hash(writer.bytes)
-    }
-}
-
-// MARK: - Queries
-
-extension StateMachine {
-    package func answer(_ query: Query) -> QueryResult {
-        var budget = StepBudget()
-        return answer(query, &budget)
-    }
-
-    /// The result is void if the budget's turn is over. A plain node lookup is free.
-    package func answer(_ query: Query, _ budget: inout StepBudget) -> QueryResult {
-        do throws(StepBudgetExceeded) {
-            switch query {
-            case .node(let query): return try answer(query, &budget)
-            case .list(let query): return try answer(query, &budget)
-            case .coordination(let query): return .coordination(try answer(query, &budget))
-            case .topic(let query): return .topic(try topics.answer(query, &budget))
-            case .history(let query):
-                if let time = query.wallMilliseconds { return try changes(query, until: time, &budget) }
-                if let refusal = refusal(of: query.at) { return refusal }
-                return try tree.changes(query, &budget).map { .history($0) } ?? .notFound
-            case .access(let query):
-                try budget.spend(AccessLimits.pageMax * StateLimits.stepsPerNode)
-                return .access(access.answer(query, clock: clock))
-            case .capacity(let query): return .capacity(try answer(query, &budget))
-            case .settings: return .settings(settings.all(at: featureLevel), featureLevel: featureLevel)
-            }
-        } catch {
-            return .tooMuchWork
-        }
-    }
-
-    private func answer(_ query: NodeQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> QueryResult {
-        if let refusal = refusal(of: query.at) { return refusal }
-        let (bytes, count) = (query.key.storage, query.key.count)
-        let version =
-            isCurrent(query.at)
-            ? tree.currentVersion(bytes, count)
-            : try tree.version(of: bytes, count, at: (query.at ?? revision).rawValue, &budget)
-        guard let version else { return .notFound }
-        return .node(version.node(key: query.key, withValue: query.withValue))
-    }
-
-    /// Returns a node as it is now, like `answer(.node(NodeQuery(key: key)))`.
-    package func node(_ key: Key) -> Node? {
-        guard let location = tree.nodes.find(key.storage, key.count) else { return nil }
-        return tree.nodes.read(location) { tree.currentVersion($0).node(key: key, withValue: true) }
-    }
-
-    private func answer(_ query: ListQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> QueryResult {
-        if let refusal = refusal(of: query.at) { return refusal }
-        let at = query.at ?? revision
-        guard let page = try tree.list(query, at: at.rawValue, isPast: at != revision, &budget) else {
-            return .notFound
-        }
-        return .page(page)
-    }
-
-    private func isCurrent(_ requested: Revision?) -> Bool { requested == nil || requested == revision }
-
-    /// Returns whether the tree can be read at `revision`, which must be current or at least the history floor.
-    func isRetained(_ revision: UInt64) -> Bool {
-        revision == self.revision.rawValue || revision >= tree.history.floor
-    }
-
-    private func refusal(of requested: Revision?) -> QueryResult? {
-        guard let requested else { return nil }
-        if requested > revision { return .futureRevision(current: revision) }
-        if isRetained(requested.rawValue) { return nil }
-        return .compacted(firstAvailable: Swift.min(historyFloor, revision))
     }
 }

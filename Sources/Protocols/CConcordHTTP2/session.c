@@ -10,6 +10,9 @@ struct concord_http2 {
     concord_http2_source source;
     void *context;
     int is_server;
+    // The DATA frame whose payload the server's caller writes next.
+    uint8_t data_head[9];
+    concord_http2_payload payload;
 };
 
 #define CONSTANT_HEADER(name, value)                                     \
@@ -67,8 +70,19 @@ static ssize_t read_body(
     concord_http2 *owner = argument;
     int is_last = 0;
     size_t count = owner->source(owner->context, stream, bytes, capacity, &is_last);
+    if (owner->is_server) *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (is_last) *flags |= NGHTTP2_DATA_FLAG_EOF | (owner->is_server ? NGHTTP2_DATA_FLAG_NO_END_STREAM : 0);
     return count == 0 && !is_last ? NGHTTP2_ERR_DEFERRED : (ssize_t)count;
+}
+
+// The pause ends `nghttp2_session_mem_send`, and the frame counts as sent. No frame has padding.
+static int note_data(
+    nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head, size_t count, nghttp2_data_source *unused,
+    void *argument) {
+    concord_http2 *owner = argument;
+    memcpy(owner->data_head, head, sizeof owner->data_head);
+    owner->payload = (concord_http2_payload){frame->hd.stream_id, count};
+    return NGHTTP2_ERR_PAUSE;
 }
 
 static int start_server(concord_http2 *owner, nghttp2_session_callbacks *callbacks) {
@@ -76,6 +90,7 @@ static int start_server(concord_http2 *owner, nghttp2_session_callbacks *callbac
     if (nghttp2_option_new(&options)) return NGHTTP2_ERR_NOMEM;
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_sent);
+    nghttp2_session_callbacks_set_send_data_callback(callbacks, note_data);
     // Clients of etcd 3.5.0 send an `:authority` that HTTP forbids. Only the path and the metadata are ever read.
     nghttp2_option_set_no_http_messaging(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
@@ -159,6 +174,15 @@ int concord_http2_receive(concord_http2 *owner, const uint8_t *bytes, size_t cou
 
 int64_t concord_http2_output(concord_http2 *owner, const uint8_t **bytes) {
     return nghttp2_session_mem_send(owner->session, bytes);
+}
+
+int64_t concord_grpc_output(concord_http2 *owner, const uint8_t **bytes, concord_http2_payload *payload) {
+    owner->payload = (concord_http2_payload){0};
+    int64_t count = concord_http2_output(owner, bytes);
+    *payload = owner->payload;
+    if (count != 0 || !payload->stream) return count;
+    *bytes = owner->data_head;
+    return sizeof owner->data_head;
 }
 
 int concord_http2_is_finished(concord_http2 *owner) {

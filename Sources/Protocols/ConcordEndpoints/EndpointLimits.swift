@@ -4,6 +4,11 @@ package import ConcordHTTP
 package enum EndpointLimits {
     /// The timeout for requests that do not specify one.
     package static let timeoutMillisecondsDefault: UInt64 = 5000
+    /// A transaction and a registration of these sizes take some milliseconds to parse.
+    static let inlineBulkBytesMax = 256 << 10
+    static let inlineDocumentBytesMax = 16 << 10
+    /// The reply to a registration with more tags and entries of metadata is encoded on the worker.
+    static let inlineLabelsMax = 128
     /// The valid range of `timeout`. Clients that need to block longer use `wait`.
     package static let timeoutMilliseconds: ClosedRange<UInt64> = 1...60_000
     /// The maximum duration of a long poll. Proxies would drop a connection that is idle for longer, so clients poll

@@ -23,7 +23,7 @@ package struct LocalMember: Sendable {
         var wallSeconds: UInt64?
 
         mutating func follow(_ gateway: Gateway) {
-            status = gateway.member.status
+            status = gateway.status
             readiness = gateway.member.isReady ? .ready : Readiness(gateway.member)
             access = gateway.member.access
         }

@@ -132,12 +132,15 @@ final class EtcdCall {
     }
 
     func denial(of need: EtcdNeed, in state: StateMachine) -> GRPCStatus? {
-        state.denial(of: need, to: principal, clock: gateway.member.access.clock).map { GRPCStatus($0, of: principal) }
+        guard state.isAccessEnabled else { return nil }
+        return state.denial(of: need, to: gateway.identify(principal, in: state, asEtcd: true)).map {
+            GRPCStatus($0, of: principal)
+        }
     }
 
     /// Why this state serves no call.
     func refusal(in state: StateMachine) -> GRPCStatus? {
-        if gateway.member.isDiverged { return .noLeader }
+        if gateway.isDiverged { return .noLeader }
         return state.isImportingEtcd && method.usesKeys ? GRPCStatus(.importUnderWay) : nil
     }
 
@@ -289,55 +292,13 @@ extension JobQueue {
 }
 
 extension EtcdCall: GRPCResponder {
-    var hasOutput: Bool { !outbox.isEmpty }
+    var hasOutput: Bool { outbox.count > 0 }
+    var outputCount: Int { outbox.count }
 
     func produce(_ count: Int, into output: inout ByteQueue) {
-        guard hasOutput else { return }
-        let end = output.head + count
+        let end = output.storage.count + count
         changeOutbox { $0.move(end, into: &output.storage) }
         didRead()
-    }
-}
-
-/// The messages that a client has yet to read.
-struct Outbox: Sendable {
-    private var messages: ArraySlice<Response> = []
-    /// Whether the first message's prefix has been written.
-    private var hasBegun = false
-    private(set) var heldBytes = 0
-
-    var isEmpty: Bool { messages.isEmpty }
-    var itemsCount: Int { messages.reduce(0) { $0 + $1.itemsCount } }
-
-    mutating func append(_ message: consuming Response) {
-        heldBytes += message.heldBytes
-        messages.append(message)
-    }
-
-    mutating func popFirst() -> Response? {
-        guard !messages.isEmpty else { return nil }
-        var first = Response()
-        swap(&first, &messages[messages.startIndex])
-        messages = messages.count == 1 ? [] : messages.dropFirst()
-        heldBytes -= first.heldBytes
-        hasBegun = false
-        return first
-    }
-
-    /// Appends messages with gRPC's prefix until `output` has `count` bytes.
-    mutating func move(_ count: Int, into output: inout [UInt8]) {
-        while !messages.isEmpty, output.count < count {
-            if !hasBegun {
-                let size = messages[messages.startIndex].size
-                output.reserveCapacity(min(count, output.count + size) + 64)
-                output.append(atMost: 5) {
-                    $0.write(0 as UInt8)
-                    $0.write(UInt32(size).byteSwapped)
-                }
-                hasBegun = true
-            }
-            if messages[messages.startIndex].move(count, into: &output) { _ = popFirst() }
-        }
     }
 }
 

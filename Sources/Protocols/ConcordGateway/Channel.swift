@@ -77,7 +77,7 @@ package final class Channel {
     /// Since when every send has left output behind.
     var unreadSince: UInt64?
     /// A caller that had no rate limit in this version of the tokens.
-    var unlimited: (principal: Principal, version: UInt128)?
+    var unlimited: (principal: Principal, version: UInt128) = (.anonymous, 0)
     package internal(set) var frontEnd: any FrontEnd
     let queues: ChannelQueues
 

@@ -51,6 +51,7 @@ package final class Gateway {
     var channelSlots = SlotAllocator()
     package internal(set) var buffered = BufferedBytes()
     private var rates = TokenRates()
+    private var callers = KnownCallers()
     private var frontEnds: [any FrontEnd] = []
     /// Whether every front end `isIdle`, so that a turn need not call them.
     package private(set) var areFrontEndsIdle = false
@@ -168,12 +169,32 @@ package final class Gateway {
 
     // MARK: Callers
 
+    /// Verifies a caller against the state that will answer it. Returns `nil` if its claim is false.
+    package func identify(_ principal: Principal, in state: StateMachine, asEtcd: Bool = false) -> Identity? {
+        callers.identify(principal, in: state, clock: member.access.clock, asEtcd: asEtcd)
+    }
+
+    /// Reading these from `member` in another module would copy it.
+    package var status: StatusView { member.status }
+    package var isDiverged: Bool { member.isDiverged }
+    package var awaitsFirstToken: Bool { member.awaitsFirstToken }
+
+    func token(of principal: Principal, asEtcd: Bool = false) -> AccessToken? {
+        member.access.identify(principal, asEtcd: asEtcd, &callers)?.token
+    }
+
+    private func provesToken(_ principal: Principal, asEtcd: Bool = false) -> Bool {
+        member.access.identify(principal, asEtcd: asEtcd, &callers)?.hasToken == true
+    }
+
     /// Returns the caller's token if the audit log or a rate limit needs it. Rights do not depend on this.
     package func trackedToken(of principal: Principal, on channel: Channel, asEtcd: Bool = false) -> AccessToken? {
         guard !principal.bytes.isEmpty else { return nil }
         let version = member.access.version
-        if !isAuditing, let known = channel.unlimited, known == (principal, version) { return nil }
-        let token = member.access.token(of: principal, asEtcd: asEtcd)
+        if !isAuditing, channel.unlimited.version == version, channel.unlimited.principal.bytes == principal.bytes {
+            return nil
+        }
+        let token = token(of: principal, asEtcd: asEtcd)
         if token?.requestsPerSecond == 0 { channel.unlimited = (principal, version) }
         return token
     }
@@ -187,18 +208,18 @@ package final class Gateway {
     /// Returns who a client is that shows no token. Unless a token is bound to its certificate, it counts as having one
     /// named `port:NAME`, so that a token bound to that name gives one port's anonymous clients rights of their own.
     package func caller(_ certificate: Principal = .anonymous, onPort name: String, asEtcd: Bool = false) -> Principal {
-        guard member.access.isEnabled, member.access.token(of: certificate, asEtcd: asEtcd) == nil else {
+        guard member.access.isEnabled, !provesToken(certificate, asEtcd: asEtcd) else {
             return certificate
         }
         let port = Principal(certificate: Array("port:\(name)".utf8))
-        return member.access.token(of: port) == nil ? certificate : port
+        return provesToken(port) ? port : certificate
     }
 
     package func audit(_ entry: AuditEntry) {
         guard isAuditing else { return }
         var entry = entry
         // This member may have learned of the token only while the request waited.
-        entry.tokenID = entry.tokenID ?? member.access.token(of: entry.principal)?.id
+        entry.tokenID = entry.tokenID ?? token(of: entry.principal)?.id
         notices.append(.audit(entry))
     }
 }

@@ -1,4 +1,4 @@
-import ConcordBytes
+public import ConcordBytes
 
 /// The offsets of one header's name and value in the message head.
 @usableFromInline package struct HTTPField: Equatable, Sendable {
@@ -16,6 +16,10 @@ import ConcordBytes
 
     @inlinable package var name: Range<Int> { Int(nameStart)..<Int(nameEnd) }
     @inlinable package var value: Range<Int> { Int(valueStart)..<Int(valueEnd) }
+
+    @inline(__always) fileprivate func has(_ name: StaticString, in head: [UInt8]) -> Bool {
+        nameEnd &- nameStart == name.utf8CodeUnitCount && head.has(name, at: Int(nameStart))
+    }
 }
 
 /// The headers of a message, stored as offsets into the raw head. Names are lowercased, and lookups do not copy.
@@ -23,20 +27,22 @@ import ConcordBytes
     /// The whole head, including the start line.
     @usableFromInline package let head: [UInt8]
     @usableFromInline package let fields: [HTTPField]
-    /// Has a bit for the length of each name, modulo 64. This answers most lookups of absent headers.
-    @usableFromInline var nameLengths: UInt64 = 0
+    /// Has a bit for the sum of each name's length and last byte, modulo 64. This answers most lookups of absent headers.
+    @usableFromInline var nameBits: UInt64 = 0
 
     @inlinable package init(head: [UInt8], fields: [HTTPField]) {
         self.head = head
         self.fields = fields
-        for field in fields { nameLengths |= 1 &<< UInt64(field.nameEnd &- field.nameStart) }
+        for field in fields {
+            nameBits |= 1 &<< UInt64(field.nameEnd &- field.nameStart &+ UInt16(head[Int(field.nameEnd) &- 1]))
+        }
     }
 
     @inlinable package var count: Int { fields.count }
 
     /// Returns false if there is certainly no header with this name.
     @inlinable package func mayContain(_ name: StaticString) -> Bool {
-        nameLengths &>> UInt64(truncatingIfNeeded: name.utf8CodeUnitCount) & 1 == 1
+        nameBits &>> UInt64(truncatingIfNeeded: name.utf8CodeUnitCount &+ Int(name.lastByte)) & 1 == 1
     }
 
     /// Returns the value of the first header with this lowercase name.
@@ -50,13 +56,13 @@ import ConcordBytes
 
     /// Returns where in `head` the value of the first header with this lowercase name is.
     @_effects(releasenone) package func range(ofFirst name: StaticString) -> Range<Int>? {
-        fields.first { head.matches(name, in: $0.name) }?.value
+        fields.first { $0.has(name, in: head) }?.value
     }
 
     /// Returns the number of headers with this lowercase name.
-    package func count(_ name: StaticString) -> Int {
+    @_effects(releasenone) package func count(_ name: StaticString) -> Int {
         var found = 0
-        for field in fields where head.matches(name, in: field.name) {
+        for field in fields where field.has(name, in: head) {
             found += 1
         }
         return found

@@ -32,11 +32,11 @@ package import ConcordBytes
                 let server = unsafe Unmanaged<GRPCServer>.fromOpaque(context).takeUnretainedValue()
                 return unsafe server.note(event.pointee) ? 0 : 1
             },
-            { context, id, bytes, capacity, isLast in
+            { context, id, _, capacity, isLast in
                 guard let context = unsafe context else { return 0 }
                 let server = unsafe Unmanaged<GRPCServer>.fromOpaque(context).takeUnretainedValue()
                 guard let stream = server.stream(id) else { return 0 }
-                let count = unsafe server.fill(UnsafeMutableBufferPointer(start: bytes, count: capacity), from: stream)
+                let count = server.nextFrame(of: stream, capacity: capacity)
                 unsafe isLast?.pointee = stream.response == .ended ? 1 : 0
                 return count
             }, Unmanaged.passUnretained(self).toOpaque(), UInt32(streamsMax), UInt32(headerBytesMax))
@@ -78,8 +78,8 @@ package import ConcordBytes
         touched.append(stream)
     }
 
-    /// Returns the next message of a stream if it is complete.
-    package func takeMessage(of stream: GRPCStream, bytesMax: Int) throws(GRPCStatus) -> [UInt8]? {
+    /// Returns the next message of a stream if it is complete. The last one takes the stream's buffer with it.
+    package func takeMessage(of stream: GRPCStream, bytesMax: Int) throws(GRPCStatus) -> SharedBytes? {
         guard stream.input.count >= 5 else { return nil }
         guard stream.input[0] == 0 else { throw GRPCStatus(.unimplemented, "grpc: compression is not supported") }
         let length = (1...4).reduce(0) { $0 << 8 | Int(stream.input[$1]) }
@@ -88,9 +88,12 @@ package import ConcordBytes
         }
         guard stream.input.count >= 5 + length else { return nil }
         inputBytes -= 5 + length
-        stream.input.consume(5)
-        defer { if stream.input.isEmpty { stream.input = ByteQueue() } }
-        return stream.input.take(length)
+        guard stream.input.count == 5 + length else {
+            stream.input.consume(5)
+            return SharedBytes(stream.input.take(length))
+        }
+        let input = exchange(&stream.input, with: ByteQueue())
+        return SharedBytes(input.storage, in: input.head + 5..<input.storage.count)
     }
 
     package func discardInput(of stream: GRPCStream) {
@@ -142,9 +145,9 @@ package import ConcordBytes
             stream.isPost = unsafe value.elementsEqual("POST".utf8)
         } else if isNamed("content-type") {
             let type = unsafe value.prefix { $0 != UInt8(ascii: "+") && $0 != UInt8(ascii: ";") }
-            stream.hasGRPCType = unsafe type.elementsEqual("application/grpc".utf8)
+            stream.hasGRPCType = ("application/grpc" as StaticString).withUTF8Buffer { unsafe $0.elementsEqual(type) }
         } else if let position = metadataNames.firstIndex(where: isNamed) {
-            unsafe stream.metadata.append((position, Array(value)))
+            unsafe stream.metadata.appendToFew((position, Array(value)))
         }
     }
 
@@ -154,7 +157,7 @@ package import ConcordBytes
     package func respond(on stream: GRPCStream) {
         guard !stream.isClosed, let responder = stream.responder else { return }
         switch stream.response {
-        case .none where !responder.hasOutput:
+        case .none where responder.outputCount == 0:
             if let status = responder.status { finish(stream, status) }
         case .none:
             stream.response = .sending
@@ -199,24 +202,31 @@ package import ConcordBytes
         while !hasFailed {
             guard output.count < limit else { return true }
             var bytes: UnsafePointer<UInt8>? = nil
-            let count = Int(unsafe concord_http2_output(handle, &bytes))
+            var payload = concord_http2_payload()
+            let count = Int(unsafe concord_grpc_output(handle, &bytes, &payload))
             if count < 0 { hasFailed = true }
             guard count > 0 else { break }
             unsafe output.storage.append(contentsOf: UnsafeBufferPointer(start: bytes, count: count))
+            guard payload.count > 0 else { continue }
+            guard let responder = stream(payload.stream)?.responder else {
+                preconditionFailure("a stream has gone between the head and the payload of its frame")
+            }
+            // A buffer that doubles frame by frame would copy a long message once more.
+            if responder.outputCount > payload.count, output.count < 4096 {
+                output.storage.reserveCapacity(output.storage.count + min(responder.outputCount, limit) + payload.count)
+            }
+            responder.produce(payload.count, into: &output)
         }
         return false
     }
 
-    private func fill(_ frame: UnsafeMutableBufferPointer<UInt8>, from stream: GRPCStream) -> Int {
-        stream.responder?.produce(frame.count, into: &stream.output)
-        let (head, count) = (stream.output.head, min(frame.count, stream.output.count))
-        _ = unsafe frame.update(fromContentsOf: stream.output.storage[head..<head + count])
-        stream.output.consume(count)
-        guard stream.output.isEmpty, let responder = stream.responder, !responder.hasOutput else {
+    /// Returns the length of a stream's next DATA frame, and ends the response if that is the last.
+    private func nextFrame(of stream: GRPCStream, capacity: Int) -> Int {
+        let count = min(capacity, stream.responder?.outputCount ?? 0)
+        guard let responder = stream.responder, count == responder.outputCount else {
             if count == 0 { stream.response = .deferred }
             return count
         }
-        stream.output = ByteQueue()
         if let status = responder.status { finish(stream, status) } else if count == 0 { stream.response = .deferred }
         return count
     }

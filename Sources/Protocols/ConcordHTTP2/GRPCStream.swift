@@ -30,10 +30,11 @@ package struct GRPCStatus: Error, Equatable, Sendable {
 
 /// Produces the response of a stream, only as fast as the client's windows allow.
 package protocol GRPCResponder: AnyObject {
-    var hasOutput: Bool { get }
+    /// The bytes of the messages that are ready, with their prefixes.
+    var outputCount: Int { get }
     /// Set when nothing follows the output.
     var status: GRPCStatus? { get }
-    /// Appends messages with their prefixes until `output` has `count` bytes, or until there are no more.
+    /// Appends exactly the next `count` of those bytes.
     func produce(_ count: Int, into output: inout ByteQueue)
 }
 
@@ -49,7 +50,6 @@ package final class GRPCStream {
 
     let id: Int32
     var input = ByteQueue()
-    var output = ByteQueue()
     var headerBytes = 0
     var hasHead = false
     var isPost = false

@@ -51,6 +51,25 @@ import Testing
             ])
     }
 
+    /// The sizes move the end of a frame through the next message's prefix.
+    @Test func `watches that share the encoding of their events each get their own`() {
+        let etcd = EtcdHarness()
+        let connection = etcd.dial()
+        let withPrevious = creation { $0.with(6, "", true) }
+        let ofOneKey = ([1, 2] as [UInt8]).map { WireMessage().with(1, "", [WireMessage(EtcdRange([$0]))]) }
+        _ = connection.call(Self.watch, [creation(), creation(), withPrevious, withPrevious] + ofOneKey)
+        _ = etcd.exchange(connection)
+        for bytes in 8140...8180 {
+            put(1..<3, bytes: bytes, on: connection)
+            let responses = (0..<4).flatMap { _ in messages(etcd.exchange(connection)) }.filter { !$0.events.isEmpty }
+            let events = responses.sorted { $0.number(2, "-") < $1.number(2, "-") }.map(\.events)
+            #expect(events.map { $0.flatMap(\.current.key) } == [[1, 2], [1, 2], [1, 2], [1, 2], [1], [2]])
+            #expect(events.joined().allSatisfy { $0.current.value.elementsEqual(repeatElement(1, count: bytes)) })
+            let previous = bytes == 8140 ? nil : bytes - 1
+            #expect(events.map { $0[0].previous?.value.count } == [nil, nil, previous, previous, nil, nil])
+        }
+    }
+
     @Test func `a progress request waits for a watch that starts in the future`() {
         let etcd = EtcdHarness()
         let watcher = etcd.begin(

@@ -34,12 +34,23 @@ final class WatchDriver {
         try settle()
     }
 
+    /// Writes each operation in an entry of its own, without waiting for the watches in between.
+    func writeInTurns(_ operations: Operation...) throws {
+        for operation in operations {
+            cluster.send(.write(operation, .none), to: member)
+            try cluster.turn(member)
+        }
+        try settle()
+    }
+
     func put(_ path: String, _ value: String) throws {
         try write(.put(PutOperation(key: Key(text: path), value: Array(value.utf8))))
     }
 
     /// Opens one stream that watches each path from the first revision.
-    func watch(_ paths: String...) throws -> Channel {
+    func watch(_ paths: String...) throws -> Channel { try watch(all: paths) }
+
+    func watch(all paths: [String]) throws -> Channel {
         let watches = paths.map { #"{"id":"\#($0)","path":"\#($0)","from":1}"# }.joined(separator: ",")
         let body = #"{"watches":[\#(watches)]}"#
         let request = "POST /v1/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"

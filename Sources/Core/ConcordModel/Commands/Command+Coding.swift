@@ -31,9 +31,11 @@ extension Command {
         switch retry {
         case .none: break
         case .client(let call):
-            writer.write(call.client)
-            writer.write(call.sequence)
-            writer.write(call.done)
+            writer.write(atMost: 32) {
+                $0.write(call.client)
+                $0.write(call.sequence)
+                $0.write(call.done)
+            }
         case .key(let key):
             precondition(
                 Command.keyLengths.contains(key.count), "the idempotency key is empty or too long")
@@ -44,16 +46,30 @@ extension Command {
     }
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {
-        guard try reader.readUInt8() == ModelLimits.envelopeVersion else { throw .invalid }
-        let featureLevel: UInt16 = try reader.readInteger()
-        let fields: UInt16 = try reader.readInteger()
+        var principal: [UInt8] = []
+        try self.init(decoding: &reader, lastPrincipal: &principal)
+    }
+
+    /// - Parameter lastPrincipal: lets consecutive commands of one caller share its bytes.
+    @inline(__always) init(decoding reader: inout ByteReader, lastPrincipal: inout [UInt8]) throws(ByteError) {
+        guard try reader.readInteger() as UInt8 == ModelLimits.envelopeVersion else { throw .invalid }
+        let start = try reader.advance(12)
+        let featureLevel: UInt16 = reader.integer(at: start)
+        let fields: UInt16 = reader.integer(at: start + 2)
         guard fields & ~Field.known == 0, fields & (Field.client | Field.key) != Field.client | Field.key else {
             throw .invalid
         }
-        let wallMilliseconds: UInt64 = try reader.readInteger()
+        let wallMilliseconds: UInt64 = reader.integer(at: start + 4)
         let requiredEpoch = fields & Field.requiredEpoch == 0 ? nil : Epoch(try reader.readUInt64())
-        let principal = fields & Field.principal == 0 ? [] : try reader.readBytes(limit: ModelLimits.principalBytesMax)
-        guard !principal.isEmpty || fields & Field.principal == 0 else { throw .invalid }
+        var principal: [UInt8] = []
+        if fields & Field.principal != 0 {
+            let range = try reader.skipBytes(limit: ModelLimits.principalBytesMax)
+            guard !range.isEmpty else { throw .invalid }
+            if !reader.bytes.matches(bytes: lastPrincipal, in: range) {
+                lastPrincipal = [UInt8](copying: reader.bytes, in: range)
+            }
+            principal = lastPrincipal
+        }
         let origin = fields & Field.origin == 0 ? nil : try Origin(decoding: &reader)
         let retry: IdempotencyToken
         if fields & Field.client != 0 {
@@ -67,7 +83,7 @@ extension Command {
         }
         let tokens = fields & Field.tokens == 0 ? [] : try LockToken.decodeList(&reader)
         self.init(
-            operation: try Operation(decoding: &reader), origin: origin, retry: retry, principal: principal,
+            operation: try Operation(decodingInlined: &reader), origin: origin, retry: retry, principal: principal,
             requiredEpoch: requiredEpoch, featureLevel: featureLevel, wallMilliseconds: wallMilliseconds, tokens: tokens
         )
     }
@@ -79,8 +95,7 @@ extension Command {
             fields & Field.origin != 0 && fields & Field.requiredEpoch == 0, "the bytes are not a client command")
         let offset = 13
         guard fields & Field.principal != 0 else { return offset }
-        let length = (0..<4).reduce(0) { $0 | Int(bytes[offset + $1]) << (8 * $1) }
-        return offset + 4 + length
+        return offset + 4 + Int(ByteReader(bytes).integer(at: offset) as UInt32)
     }
 
     private static let keyLengths = 1...ModelLimits.idempotencyKeyBytesMax
@@ -130,12 +145,8 @@ extension Origin {
         bytes.write(done)
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    @inline(__always) fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
         let start = try reader.advance(40)
-        self.init(reader, at: start)
-    }
-
-    @inline(__always) init(_ reader: ByteReader, at start: Int) {
         self.init(
             member: reader.integer(at: start), boot: reader.integer(at: start + 16),
             sequence: reader.integer(at: start + 24), done: reader.integer(at: start + 32))
@@ -195,7 +206,7 @@ package struct CommandBatch: Sendable {
     /// Decodes all commands in a payload, or throws. It never returns a partial batch.
     package static func decode(_ payload: [UInt8]) throws(ByteError) -> [Command] {
         var decoded = DecodedBatch()
-        try decoded.decodeCommands(payload)
+        try decoded.decode(payload)
         return decoded.commands
     }
 

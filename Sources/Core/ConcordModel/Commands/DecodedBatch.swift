@@ -2,8 +2,6 @@ package import ConcordBytes
 
 /// The commands of an entry, and what a member must know about all of them before it applies the first.
 package struct DecodedBatch: Sendable {
-    /// At most one of these two lists has elements.
-    package private(set) var puts: [PlainPut] = []
     package var commands: [Command] = []
     /// The highest `Command.requiredFeatureLevel`.
     package private(set) var requiredFeatureLevel: UInt16 = 0
@@ -11,42 +9,28 @@ package struct DecodedBatch: Sendable {
     package private(set) var extraWork = 0
     /// Whether any operation `isBulk`.
     package private(set) var hasBulk = false
-    /// The size of the keys and values if every command writes one node, without a lease or missing parents.
+    /// The size of the keys and values if every command writes at most one node, and searches nothing.
     package private(set) var writtenBytes: Int?
 
     package init() {}
 
-    package var count: Int { puts.count + commands.count }
-
-    /// Reads the payload of a `CommandBatch` into `puts` if all its commands are such, and otherwise into `commands`.
-    package mutating func decode(_ payload: [UInt8]) throws(ByteError) {
-        var reader = ByteReader(payload)
-        var bytes = 0
-        for _ in 0..<(try begin(&reader)) {
-            let range = try reader.skipBytes(limit: ModelLimits.commandBytesMax)
-            guard let put = PlainPut(reader, in: range) else { return try decodeCommands(payload) }
-            requiredFeatureLevel = max(requiredFeatureLevel, max(put.featureLevel, 1))
-            bytes += put.bytesCount
-            puts.append(put)
-        }
-        writtenBytes = bytes
-        try reader.finish()
-    }
+    package var count: Int { commands.count }
 
     /// Reads the payload of a `CommandBatch` into `commands`.
-    package mutating func decodeCommands(_ payload: [UInt8]) throws(ByteError) {
+    package mutating func decode(_ payload: [UInt8]) throws(ByteError) {
         var reader = ByteReader(payload)
         let count = try begin(&reader)
-        commands.reserveCapacity(count)
+        if commands.capacity < count { commands.reserveCapacity(count) }
+        var principal: [UInt8] = []
         for _ in 0..<count {
-            let length = Int(try reader.readUInt32())
+            let length = Int(try reader.readInteger() as UInt32)
             guard length <= ModelLimits.commandBytesMax else { throw .tooLong }
             guard length <= reader.remaining else { throw .truncated }
             let end = reader.position + length
-            let command = try Command(decoding: &reader)
+            let command = try Command(decoding: &reader, lastPrincipal: &principal)
             guard reader.position == end else { throw .invalid }
             note(command)
-            commands.append(command)
+            commands.append(consume command)
         }
         try reader.finish()
     }
@@ -54,7 +38,6 @@ package struct DecodedBatch: Sendable {
     /// Forgets the previous entry, but keeps the storage.
     /// - Returns: the number of commands.
     private mutating func begin(_ reader: inout ByteReader) throws(ByteError) -> Int {
-        puts.removeAll(keepingCapacity: true)
         if !commands.isEmpty { commands = [] }
         requiredFeatureLevel = 0
         extraWork = 0
@@ -69,9 +52,17 @@ package struct DecodedBatch: Sendable {
         if case .put(let put) = command.operation, !put.createsParents, case .unspecified = put.owner {
             writtenBytes? += put.joined.storage.count
         } else {
+            note(other: command.operation)
+        }
+    }
+
+    @inline(never) private mutating func note(other operation: Operation) {
+        extraWork += operation.extraWork
+        if case .etcd(.transaction(let transaction)) = operation, let bytes = transaction.updatedBytes {
+            writtenBytes? += bytes
+        } else {
             writtenBytes = nil
-            extraWork += command.operation.extraWork
-            hasBulk = hasBulk || command.operation.isBulk
+            hasBulk = hasBulk || operation.isBulk
         }
     }
 }

@@ -16,21 +16,10 @@ package struct EncodedCommand: Equatable, Sendable {
     package let requiredFeatureLevel: UInt16
     package let extraWork: Int
 
-    package init(_ command: Command) {
-        // The envelope and a small operation fit without growing the buffer.
-        var writer = ByteWriter(capacity: 224)
+    package init(_ command: __shared Command) {
+        var writer = ByteWriter(capacity: 112 + command.principal.count + command.operation.expectedBytes())
         command.encode(into: &writer)
         self.init(command, writer.bytes)
-    }
-
-    /// Like `init(_:)` for a command that has nothing but these, or `nil` unless that is a `PlainPut`.
-    package init?(plain put: PutOperation, origin: Origin, featureLevel: UInt16, wallMilliseconds: UInt64) {
-        guard let bytes = PlainPut.encode(put, origin, featureLevel: featureLevel, wallMilliseconds: wallMilliseconds)
-        else { return nil }
-        self.bytes = bytes
-        self.origin = origin
-        (isLeaderOnly, concernsProposer, needsDiskSpace, extraWork) = (false, false, true, 0)
-        (formatFeatureLevel, requiredFeatureLevel) = (max(featureLevel, 1), max(featureLevel, 1))
     }
 
     /// Reads a command forwarded by another member, validating it so that undecodable bytes never enter the log.
@@ -42,7 +31,7 @@ package struct EncodedCommand: Equatable, Sendable {
         self.init(command, try reader.readBytes(count: length))
     }
 
-    private init(_ command: Command, _ bytes: [UInt8]) {
+    @inline(__always) private init(_ command: __shared Command, _ bytes: [UInt8]) {
         self.bytes = bytes
         origin = command.origin
         isLeaderOnly = command.operation.isLeaderOnly || command.requiredEpoch != nil

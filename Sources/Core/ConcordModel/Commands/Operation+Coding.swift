@@ -10,6 +10,10 @@ package import ConcordBytes
 
 extension Operation {
     package func encode(into writer: inout ByteWriter) {
+        if case .put(let put) = self { put.encode(into: &writer) } else { encodeOther(into: &writer) }
+    }
+
+    @inline(never) private func encodeOther(into writer: inout ByteWriter) {
         let lengthAt = writer.count + 1
         writer.write(atMost: 5) {
             $0.write(kindByte)
@@ -19,8 +23,21 @@ extension Operation {
         writer.patch(UInt32(writer.count - lengthAt - 4), at: lengthAt)
     }
 
-    package init(decoding reader: inout ByteReader) throws(ByteError) {
-        let kind = try reader.readUInt8()
+    /// About the size of the encoding, so that a buffer seldom has to grow after a value is in it.
+    @_effects(releasenone) package func expectedBytes() -> Int {
+        switch self {
+        case .put(let put): return 48 + put.joined.storage.count
+        case .etcd(.transaction(let transaction)):
+            guard case .put(let put) = transaction.success.first else { return 256 }
+            return 128 + 3 * put.key.count + put.content.range.count
+        default: return 128
+        }
+    }
+
+    package init(decoding reader: inout ByteReader) throws(ByteError) { try self.init(decodingInlined: &reader) }
+
+    @inline(__always) init(decodingInlined reader: inout ByteReader) throws(ByteError) {
+        let kind: UInt8 = try reader.readInteger()
         let length = Int(try reader.readInteger() as UInt32)
         guard length <= reader.remaining else { throw .truncated }
         let bodyEnd = reader.position + length
@@ -28,7 +45,7 @@ extension Operation {
         guard reader.position == bodyEnd else { throw .invalid }
     }
 
-    private init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
+    @inline(never) private init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
         switch kind {
         case 2: self = .createSequential(try CreateSequentialOperation(decoding: &reader))
         case 3: self = .increment(try IncrementOperation(decoding: &reader))
@@ -93,7 +110,7 @@ extension Operation {
 
     private func encodeBody(into writer: inout ByteWriter) {
         switch self {
-        case .put(let put): put.encode(into: &writer)
+        case .put: preconditionFailure("a put writes its own kind and length")
         case .createSequential(let create): create.encode(into: &writer)
         case .increment(let increment): increment.encode(into: &writer)
         case .delete(let delete): delete.encode(into: &writer)
@@ -149,7 +166,8 @@ extension Operation {
 }
 
 extension PutOperation {
-    fileprivate func encode(into writer: inout ByteWriter) {
+    /// Writes the whole operation. Its length needs a correction only if a condition or an owner follows the value.
+    @inline(__always) fileprivate func encode(into writer: inout ByteWriter) {
         var flags: UInt16 = 0
         if hasValue { flags |= 1 }
         if createsParents { flags |= 2 }
@@ -157,24 +175,31 @@ extension PutOperation {
         if !condition.isNone { flags |= 8 }
         precondition(joined.count <= ModelLimits.keyBytesMax, "the key is too long to encode")
         precondition(valueCount <= ModelLimits.valueBytesMax, "the value is too long to encode")
-        writer.write(atMost: 10 + joined.storage.count) {
-            $0.write(flags | owner.flags << 4)
+        flags |= owner.flags << 4
+        let lengthAt = writer.count + 1
+        writer.write(atMost: 15 + joined.storage.count) {
+            $0.write(UInt8(1))
+            $0.write(UInt32((hasValue ? 10 : 6) + joined.storage.count))
+            $0.write(flags)
             $0.write(UInt32(joined.count))
             $0.writeRaw(joined.storage, in: 0..<joined.count)
             guard hasValue else { return }
             $0.write(UInt32(valueCount))
             $0.writeRaw(joined.storage, in: joined.count..<joined.storage.count)
         }
+        guard flags >= 8 else { return }
         if !condition.isNone { condition.encode(into: &writer) }
         owner.encode(into: &writer)
+        writer.patch(UInt32(writer.count - lengthAt - 4), at: lengthAt)
     }
 
     @inline(__always) fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: 63)
+        let flags: UInt16 = try reader.readInteger()
+        guard flags < 64 else { throw .invalid }
         let key = try reader.skipBytes(limit: ModelLimits.keyBytesMax)
         let value = flags & 1 == 0 ? 0..<0 : try reader.skipBytes(limit: ModelLimits.valueBytesMax)
         let condition = flags & 8 == 0 ? Condition.none : try Condition(decoding: &reader)
-        let owner = try NodeOwner(flags: flags >> 4, decoding: &reader)
+        let owner = flags >> 4 == 0 ? .unspecified : try NodeOwner(flags: flags >> 4, decoding: &reader)
         let storage = [UInt8](atMost: key.count + value.count) {
             $0.writeRaw(reader.bytes, in: key)
             $0.writeRaw(reader.bytes, in: value)
@@ -261,9 +286,11 @@ extension Condition {
             precondition(
                 revisions.count <= ModelLimits.conditionRevisionsMax,
                 "a condition has too many revisions to encode")
-            writer.write(UInt8(3))
-            writer.write(UInt32(revisions.count))
-            for revision in revisions { writer.write(revision.rawValue) }
+            writer.write(atMost: 5 + 8 * revisions.count) {
+                $0.write(UInt8(3))
+                $0.write(UInt32(revisions.count))
+                for revision in revisions { $0.write(revision.rawValue) }
+            }
         }
     }
 
@@ -274,7 +301,7 @@ extension Condition {
         case 3:
             let count = try reader.readCount(limit: ModelLimits.conditionRevisionsMax, bytesEach: 8)
             var revisions: [Revision] = []
-            for _ in 0..<count { revisions.append(Revision(try reader.readUInt64())) }
+            for _ in 0..<count { revisions.appendToFew(Revision(try reader.readInteger())) }
             self = .modifiedAt(revisions)
         default: throw .invalid
         }

@@ -100,12 +100,14 @@ extension Operation {
 
 extension Command {
     /// The feature level that must be active at this command's log position. Older builds cannot decode the command.
-    package var formatFeatureLevel: UInt16 {
-        max(max(featureLevel, tokens.isEmpty ? 1 : 3), operation.featureLevel)
+    @inline(__always) package var formatFeatureLevel: UInt16 {
+        // A command of a cluster at the latest level needs no look at its operation.
+        guard featureLevel < ModelLimits.featureLevel else { return featureLevel }
+        return max(max(featureLevel, tokens.isEmpty ? 1 : 3), operation.featureLevel)
     }
 
     /// The feature level that a build must support to apply this command and the entries after it.
-    package var requiredFeatureLevel: UInt16 {
+    @inline(__always) package var requiredFeatureLevel: UInt16 {
         let needed = formatFeatureLevel
         if case .raiseFeatureLevel(let level) = operation { return max(needed, level) }
         return needed

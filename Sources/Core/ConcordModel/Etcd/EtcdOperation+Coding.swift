@@ -82,10 +82,10 @@ extension EtcdTransaction {
             } else {
                 comparison.number = try reader.readInt64()
             }
-            comparisons.append(comparison)
+            comparisons.appendToFew(comparison)
         }
-        for _ in 0..<counts.1 { success.append(try Step(decoding: &reader, depth: depth, partsLeft: &partsLeft)) }
-        for _ in 0..<counts.2 { failure.append(try Step(decoding: &reader, depth: depth, partsLeft: &partsLeft)) }
+        for _ in 0..<counts.1 { success.appendToFew(try Step(decoding: &reader, depth: depth, partsLeft: &partsLeft)) }
+        for _ in 0..<counts.2 { failure.appendToFew(try Step(decoding: &reader, depth: depth, partsLeft: &partsLeft)) }
     }
 }
 
@@ -104,11 +104,12 @@ extension EtcdTransaction.Step {
             }
         case .put(let put):
             precondition(
-                (1...EtcdLimits.keyBytesMax).contains(put.key.count) && put.value.count <= EtcdLimits.valueBytesMax,
+                (1...EtcdLimits.keyBytesMax).contains(put.key.count)
+                    && put.content.range.count <= EtcdLimits.valueBytesMax,
                 "a key or value cannot be encoded")
             writer.write(tag: 2, put.returnsPrevious, put.keepsValue, put.keepsLease)
             writer.writeBytes(put.key)
-            writer.writeBytes(put.value)
+            writer.writeBytes(put.content.storage, in: put.content.range)
             writer.write(put.lease)
         case .delete(let range, let returnsPrevious):
             writer.write(tag: 3, returnsPrevious)
@@ -133,7 +134,7 @@ extension EtcdTransaction.Step {
         case (2, let flags) where flags < 8:
             var put = EtcdPut(
                 try reader.readBytes(limit: EtcdLimits.keyBytesMax),
-                try reader.readBytes(limit: EtcdLimits.valueBytesMax),
+                content: SharedBytes(reader.bytes, in: try reader.skipBytes(limit: EtcdLimits.valueBytesMax)),
                 lease: try reader.readInt64())
             guard !put.key.isEmpty else { throw .invalid }
             (put.returnsPrevious, put.keepsValue, put.keepsLease) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)

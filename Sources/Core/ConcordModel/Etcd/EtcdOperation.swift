@@ -5,8 +5,8 @@ package enum EtcdOperation: Equatable, Sendable {
     /// An id of 0 lets the cluster choose one. The TTL is within `EtcdLimits.leaseSeconds`.
     case grant(id: Int64, seconds: Int64)
     case revoke(id: Int64)
-    case access(EtcdAccessChange)
-    case importing(EtcdImport)
+    indirect case access(EtcdAccessChange)
+    indirect case importing(EtcdImport)
     /// Raises or disarms NOSPACE in the name of a member. While any is raised, puts and grants are refused.
     case alarm(member: UInt64, isRaised: Bool)
 

@@ -55,6 +55,16 @@ package struct EtcdRangeSet: Sendable {
         end(ofSpanAround: range.lower).map { Key(range.upper) <= $0 } ?? false
     }
 
+    /// The same as `covers(EtcdRange(key))`, without building the bounds.
+    @_effects(releasenone) package func contains(_ key: [UInt8]) -> Bool {
+        func isAbove(_ bound: Key) -> Bool {
+            bound.storage[0] > Key.etcdMark
+                || ByteOrder.compare(bound.storage, from: 1, bound.count - 1, key, key.count) > 0
+        }
+        let position = firstPosition { isAbove($0.upper) }
+        return position < spans.count && !isAbove(spans[position].lower)
+    }
+
     /// Returns where the union ends, starting from a node's key, or `nil` if it does not contain that key.
     package func end(ofSpanAround stored: [UInt8]) -> Key? {
         let key = Key(stored)
@@ -69,7 +79,7 @@ package struct EtcdRangeSet: Sendable {
         spans.replaceSubrange(touched, with: [merged])
     }
 
-    private func firstPosition(where holds: ((lower: Key, upper: Key)) -> Bool) -> Int {
+    @inline(__always) private func firstPosition(where holds: ((lower: Key, upper: Key)) -> Bool) -> Int {
         var (low, high) = (0, spans.count)
         while low < high {
             let middle = (low + high) / 2

@@ -1,4 +1,4 @@
-import ConcordBytes
+package import ConcordBytes
 
 /// One version of an etcd key. It shares its buffer with the state.
 package struct EtcdKeyValue: Equatable, Sendable {
@@ -37,6 +37,7 @@ package struct EtcdKeyValue: Equatable, Sendable {
     package var valueRange: Range<Int> { Int(valueStart)..<Int(valueEnd) }
     package var key: [UInt8] { Array(storage[keyRange]) }
     package var value: ArraySlice<UInt8> { storage[valueRange] }
+    package var content: SharedBytes { SharedBytes(storage, in: valueRange) }
     /// The key of the node.
     package var stored: Key { Key(storage, count: Int(keyEnd)) }
 

@@ -1,7 +1,10 @@
+package import ConcordBytes
+
 /// A transaction of an etcd client. A Range, Put or DeleteRange is a transaction of one step.
 package struct EtcdTransaction: Equatable, Sendable {
     package enum Step: Equatable, Sendable {
-        case read(EtcdRead)
+        /// It is boxed, because a large step is dear to copy.
+        indirect case read(EtcdRead)
         case put(EtcdPut)
         case delete(EtcdRange, returnsPrevious: Bool)
         case nested(EtcdTransaction)
@@ -44,6 +47,17 @@ package struct EtcdTransaction: Equatable, Sendable {
             return nil
         }
         return put
+    }
+
+    /// The size of the key and the value, if this puts one key, and at most compares and reads one besides.
+    var updatedBytes: Int? {
+        guard comparisons.count <= 1, success.count == 1, failure.count <= 1, comparisons.allSatisfy(\.range.isSingle),
+            case .put(let put) = success[0], !put.keepsValue
+        else { return nil }
+        for step in failure {
+            guard case .read(let read) = step, read.range.isSingle, read.revision <= 0 else { return nil }
+        }
+        return put.key.count + put.content.range.count
     }
 
     package var hasWrites: Bool { containsStep { $0.isWrite } }
@@ -109,7 +123,8 @@ package struct EtcdRead: Equatable, Sendable {
 
 package struct EtcdPut: Equatable, Sendable {
     package var key: [UInt8]
-    package var value: [UInt8]
+    /// The value, which stays in the request or the entry that it came in.
+    package var content: SharedBytes
     /// 0 detaches the key from its lease.
     package var lease: Int64
     package var returnsPrevious = false
@@ -117,8 +132,18 @@ package struct EtcdPut: Equatable, Sendable {
     package var keepsLease = false
 
     package init(_ key: [UInt8], _ value: [UInt8], lease: Int64 = 0) {
+        self.init(key, content: SharedBytes(value), lease: lease)
+    }
+
+    package init(_ key: [UInt8], content: SharedBytes, lease: Int64) {
         self.key = key
-        self.value = value
+        self.content = content
         self.lease = lease
+    }
+
+    /// A copy of the value.
+    package var value: [UInt8] {
+        get { content.bytes }
+        set { content = SharedBytes(newValue) }
     }
 }

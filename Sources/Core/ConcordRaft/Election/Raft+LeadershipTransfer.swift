@@ -79,6 +79,9 @@ extension Raft {
     /// The target of the transfer in progress. Proposals are rejected while it is set.
     package var transferTarget: MemberID? { leaderState.transfer?.target }
 
+    /// As a mutating method, this reads the value in place, where a getter would have it copied.
+    package mutating func isTransferring() -> Bool { transferTarget != nil }
+
     /// An outgoing voter is not eligible, because it would soon have to transfer leadership again.
     private func isTransferCandidate(_ member: MemberID) -> Bool {
         switch log.configuration.member(member)?.role {

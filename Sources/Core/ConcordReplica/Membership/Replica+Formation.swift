@@ -22,7 +22,7 @@ extension Replica {
 
     /// Whether a request waits for the cluster to form, as it would for a leader. A joining member refuses it at once,
     /// because the others can serve it.
-    func awaitsFormation(_ body: ReplicaRequest.Body) -> Bool {
+    @inline(__always) func awaitsFormation(_ body: ReplicaRequest.Body) -> Bool {
         switch body {
         case .write, .keepAlive, .read, .poll, .watch: formation != nil && expectedCluster == nil
         case .cluster, .backup, .transferLeadership: false

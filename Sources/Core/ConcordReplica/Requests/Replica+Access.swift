@@ -1,7 +1,7 @@
 import ConcordBytes
 package import ConcordModel
 import ConcordRaft
-import ConcordState
+package import ConcordState
 
 // Applies the state's access rules to requests. This member may lag, so it refuses a request only after a read barrier:
 // a token that was just created works on every member. A write that passes here is checked again in `apply`.
@@ -11,7 +11,7 @@ package struct AccessGate: Sendable {
     /// `nil` while access control is off.
     @Indirect fileprivate var table: AccessTable?
     /// The member's estimate of the cluster clock.
-    package fileprivate(set) var clock: UInt64 = 0
+    package internal(set) var clock: UInt64 = 0
     /// Whether the member has restarted and may not know yet that access control is on.
     package internal(set) var isCatchingUp = false
 
@@ -27,6 +27,13 @@ package struct AccessGate: Sendable {
 
     package func denial(of right: Right, to principal: Principal) -> AccessDenial? {
         table?.denial(of: right, to: principal, clock: clock)
+    }
+
+    /// Returns who a principal is; `nil` if its claim is false or access control is off.
+    package func identify(_ principal: Principal, asEtcd: Bool, _ known: inout KnownCallers) -> Identity? {
+        guard isEnabled else { return nil }
+        if let caller = known.recall(principal, version: version, clock: clock, asEtcd: asEtcd) { return caller }
+        return table.flatMap { known.learn(principal, from: $0, clock: clock, asEtcd: asEtcd) }
     }
 
     /// Returns the token that a principal proves, if any.
@@ -56,7 +63,7 @@ extension Replica {
 
     /// The cluster clock, extrapolated since the leader last reported it, so that tokens also expire on a member that
     /// is cut off.
-    var accessClock: UInt64 {
+    @inline(__always) var accessClock: UInt64 {
         let clock = heardClusterClock
         return clock == lastClusterClock.value ? clock + (now - lastClusterClock.seenAt) : clock
     }
@@ -69,67 +76,89 @@ extension Replica {
 
     /// Whether the leader should propose `AccessOperation.expire`. Logging an expiry makes it final.
     var isTokenExpiryDue: Bool {
-        guard state.isAccessEnabled, let expiry = state.access.nextExpiry else { return false }
+        guard state.isAccessEnabled, let expiry = state.nextTokenExpiry else { return false }
         return raft?.clusterClock ?? 0 >= min(expiry, state.clock + AccessLimits.clockRecordMilliseconds)
     }
 
     // MARK: Writes, keep-alives and leadership transfers
 
-    /// Whether `admit` would only pass a plain write on.
-    @inline(__always) var needsNoAdmission: Bool {
-        isFormed && state.featureLevel >= ModelLimits.holdersFeatureLevel && !state.isAccessEnabled
-    }
-
     /// Starts a write, a keep-alive or a leadership transfer if its caller may make it. A refused one never reaches the log.
     /// - Parameter isCurrent: whether the request has been through a read barrier.
     mutating func admit(_ request: ReplicaRequest, deadline: UInt64, isCurrent: Bool) {
-        var principal = request.principal
-        var denial: AccessDenial?
         switch request.body {
-        case .write(let operation, _, let tokens):
-            guard state.isAccessEnabled else { break }
-            denial = state.denial(of: operation, tokens: tokens, to: principal, clock: accessClock)
-            principal = state.loggedPrincipal(principal, of: operation, clock: accessClock)
-        case .transferLeadership: denial = accessGate.denial(of: Right(.cluster, .write), to: principal)
+        case .write(let operation, let retry, let tokens):
+            admit(operation, retry, tokens, of: request, deadline: deadline, isCurrent: isCurrent)
+        case .transferLeadership(let target):
+            // A transfer is not logged, so nothing checks it a second time.
+            if !isCurrent, state.isAccessEnabled || isTooEarly(for: request.principal) {
+                return postpone(request, deadline: deadline)
+            }
+            if let denial = accessGate.denial(of: Right(.cluster, .write), to: request.principal) {
+                return reply(request.id, .failed(.denied(denial)))
+            }
+            enqueueTransfer(to: target, request: request.id, deadline: deadline)
         // The leader checks a keep-alive.
-        case .keepAlive(let keepAlive): return admit(keepAlive, of: request, deadline: deadline, isCurrent: isCurrent)
+        case .keepAlive(let keepAlive): admit(keepAlive, of: request, deadline: deadline, isCurrent: isCurrent)
         case .read, .poll, .watch, .cluster, .backup: preconditionFailure("a read was admitted as a write")
         }
-        // Principals stay out of the log below their feature level, but this member may not know the level yet.
-        let isTooEarly = !principal.bytes.isEmpty && state.featureLevel < AccessLimits.featureLevel
-        if !isCurrent,
-            denial != nil || isTooEarly || lacksFeatureLevel(request.body) || needsCurrentState(request.body)
-        {
-            return reads.append(pendingRead(request, deadline: deadline, .admission(request)))
+    }
+
+    @inline(__always) mutating func admit(
+        _ operation: Operation, _ retry: IdempotencyToken, _ tokens: [LockToken], of request: ReplicaRequest,
+        deadline: UInt64, isCurrent: Bool
+    ) {
+        if state.isAccessEnabled {
+            let clock = accessClock
+            if let denial = state.denial(of: operation, tokens: tokens, to: request.principal, clock: clock) {
+                return isCurrent ? reply(request.id, .failed(.denied(denial))) : postpone(request, deadline: deadline)
+            }
         }
-        if let denial { return reply(request.id, .failed(.denied(denial))) }
-        if takeRepeatedReport(request, deadline: deadline) { return }
-        if isTooEarly { principal = .anonymous }
-        if case .write(let operation, let retry, let tokens) = request.body {
-            enqueue(
-                lacksFeatureLevel(request.body) ? operation.essence : operation, retry: retry, tokens: tokens,
-                principal: principal, request: request.id, deadline: deadline)
-        } else if case .transferLeadership(let target) = request.body {
-            enqueueTransfer(to: target, request: request.id, deadline: deadline)
+        guard state.featureLevel >= ModelLimits.featureLevel, !request.body.isReport else {
+            return admitAllowed(operation, retry, tokens, of: request, deadline: deadline, isCurrent: isCurrent)
         }
+        enqueue(
+            operation, retry: retry, tokens: tokens, principal: request.principal, request: request.id,
+            deadline: deadline)
+    }
+
+    /// Admits a report, or any write below the latest feature level.
+    @inline(never) private mutating func admitAllowed(
+        _ operation: Operation, _ retry: IdempotencyToken, _ tokens: [LockToken], of request: ReplicaRequest,
+        deadline: UInt64, isCurrent: Bool
+    ) {
+        var principal = state.loggedPrincipal(request.principal, of: operation, clock: accessClock)
+        let (isTooNew, isReport) = (lacksFeatureLevel(request.body), request.body.isReport)
+        // A report that repeats the status is not logged, so nothing checks it a second time.
+        if !isCurrent, isTooNew || isReport || isTooEarly(for: principal) {
+            return postpone(request, deadline: deadline)
+        }
+        if isReport, takeRepeatedReport(request, deadline: deadline) { return }
+        if isTooEarly(for: principal) { principal = .anonymous }
+        enqueue(
+            isTooNew ? operation.essence : operation, retry: retry, tokens: tokens, principal: principal,
+            request: request.id, deadline: deadline)
+    }
+
+    /// Principals stay out of the log below their feature level, but this member may not know the level yet.
+    @inline(__always) private func isTooEarly(for principal: Principal) -> Bool {
+        state.featureLevel < AccessLimits.featureLevel && !principal.bytes.isEmpty
+    }
+
+    /// Admits a request again after a read barrier.
+    @inline(never) private mutating func postpone(_ request: ReplicaRequest, deadline: UInt64) {
+        reads.append(pendingRead(request, deadline: deadline, .admission(request)))
     }
 
     private mutating func admit(_ keepAlive: KeepAlive, of request: ReplicaRequest, deadline: UInt64, isCurrent: Bool) {
         guard !lacksFeatureLevel(request.body) else {
             if isCurrent { return reply(request.id, .outcome(unsupportedOutcome)) }
-            return reads.append(pendingRead(request, deadline: deadline, .admission(request)))
+            return postpone(request, deadline: deadline)
         }
         var keepAlive = keepAlive
         keepAlive.principal = request.principal
         let isAgent =
             keepAlive.renews && keepAlive.leases.count == 1 && state.machine(owning: keepAlive.leases[0]) != nil
         keepAlives.append(request.id, keepAlive, deadline: deadline, isPatient: isAgent)
-    }
-
-    /// A transfer is not logged, so nothing checks it a second time. Neither is a report that repeats the status.
-    private func needsCurrentState(_ body: ReplicaRequest.Body) -> Bool {
-        guard case .transferLeadership = body else { return body.isReport }
-        return state.isAccessEnabled
     }
 
     // MARK: Reads
@@ -173,7 +202,10 @@ extension Replica {
         case .poll(let poll):
             return state.denial(of: poll.query, to: principal, clock: clock)
                 ?? denial(watching: poll.subject, to: principal)
-        case .watch(let watches): return watches.lazy.compactMap { denial(watching: $0.subject, to: principal) }.first
+        case .watch(let watches):
+            let caller = state.access.identify(principal, clock: clock)
+            for watch in watches { if let denial = state.denial(watching: watch.subject, to: caller) { return denial } }
+            return nil
         case .lease(let lease, _): return state.denial(of: .coordination(.lease(lease)), to: principal, clock: clock)
         case .cluster: return accessGate.denial(of: Right(.cluster, .read), to: principal)
         case .backup: return accessGate.denial(of: Right(.backups, .read), to: principal)

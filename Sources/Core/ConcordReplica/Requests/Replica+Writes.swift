@@ -10,8 +10,8 @@ import ConcordStorage
 // that it did not append it.
 
 extension Replica {
-    mutating func enqueue(
-        _ operation: consuming Operation, retry: IdempotencyToken, tokens: [LockToken], principal: Principal,
+    @inline(__always) mutating func enqueue(
+        _ operation: Operation, retry: IdempotencyToken, tokens: [LockToken], principal: Principal,
         request: RequestID,
         deadline: UInt64
     ) {
@@ -25,16 +25,12 @@ extension Replica {
         guard command.formatFeatureLevel <= state.featureLevel else {
             return reply(request, .outcome(unsupportedOutcome))
         }
-        enqueue(command, request: request, deadline: deadline)
-    }
-
-    @inline(__always) mutating func enqueue(_ command: consuming EncodedCommand, request: RequestID, deadline: UInt64) {
         let write = PendingWrite(request: request, deadline: deadline, command: command)
         if !writes.append(write, bytesMax: pendingWriteBytesMax) { reply(request, .failed(.overloaded)) }
     }
 
     /// A write gets its sequence number when it is queued.
-    @inline(__always) var unsentOrigin: Origin {
+    @inline(__always) private var unsentOrigin: Origin {
         Origin(member: record.id.rawValue, boot: record.boot, sequence: 0, done: 0)
     }
 
@@ -49,7 +45,7 @@ extension Replica {
         guard let leader = raftStatus.leader, !consistencyCheck.isReadOnly else { return refuseForwarded() }
         if leader == record.id {
             // Hold writes during a transfer. They go to the new leader, or are proposed here if it fails.
-            guard raft?.transferTarget == nil else { return }
+            guard consensus?.isTransferring() != true else { return }
             propose()
         } else {
             refuseForwarded()
@@ -72,7 +68,7 @@ extension Replica {
         origins.reserveCapacity(forwarded.count + own.count)
         for command in forwarded { add(command, to: &batch, &origins, isDiskFull: isFull) }
         for sequence in own {
-            if let write = writes[sequence] { add(write.command, to: &batch, &origins, isDiskFull: isFull) }
+            if let command = writes[sequence]?.command { add(command, to: &batch, &origins, isDiskFull: isFull) }
         }
         if !origins.isEmpty { propose(batch, of: origins) }
     }

@@ -78,7 +78,7 @@ extension AccessTable {
             }
         case .reset:
             try require(isEnabled, .notInitialized)
-            let revoked = tokens.first(.max) { allows(.token($0.token), Right(.auth, .admin)) }.map(\.token.id)
+            let revoked = tokens.first(.max) { hasRole(of: $0.token, granting: Right(.auth, .admin)) }.map(\.token.id)
             try require(tokens.find(id) == nil || revoked.contains(id), .tokenExists)
             for id in revoked { removeToken(id) }
         }
@@ -141,10 +141,7 @@ extension AccessTable {
             return .tokens(found.prefix(limit).map(\.token), hasMore: found.count > limit)
         case .identity(let principal):
             let identity = identify(principal, clock: clock)
-            let held =
-                identity == .unrestricted
-                ? [AccessRole(name: AccessRole.admin, rights: Right.all)]
-                : (identity?.token?.roles ?? [AccessRole.anonymous]).compactMap { roles.record($0)?.role }
+            let held = (identity ?? identify(.anonymous, clock: clock))?.roles.map(\.role) ?? []
             let kind = identity?.token != nil || principal.kind == .local ? principal.kind : .anonymous
             return .identity(kind, identity?.token, held, isEnabled: isEnabled)
         }

@@ -27,23 +27,31 @@ package struct AccessTable: Sendable {
         guard isEnabled else { return .unrestricted }
         switch principal.kind {
         case .local: return .unrestricted
-        case .anonymous: return .anonymous
+        case .anonymous: return identity(of: nil, during: 0..<UInt64.max)
         case .invalid: return nil
         case .certificate:
             let (name, bound) = (Array(principal.name), certificates[Array(principal.name)])
-            guard let token = tokens.record(bound ?? name)?.token, bound != nil || asEtcd && !token.salt.isEmpty,
-                clock < token.expiresAt ?? .max
-            else { return .anonymous }
-            return .token(token)
+            guard let token = tokens.record(bound ?? name)?.token, bound != nil || asEtcd && !token.salt.isEmpty
+            else { return identity(of: nil, during: 0..<UInt64.max) }
+            let end = token.expiresAt ?? .max
+            return clock < end ? identity(of: token, during: 0..<end) : identity(of: nil, during: end..<UInt64.max)
         case .token:
             guard let token = tokens.record(principal.bytes, principal.name.count)?.token,
                 case .digest(let digest) = token.proof, clock < token.expiresAt ?? .max
             else { return nil }
-            let shown = principal.digest
-            if shown.equalsInConstantTime(digest) { return .token(token) }
+            let (shown, end) = (principal.digest, token.expiresAt ?? .max)
+            if shown.equalsInConstantTime(digest) { return identity(of: token, during: 0..<end) }
             let isPrevious = clock < token.previousExpiresAt ?? 0 && shown.equalsInConstantTime(token.previousDigest)
-            return isPrevious ? .token(token) : nil
+            return isPrevious ? identity(of: token, during: 0..<min(end, token.previousExpiresAt ?? 0)) : nil
         }
+    }
+
+    private func identity(of token: AccessToken?, during validity: Range<UInt64>) -> Identity {
+        var held: [CompiledRole] = []
+        for name in token?.roles ?? [AccessRole.anonymous] {
+            if let record = roles.record(name) { held.appendToFew(record.compiled) }
+        }
+        return Identity(token, roles: held, validity: validity)
     }
 
     /// The first tokens that expire before a time, in that order.
@@ -61,68 +69,18 @@ package struct AccessTable: Sendable {
     package var tokenIDs: [[UInt8]] { tokens.first(.max) { _ in true }.map(\.token.id) }
     package var roleNames: [[UInt8]] { roles.first(.max) { _ in true }.map(\.role.name) }
 
-    func allows(_ identity: Identity, _ right: Right) -> Bool {
-        switch identity {
-        case .unrestricted: true
-        case .anonymous: role(AccessRole.anonymous, grants: right)
-        case .token(let token): token.roles.contains { role($0, grants: right) }
-        case .indexed(_, let index): index.includes(right)
-        }
-    }
-
-    /// Returns the same caller in the form in which this many checks take least.
-    func prepare(_ identity: Identity, forChecks count: @autoclosure () -> Int) -> Identity {
-        guard case .token(let token) = identity, token.roles.count > 1, count() > StateLimits.unindexedChecksMax else {
-            return identity
-        }
-        return .indexed(token, RightIndex(rights(of: identity)))
-    }
-
-    func etcdRanges(of identity: Identity) -> [EtcdRanges] {
-        if case .unrestricted = identity { return [EtcdRanges(Right.all)] }
-        return (identity.token?.roles ?? [AccessRole.anonymous]).compactMap { roles.record($0)?.etcdRanges }
-    }
-
-    /// Returns whether any of the caller's rights satisfies the predicate.
-    func hasRight(_ identity: Identity, where predicate: (Right) -> Bool) -> Bool {
-        if case .unrestricted = identity { return Right.all.contains(where: predicate) }
-        return (identity.token?.roles ?? [AccessRole.anonymous]).contains {
-            roles.record($0)?.role.rights.contains(where: predicate) ?? false
-        }
-    }
-
-    func rights(of identity: Identity) -> [Right] {
-        if case .unrestricted = identity { return Right.all }
-        return (identity.token?.roles ?? [AccessRole.anonymous]).flatMap { roles.record($0)?.role.rights ?? [] }
-    }
-
     /// Whether a caller without a token may write anything.
     package var allowsAnonymousWrites: Bool {
         !isEnabled || roles.record(AccessRole.anonymous)?.role.rights.contains { $0.level != .read } == true
     }
 
-    private func role(_ name: [UInt8], grants right: Right) -> Bool {
-        guard let record = roles.record(name) else { return false }
-        return record.index?.includes(right) ?? record.role.rights.contains { $0.includes(right) }
+    func hasRole(of token: AccessToken, granting right: Right) -> Bool {
+        token.roles.contains { roles.record($0)?.compiled.paths.includes(right) == true }
     }
 
     package func denial(of right: Right, to principal: Principal, clock: UInt64) -> AccessDenial? {
-        denial(to: principal, clock: clock) { allows($0, right) ? nil : right }
-    }
-
-    /// - Parameter missing: returns a right that the verified identity needs and lacks.
-    func denial(
-        to principal: Principal, clock: UInt64, asEtcd: Bool = false, missing: (Identity) -> Right?
-    ) -> AccessDenial? {
-        denial(to: identify(principal, clock: clock, asEtcd: asEtcd), missing: missing)
-    }
-
-    /// - Parameter identity: `nil` if the caller's claim is false.
-    func denial(to identity: Identity?, missing: (Identity) -> Right?) -> AccessDenial? {
-        guard let identity else { return .unauthenticated }
-        if case .unrestricted = identity { return nil }
-        guard let right = missing(identity) else { return nil }
-        return identity.token == nil ? .unauthenticated : .forbidden(right)
+        guard let caller = identify(principal, clock: clock) else { return .unauthenticated }
+        return caller.denial(lacking: caller.allows(right) ? nil : right)
     }
 
     // MARK: Records
@@ -168,37 +126,17 @@ package struct AccessTable: Sendable {
     }
 }
 
-/// A verified caller.
-package enum Identity: Equatable, Sendable {
-    /// Access control is off, or the caller uses the admin socket.
-    case unrestricted
-    case anonymous
-    case token(AccessToken)
-    /// A token with one index of all its rights.
-    indirect case indexed(AccessToken, RightIndex)
-
-    package var token: AccessToken? {
-        switch self {
-        case .token(let token), .indexed(let token, _): token
-        case .unrestricted, .anonymous: nil
-        }
-    }
-}
-
 struct RoleRecord: AccessRecord {
-    let role: AccessRole
-    /// These two are derived, so neither hashed nor serialized.
-    let index: RightIndex?
-    let etcdRanges: EtcdRanges
+    /// Only the role in it is hashed and serialized.
+    let compiled: CompiledRole
     private(set) var digest: UInt128 = 0
 
     init(_ role: AccessRole) {
-        self.role = role
-        index = role.rights.count > StateLimits.unindexedRightsMax ? RightIndex(role.rights) : nil
-        etcdRanges = EtcdRanges(role.rights)
+        compiled = CompiledRole(role)
         digest = rehashed.digest
     }
 
+    var role: AccessRole { compiled.role }
     var keyBytes: [UInt8] { role.name }
     var keyCount: Int { role.name.count }
 

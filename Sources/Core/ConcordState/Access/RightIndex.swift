@@ -2,44 +2,59 @@ import ConcordBytes
 import ConcordModel
 
 /// Rights in an order in which a check takes one binary search, however many they are.
-package struct RightIndex: Equatable, Sendable {
-    /// The rights that have at least each level. None includes another, so only the last one that is not above a needed
-    /// right can include it.
-    private var byLevel: [[Right]] = []
+struct RightIndex: Sendable {
+    /// For each scope and level, the paths of the rights that have at least that level. None includes another, so only
+    /// the last one that is not above a needed path can include it.
+    private var paths = [[Key]](repeating: [], count: Right.Scope.allCases.count * 3)
 
     init(_ rights: [Right]) {
         let keysOfConsul = Right(.consul, .admin)
         let implied = rights.contains { $0.scope == .auth && $0.includes(keysOfConsul) } ? [keysOfConsul] : []
-        let sorted = (rights + implied).sorted(by: RightIndex.precedes)
-        for level in Right.Level.allCases {
-            var kept: [Right] = []
-            for held in sorted where held.level.rawValue >= level.rawValue {
-                let right = Right(held.scope, level, held.path)
-                if let last = kept.last, last.scope == right.scope, last.includes(right) { continue }
-                kept.append(right)
+        let sorted = (rights + implied).sorted {
+            $0.scope == $1.scope
+                ? RightIndex.precedes($0.path, $1.path, in: $0.scope) : $0.scope.rawValue < $1.scope.rawValue
+        }
+        for held in sorted {
+            for level in Right.Level.allCases where level.rawValue <= held.level.rawValue {
+                let list = RightIndex.list(held.scope, level)
+                if let last = paths[list].last, RightIndex.covers(last, held.path, in: held.scope) { continue }
+                paths[list].append(held.path)
             }
-            byLevel.append(kept)
         }
     }
 
-    func includes(_ right: Right) -> Bool {
-        let rights = byLevel[Int(right.level.rawValue - Right.Level.read.rawValue)]
-        var (low, high) = (0, rights.count)
+    func includes(_ right: Right) -> Bool { includes(right.scope, right.level, right.path) }
+
+    @inline(__always) func includes(_ scope: Right.Scope, _ level: Right.Level, _ path: Key) -> Bool {
+        let list = RightIndex.list(scope, level)
+        var (low, high) = (0, paths[list].count)
         while low < high {
             let middle = (low + high) / 2
-            if RightIndex.precedes(right, rights[middle]) { high = middle } else { low = middle + 1 }
+            if RightIndex.covers(paths[list][middle], path, in: scope) { return true }
+            if RightIndex.precedes(path, paths[list][middle], in: scope) { high = middle } else { low = middle + 1 }
         }
-        return low > 0 && rights[low - 1].includes(right)
+        return false
+    }
+
+    @inline(__always) private static func list(_ scope: Right.Scope, _ level: Right.Level) -> Int {
+        Int(scope.rawValue - 1) * 3 + Int(level.rawValue - 1)
+    }
+
+    /// Follows `Right.includes`.
+    @_effects(releasenone) private static func covers(_ held: Key, _ path: Key, in scope: Right.Scope) -> Bool {
+        guard held.count <= path.count, ByteOrder.compare(held.storage, held.count, path.storage, held.count) == 0
+        else {
+            return false
+        }
+        return held.isRoot || held.count == path.count || path.storage[held.count] == Key.separator || scope == .consul
     }
 
     /// A path is compared as if it ended in a separator, so that it comes directly before its descendants.
-    private static func precedes(_ left: Right, _ right: Right) -> Bool {
-        guard left.scope == right.scope else { return left.scope.rawValue < right.scope.rawValue }
-        let (one, other) = (left.path, right.path)
+    @_effects(releasenone) private static func precedes(_ one: Key, _ other: Key, in scope: Right.Scope) -> Bool {
         let common = min(one.count, other.count)
         let order = ByteOrder.compare(one.storage, common, other.storage, common)
         guard order == 0, one.count != other.count else { return order < 0 }
-        guard left.scope != .consul, common > 0 else { return one.count < other.count }
+        guard scope != .consul, common > 0 else { return one.count < other.count }
         return one.count < other.count ? Key.separator <= other.storage[common] : one.storage[common] < Key.separator
     }
 }

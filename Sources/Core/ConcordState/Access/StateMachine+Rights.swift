@@ -6,46 +6,60 @@ package import ConcordModel
 // and the events below it. Each `clock` is a time on the cluster clock.
 
 extension StateMachine {
+    /// Verifies the caller of a write. Returns `nil` if its claim is false.
+    @inline(__always) private mutating func identify(writer principal: Principal, clock: UInt64, asEtcd: Bool)
+        -> Identity?
+    {
+        if let known = writers.recall(principal, version: accessVersion, clock: clock, asEtcd: asEtcd) { return known }
+        return writers.learn(principal, from: accessTable, clock: clock, asEtcd: asEtcd)
+    }
+
     /// - Parameter isStrict: false only for an entry that members of older releases apply too.
-    package func denial(
+    package mutating func denial(
         of operation: Operation, tokens: [LockToken], to principal: Principal, clock: UInt64, isStrict: Bool = true
     ) -> AccessDenial? {
         if case .access(.initialize) = operation, principal.kind != .local { return .unauthenticated }
         guard isAccessEnabled else { return nil }
-        return accessTable.denial(to: principal, clock: clock, asEtcd: operation.isEtcd || !isStrict) { caller in
-            let caller = accessTable.prepare(caller, forChecks: operation.checksCount)
-            if let right = missing(for: operation, caller) ?? missing(for: tokens, caller) { return right }
-            guard isStrict, case .etcd(let operation) = operation else { return nil }
-            return missingIfStrict(for: operation, caller)
-        }
+        guard
+            let caller = identify(writer: principal, clock: clock, asEtcd: operation.isEtcd || !isStrict)?
+                .prepared(forChecks: operation.checksCount)
+        else { return .unauthenticated }
+        guard !caller.isUnrestricted else { return nil }
+        return caller.denial(lacking: missing(for: operation, tokens, isStrict: isStrict, caller))
     }
 
     package func denial(of query: Query, to principal: Principal, clock: UInt64) -> AccessDenial? {
         guard isAccessEnabled else { return nil }
         if case .access(.barrier) = query { return nil }
-        return accessTable.denial(to: principal, clock: clock) { missing(for: query, $0) }
+        guard let caller = accessTable.identify(principal, clock: clock) else { return .unauthenticated }
+        return caller.denial(lacking: missing(for: query, caller))
     }
 
     package func denial(watching subject: WatchSubject, to principal: Principal, clock: UInt64) -> AccessDenial? {
-        guard isAccessEnabled else { return nil }
+        isAccessEnabled ? denial(watching: subject, to: accessTable.identify(principal, clock: clock)) : nil
+    }
+
+    /// - Parameter caller: `nil` if its claim is false.
+    package func denial(watching subject: WatchSubject, to caller: Identity?) -> AccessDenial? {
+        guard let caller else { return .unauthenticated }
         let right: Right =
             switch subject {
             case .node(let key), .children(let key), .subtree(let key): Right(.read, node: key)
             case .lock(let lock): Right(.locks, .read, lock)
             case .topic(let topic): Right(.topics, .read, topic)
             }
-        return accessTable.denial(of: right, to: principal, clock: clock)
+        return caller.denial(lacking: missing(right, caller))
     }
 
     /// Verifies the caller once for all leases.
     package func denials(renewing leases: [LeaseID], to principal: Principal, clock: UInt64) -> [AccessDenial?] {
         guard isAccessEnabled else { return leases.map { _ in nil } }
-        let caller = accessTable.identify(principal, clock: clock).map {
-            accessTable.prepare($0, forChecks: leases.count)
+        guard let caller = accessTable.identify(principal, clock: clock)?.prepared(forChecks: leases.count) else {
+            return leases.map { _ in .unauthenticated }
         }
         let ofEtcd = leases.contains(where: \.isEtcd) ? denial(of: .anyRight, to: principal, clock: clock) : nil
         return leases.map { lease in
-            lease.isEtcd ? ofEtcd : accessTable.denial(to: caller) { missing(toUse: lease, $0) }
+            lease.isEtcd ? ofEtcd : caller.denial(lacking: missing(toUse: lease, caller))
         }
     }
 
@@ -55,7 +69,7 @@ extension StateMachine {
     }
 
     /// Checks a command at its position in the log. The leader's own commands have no caller.
-    func accessRefusal(of command: Command) -> RefusalError? {
+    @inline(__always) mutating func accessRefusal(of command: Command) -> RefusalError? {
         let principal = Principal(bytes: command.principal)
         let denial = denial(
             of: command.operation, tokens: command.tokens, to: principal, clock: clock, isStrict: hasStrictRights)
@@ -69,16 +83,26 @@ extension StateMachine {
             ?? []
     }
 
-    var hasStrictRights: Bool { featureLevel >= ModelLimits.strictRightsFeatureLevel }
+    @inline(__always) var hasStrictRights: Bool { featureLevel >= ModelLimits.strictRightsFeatureLevel }
 
     /// Returns the caller to log with an admitted operation. Below the feature level of strict rights, `apply` would
     /// take a certificate without a binding for etcd's user of that name.
     package func loggedPrincipal(_ principal: Principal, of operation: Operation, clock: UInt64) -> Principal {
         guard !hasStrictRights, principal.kind == .certificate, !operation.isEtcd else { return principal }
-        return accessTable.identify(principal, clock: clock) == .anonymous ? .anonymous : principal
+        return accessTable.identify(principal, clock: clock)?.isAnonymous == true ? .anonymous : principal
     }
 
     // MARK: Operations
+
+    /// A closure that used `self` would copy the whole state, so the frequent rules have none.
+    @inline(never) private func missing(
+        for operation: Operation, _ tokens: [LockToken], isStrict: Bool, _ caller: Identity
+    ) -> Right? {
+        if let right = missing(for: operation, caller) { return right }
+        if let right = missing(for: tokens, caller) { return right }
+        guard isStrict, case .etcd(let operation) = operation else { return nil }
+        return missingIfStrict(for: operation, caller)
+    }
 
     private func missing(for operation: Operation, _ caller: Identity) -> Right? {
         switch operation {
@@ -96,7 +120,7 @@ extension StateMachine {
         case .zooKeeper(.importNodes(let nodes, _)):
             nodes.isEmpty
                 ? missing(Right(.kv, .admin), caller)
-                : nodes.lazy.map { Right(.admin, node: $0.key) }.first { !accessTable.allows(caller, $0) }
+                : nodes.lazy.map { Right(.admin, node: $0.key) }.first { !caller.allows($0) }
         case .lease(.revoke(let lease)), .lease(.evict(let lease, _)):
             missing(toUse: lease, caller) ?? missing(.write, onContentsOf: lease, caller)
         case .lock(.acquire(let claim)):
@@ -155,12 +179,15 @@ extension StateMachine {
         }
         // Even a transaction that writes nothing takes space in the log, which anonymous readers must not fill.
         let writes = steps.contains { if case .write = $0 { true } else { false } }
-        return writes || caller != .anonymous ? nil : missing(Right(.kv, .write), caller)
+        return writes || !caller.isAnonymous ? nil : missing(Right(.kv, .write), caller)
     }
 
     /// A refusal for a stale fencing token reveals the lock's current one.
-    private func missing(for tokens: [LockToken], _ caller: Identity) -> Right? {
-        tokens.lazy.map { Right(.locks, .read, $0.lock) }.first { !accessTable.allows(caller, $0) }
+    @inline(__always) private func missing(for tokens: [LockToken], _ caller: Identity) -> Right? {
+        for token in tokens where !caller.allows(Right(.locks, .read, token.lock)) {
+            return Right(.locks, .read, token.lock)
+        }
+        return nil
     }
 
     private func missing(toWrite key: Key, createsParents: Bool, _ owner: NodeOwner, _ caller: Identity) -> Right? {
@@ -177,23 +204,23 @@ extension StateMachine {
     /// A lease belongs to the token that was granted it. One granted without a token has no owner, so that a client
     /// keeps its leases when it starts to send a token.
     func missing(toUse lease: LeaseID, _ caller: Identity) -> Right? {
-        let owner = tree.leases.record(lease)?.owner ?? []
-        return missing(Right(.leases, owner.isEmpty || owner == caller.token?.id ? .write : .admin), caller)
+        let owner = tree.leases.owner(of: lease)
+        return missing(Right(.leases, owner.isEmpty || owner == caller.tokenID ? .write : .admin), caller)
     }
 
     /// The admin level on a lock or service also allows ending the claims and registrations of others.
     private func missing(toEnd right: Right, of lease: LeaseID, _ caller: Identity) -> Right? {
-        if accessTable.allows(caller, Right(right.scope, .admin, right.path)) { return nil }
+        if caller.allows(Right(right.scope, .admin, right.path)) { return nil }
         return missing(right, caller) ?? missing(toUse: lease, caller)
     }
 
     /// Inspecting a lease lists what it holds, and revoking it deletes that. The result names no path, because the
     /// caller may not know them.
     func missing(_ level: Right.Level, onContentsOf lease: LeaseID, _ caller: Identity) -> Right? {
-        guard let record = tree.leases.record(lease), record.owner != caller.token?.id else { return nil }
+        guard let record = tree.leases.record(lease), record.owner != caller.tokenID else { return nil }
         guard let right = missing(Right(.leases, .admin), caller) else { return nil }
-        let caller = accessTable.prepare(caller, forChecks: Int(record.ownedCount))
-        func allows(_ needed: Right) -> Bool { accessTable.allows(caller, needed) }
+        let caller = caller.prepared(forChecks: Int(record.ownedCount))
+        func allows(_ needed: Right) -> Bool { caller.allows(needed) }
         let isAllowed =
             tree.leases.paths(of: lease, .node).allSatisfy { allows(Right(level, node: $0.path)) }
             && tree.leases.paths(of: lease, .claim).allSatisfy { allows(Right(.locks, level, $0.path)) }
@@ -227,8 +254,8 @@ extension StateMachine {
         }
     }
 
-    func missing(_ right: Right, _ caller: Identity) -> Right? {
-        accessTable.allows(caller, right) ? nil : right
+    @inline(__always) func missing(_ right: Right, _ caller: Identity) -> Right? {
+        caller.allows(right) ? nil : right
     }
 }
 
@@ -252,10 +279,12 @@ extension Right {
 
     /// The right on a key of the tree, which also holds the service instances and Consul's data. Other hidden keys
     /// are reserved for administrators.
-    init(_ level: Level, node key: Key) {
-        if key.isRoot || key.bytes[0] == Key.separator {
-            self.init(.kv, level, key)
-        } else if key.bytes.starts(with: ServiceInstanceKey.root) {
+    @inline(__always) init(_ level: Level, node key: Key) {
+        self = key.isRoot || key.storage[0] == Key.separator ? Right(.kv, level, key) : Right(level, hidden: key)
+    }
+
+    @inline(never) private init(_ level: Level, hidden key: Key) {
+        if key.bytes.starts(with: ServiceInstanceKey.root) {
             self.init(level, service: key.bytes.dropFirst(ServiceInstanceKey.root.count).prefix { $0 != Key.separator })
         } else if ConsulSpace(of: key.bytes) == .key {
             self.init(.consul, level, Key(Array(key.bytes.dropFirst(2))))

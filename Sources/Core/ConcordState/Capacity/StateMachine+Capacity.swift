@@ -78,8 +78,8 @@ extension StateMachine {
     /// Returns a test of whether a caller has a right to read. Its roles are looked at once, however many are tested.
     package func visibility(for principal: Principal, clock: UInt64) -> (Right) -> Bool {
         guard let caller = accessTable.identify(principal, clock: clock) else { return { _ in false } }
-        guard caller != .unrestricted else { return { _ in true } }
-        let rights = accessTable.rights(of: caller)
+        guard !caller.isUnrestricted else { return { _ in true } }
+        let rights = caller.rights
         let (paths, etcd) = (RightIndex(rights), EtcdRanges(rights).readable)
         return { $0.scope == .etcd ? etcd.covers($0.range) : paths.includes($0) }
     }

@@ -6,10 +6,11 @@ extension StateMachine {
     /// - Parameter right: `nil` if any right will do.
     package func denial(ofConsul right: Right?, to principal: Principal, clock: UInt64) -> AccessDenial? {
         guard isAccessEnabled else { return nil }
-        return accessTable.denial(to: principal, clock: clock) { caller in
-            guard let right else { return accessTable.hasRight(caller) { _ in true } ? nil : Right(.services, .read) }
-            return missing(right, caller)
+        guard let caller = accessTable.identify(principal, clock: clock) else { return .unauthenticated }
+        guard let right else {
+            return caller.denial(lacking: caller.hasRight { _ in true } ? nil : Right(.services, .read))
         }
+        return caller.denial(lacking: missing(right, caller))
     }
 
     func missing(for operation: ConsulOperation, _ caller: Identity) -> Right? {
@@ -46,7 +47,7 @@ extension StateMachine {
     ) -> Right? {
         let keys = parts.compactMap { tree.services.instance(with: $0, on: node) } + (named.map { [$0.key] } ?? [])
         guard keys.isEmpty else { return keys.lazy.compactMap { missing(Right(.write, node: $0), caller) }.first }
-        let mayWrite = accessTable.hasRight(caller) { $0.scope == .services && $0.level != .read }
+        let mayWrite = caller.hasRight { $0.scope == .services && $0.level != .read }
         return mayWrite ? nil : Right(.services, .write)
     }
 }

@@ -16,6 +16,8 @@ struct GuardTable: Sendable {
     private(set) var records = OrderedIndex<GuardRecord>()
     private(set) var digest: UInt128 = 0
     private(set) var bytes: UInt64 = 0
+    /// Has a bit for the length of each guarded path, modulo 64, and may have more. It spares most lookups.
+    private var lengths: UInt64 = 0
 
     func lock(guarding path: Key) -> Key? { records.record(path.bytes)?.lock }
 
@@ -29,6 +31,7 @@ struct GuardTable: Sendable {
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
         bytes += record.countedBytes
+        lengths |= 1 &<< UInt64(record.key.count)
         records.insert(record)
     }
 
@@ -37,20 +40,44 @@ struct GuardTable: Sendable {
         guard let record = records.remove(path.bytes) else { return false }
         digest &-= record.digest
         bytes -= record.countedBytes
+        if records.count == 0 { lengths = 0 }
         return true
     }
 
     // MARK: Checking
 
+    /// Returns false if the operation certainly needs no fencing token.
+    @inline(__always) func mayConcern(_ operation: Operation) -> Bool {
+        switch operation {
+        case .put(let put): records.count > 0 && isGuarded(put.joined)
+        case .lock, .etcd: false
+        default: records.count > 0
+        }
+    }
+
+    @_effects(releasenone) private func isGuarded(_ path: Key) -> Bool {
+        var isGuarded = false
+        forEachGuard(atOrAbove: path) { _ in isGuarded = true }
+        return isGuarded
+    }
+
+    @inline(__always) private func forEachGuard(
+        atOrAbove path: Key, _ visit: (OrderedIndex<GuardRecord>.Location) -> Void
+    ) {
+        var count: Int? = path.count
+        while let length = count {
+            if lengths &>> UInt64(length) & 1 == 1, let location = records.find(path.storage, length) {
+                visit(location)
+            }
+            count = Tree.parentCount(of: path.storage, length)
+        }
+    }
+
     /// Returns the locks that guard `path` or its ancestors and, with `andBelow`, those that guard its descendants.
     func locks(guarding path: Key, andBelow: Bool) -> Set<Key> {
         guard records.count > 0 else { return [] }
         var found: Set<Key> = []
-        var count: Int? = path.bytes.count
-        while let length = count {
-            if let record = records.record(path.bytes, length) { found.insert(record.lock) }
-            count = Tree.parentCount(of: path.bytes, length)
-        }
+        forEachGuard(atOrAbove: path) { found.insert(records[$0].lock) }
         guard andBelow else { return found }
         let (lower, upper) = Tree.range(below: path)
         var cursor = records.seek(lower)

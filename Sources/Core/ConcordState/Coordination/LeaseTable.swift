@@ -94,6 +94,12 @@ struct LeaseTable: Sendable {
         }
     }
 
+    /// The id of the token that was granted a lease; empty if there was none, or if the lease is unknown.
+    @inline(never) borrowing func owner(of lease: LeaseID) -> [UInt8] {
+        guard let location = records.find(lease.recordKey) else { return [] }
+        return records.read(location) { $0.owner }
+    }
+
     func etcdLease(_ id: Int64) -> LeaseID? { id == 0 ? nil : etcdNames.record(EtcdLeaseName.key(id))?.lease }
 
     // MARK: Checks
@@ -107,8 +113,8 @@ struct LeaseTable: Sendable {
 
     /// Refuses unless the lease is renewable. An unknown id counts as expired unless it is beyond the current revision.
     @discardableResult
-    func checkAlive(_ lease: LeaseID, _ change: ChangeContext) throws(RefusalError) -> LeaseRecord {
-        guard let record = record(lease), !lease.isEtcd else {
+    func checkAlive(_ lease: LeaseID, _ change: ChangeContext) throws(RefusalError) -> LeaseTerms {
+        guard let record = terms(lease), !lease.isEtcd else {
             throw RefusalError(lease.rawValue < change.revision ? .leaseExpired : .leaseNotFound)
         }
         guard record.isRenewable else { throw RefusalError(.leaseExpired) }
@@ -210,7 +216,11 @@ struct LeaseTable: Sendable {
     // MARK: Ownership
 
     private static func key(_ lease: LeaseID, _ kind: Kind, _ path: Key) -> [UInt8] {
-        lease.recordKey + [kind.rawValue] + path.bytes
+        [UInt8](atMost: pathOffset + path.count) {
+            $0.write(lease.rawValue.byteSwapped)
+            $0.write(kind.rawValue)
+            $0.writeRaw(path.storage, in: 0..<path.count)
+        }
     }
 
     mutating func attach(_ kind: Kind, _ path: Key, to lease: LeaseID, position: UInt64 = 0, revision: UInt64) {

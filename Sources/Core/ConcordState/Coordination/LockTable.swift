@@ -150,9 +150,10 @@ struct LockTable: Sendable {
             settledClaims.append(LockClaim(lock: lock, lease: lease))
             return update(location) { $0.changeRevision = change.revision }
         }
-        guard let next = nextWaiter(for: lock, ending) else {
+        let isAwaited = locks.read(location) { $0.waitersCount > 0 }
+        guard isAwaited, let next = nextWaiter(for: lock, ending) else {
             // Any remaining waiters have leases that expire in this entry.
-            for waiter in queue(of: lock) {
+            for waiter in isAwaited ? queue(of: lock) : [] {
                 removeWaiter(lock, waiter.position)
                 leases.detach(.claim, lock, from: waiter.lease, revision: change.revision)
                 settledClaims.append(LockClaim(lock: lock, lease: waiter.lease))

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 extension StateMachine {
@@ -17,7 +18,7 @@ extension StateMachine {
         switch step {
         case .put(let put):
             let bodyBytes = estimate.bodyBytes ?? tree.nodes.record(EtcdRange.stored(put.key))?.body.bytes.count ?? 0
-            estimate.addEvents(1, bytes: put.key.count + put.value.count + bodyBytes)
+            estimate.addEvents(1, bytes: put.key.count + put.content.range.count + bodyBytes)
             // A value that is kept is copied and hashed, although the entry does not hold it.
             if put.keepsValue { estimate.changes += bodyBytes / 1024 }
         case .delete(let range, _): addDeletions(from: range.lower, before: range.upper, to: &estimate)

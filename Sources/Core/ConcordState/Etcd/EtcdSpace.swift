@@ -73,12 +73,12 @@ extension Body {
     @inline(__always) var isEtcd: Bool { bytes.first == Key.etcdMark }
 
     /// The stored value of a leased key starts with the id that the client knows, because the history outlives a lease.
-    init(etcdKey stored: [UInt8], value: ArraySlice<UInt8>, lease: (id: Int64, own: LeaseID)?) {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(stored.count + value.count + (lease == nil ? 0 : 16))
-        bytes += stored
-        if let lease { bytes += EtcdLeaseName.key(lease.id) }
-        bytes += value
+    init(etcdKey stored: [UInt8], value: SharedBytes, lease: (id: Int64, own: LeaseID)?) {
+        let bytes = [UInt8](atMost: stored.count + value.range.count + (lease == nil ? 0 : 16)) {
+            $0.writeRaw(stored)
+            if let lease { $0.writeRaw(EtcdLeaseName.key(lease.id)) }
+            $0.writeRaw(value.storage, in: value.range)
+        }
         self.init(consume bytes, keyCount: stored.count, hasValue: true, lease: lease?.own, attributes: nil)
     }
 

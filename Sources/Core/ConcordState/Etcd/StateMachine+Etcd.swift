@@ -139,7 +139,7 @@ extension Tree {
         }
         guard let entry else { return }
         let body = Body(
-            etcdKey: stored, value: entry.value, lease: leases.etcdLease(entry.lease).map { (entry.lease, $0) })
+            etcdKey: stored, value: entry.content, lease: leases.etcdLease(entry.lease).map { (entry.lease, $0) })
         if let lease = body.lease { leases.attach(.node, Key(stored), to: lease, revision: revision) }
         var node = NodeRecord(
             body: body, isCounted: false, createRevision: entry.created, modifyRevision: entry.modified,

@@ -13,21 +13,27 @@ package enum EtcdNeed: Sendable {
 
 /// The ranges of a caller's roles. They are merged only once that is needed or saves work.
 private struct EtcdRights {
-    private var roles: [EtcdRanges]
+    private let caller: Identity
+    private var merged: EtcdRanges?
     private var searchesCount = 0
 
-    init(_ roles: [EtcdRanges]) { self.roles = roles }
-
-    func hasAny(_ level: Right.Level) -> Bool { roles.contains { !$0[level].isEmpty } }
+    init(_ caller: Identity) { self.caller = caller }
 
     /// Returns a key up to which the caller may go on from a node's key, or `nil` if it lacks the right on that one.
     mutating func end(ofSpanAround stored: [UInt8], _ level: Right.Level) -> Key? {
-        searchesCount += 1
-        if searchesCount == StateLimits.unindexedChecksMax { merge() }
-        return roles.lazy.compactMap { $0[level].end(ofSpanAround: stored) }.max()
+        noteSearch()
+        if let merged { return merged[level].end(ofSpanAround: stored) }
+        return caller.roles.lazy.compactMap { $0.etcdRanges[level].end(ofSpanAround: stored) }.max()
+    }
+
+    mutating func missing(_ level: Right.Level, onKey key: [UInt8]) -> Right? {
+        noteSearch()
+        let isAllowed = merged?[level].contains(key) ?? caller.allows(level, onEtcdKey: key)
+        return isAllowed ? nil : Right(level, etcd: EtcdRange(key))
     }
 
     mutating func missing(_ level: Right.Level, on range: EtcdRange) -> Right? {
+        guard !range.end.isEmpty else { return missing(level, onKey: range.key) }
         let upper = Key(range.upper)
         var position = range.lower
         while let end = end(ofSpanAround: position, level) {
@@ -37,22 +43,50 @@ private struct EtcdRights {
         return Right(level, etcd: range)
     }
 
-    private mutating func merge() {
-        guard roles.count > 1 else { return }
-        roles = [roles.reduce(into: EtcdRanges([])) { $0.formUnion($1) }]
+    /// Checks both branches, so that a refusal does not reveal which one would have run.
+    mutating func missing(for transaction: EtcdTransaction) -> Right? {
+        for comparison in transaction.comparisons {
+            if let right = missing(.read, on: comparison.range) { return right }
+        }
+        for step in transaction.success { if let right = missing(for: step) { return right } }
+        for step in transaction.failure { if let right = missing(for: step) { return right } }
+        return nil
+    }
+
+    private mutating func missing(for step: EtcdTransaction.Step) -> Right? {
+        switch step {
+        case .read(let read): missing(.read, on: read.range)
+        case .put(let put):
+            missing(.write, onKey: put.key) ?? (put.returnsPrevious ? missing(.read, onKey: put.key) : nil)
+        case .delete(let range, let returnsPrevious):
+            missing(.write, on: range) ?? (returnsPrevious ? missing(.read, on: range) : nil)
+        case .nested(let nested): missing(for: nested)
+        }
+    }
+
+    private mutating func noteSearch() {
+        searchesCount += 1
+        guard searchesCount == StateLimits.unindexedChecksMax, caller.roles.count > 1 else { return }
+        merged = caller.roles.reduce(into: EtcdRanges([])) { $0.formUnion($1.etcdRanges) }
     }
 }
 
 extension StateMachine {
     package func denial(of need: EtcdNeed, to principal: Principal, clock: UInt64) -> AccessDenial? {
         guard isAccessEnabled else { return nil }
-        return accessTable.denial(to: principal, clock: clock, asEtcd: true) { missing(for: need, $0) }
+        return denial(of: need, to: accessTable.identify(principal, clock: clock, asEtcd: true))
+    }
+
+    /// - Parameter caller: `nil` if its claim is false.
+    package func denial(of need: EtcdNeed, to caller: Identity?) -> AccessDenial? {
+        guard let caller else { return .unauthenticated }
+        return caller.denial(lacking: missing(for: need, caller))
     }
 
     func missing(for operation: EtcdOperation, _ caller: Identity) -> Right? {
         switch operation {
         case .transaction(let transaction): missing(for: EtcdNeed.transaction(transaction), caller)
-        case .compact: EtcdRights(accessTable.etcdRanges(of: caller)).hasAny(.write) ? nil : Right.allOfEtcd
+        case .compact: caller.hasEtcdRight(.write) ? nil : Right.allOfEtcd
         case .grant: missing(for: .anyRight, caller)
         case .revoke(let id): missing(for: .keysOfLease(id, .write), caller)
         case .importing: missing(toWrite: Right.allOfEtcd.range, caller)
@@ -62,7 +96,7 @@ extension StateMachine {
     }
 
     private func missing(toWrite range: EtcdRange, _ caller: Identity) -> Right? {
-        var rights = EtcdRights(accessTable.etcdRanges(of: caller))
+        var rights = EtcdRights(caller)
         return rights.missing(.write, on: range)
     }
 
@@ -74,44 +108,24 @@ extension StateMachine {
         var ids: Set<Int64> = []
         transaction.forEachStep { if case .put(let put) = $0, put.lease != 0 { ids.insert(put.lease) } }
         guard !ids.isEmpty else { return nil }
-        var rights = EtcdRights(accessTable.etcdRanges(of: caller))
+        var rights = EtcdRights(caller)
         return ids.compactMap(etcdLease).allSatisfy { covers(&rights, .write, keysOf: $0) } ? nil : Right.allOfEtcd
     }
 
     func missing(for need: EtcdNeed, _ caller: Identity) -> Right? {
-        if case .right(let right) = need { return accessTable.allows(caller, right) ? nil : right }
-        var rights = EtcdRights(accessTable.etcdRanges(of: caller))
-        guard rights.hasAny(.read) || rights.hasAny(.write) else {
+        if case .right(let right) = need { return caller.allows(right) ? nil : right }
+        var rights = EtcdRights(caller)
+        guard caller.hasEtcdRight(.read) || caller.hasEtcdRight(.write) else {
             return Right(.read, etcd: Right.allOfEtcd.range)
         }
         switch need {
         case .anyRight, .right: return nil
         case .reading(let range): return rights.missing(.read, on: range)
-        case .transaction(let transaction): return missing(for: transaction, &rights)
+        case .transaction(let transaction): return rights.missing(for: transaction)
         case .keysOfLease(let id, let level):
             guard let lease = etcdLease(id) else { return nil }
             return covers(&rights, level, keysOf: lease) ? nil : Right(level, etcd: Right.allOfEtcd.range)
         }
-    }
-
-    /// Checks both branches, so that a refusal does not reveal which one would have run.
-    private func missing(for transaction: EtcdTransaction, _ rights: inout EtcdRights) -> Right? {
-        var missing: Right?
-        func need(_ level: Right.Level, on range: EtcdRange) { missing = missing ?? rights.missing(level, on: range) }
-        transaction.forEachComparison { need(.read, on: $0.range) }
-        transaction.forEachStep { step in
-            switch step {
-            case .read(let read): need(.read, on: read.range)
-            case .put(let put):
-                need(.write, on: EtcdRange(put.key))
-                if put.returnsPrevious { need(.read, on: EtcdRange(put.key)) }
-            case .delete(let range, let returnsPrevious):
-                need(.write, on: range)
-                if returnsPrevious { need(.read, on: range) }
-            case .nested: break
-            }
-        }
-        return missing
     }
 
     /// Takes one seek for each range, however many keys the lease has.

@@ -1,3 +1,4 @@
+import ConcordBytes
 package import ConcordModel
 
 // etcd's transactions. All comparisons, nested ones too, see the old state. They choose a path, which is checked as a
@@ -88,7 +89,7 @@ extension StateMachine {
             case .put(let put):
                 let previous = tree.put(put, change)
                 guard keysLeft >= 0 else { continue }
-                results.append(
+                results.appendToFew(
                     .put(revision: change.revision, previous: put.returnsPrevious ? previous.map { [$0] } ?? [] : []))
             case .delete(let range, let returnsPrevious):
                 let (count, previous) = tree.delete(range, returning: returnsPrevious && keysLeft >= 0, change)
@@ -141,13 +142,13 @@ extension StateMachine {
         var (writes, areLeased) = ([NodeGrowth](), true)
         for case .step(.put(let put)) in path.parts {
             let key = EtcdRange.stored(put.key)
-            let old = tree.nodes.record(key)?.body
+            let old = tree.nodes.record(key, key.count)?.body
             if old == nil, put.keepsValue || put.keepsLease { throw RefusalError(.keyNotFound) }
             if put.lease != 0, tree.leases.etcdLease(put.lease) == nil { throw RefusalError(EtcdRule.leaseNotFound) }
             let kept = put.keepsValue ? old?.keyValue(created: 0, modified: 0, version: 0).valueRange.count : nil
             let isLeased = put.keepsLease ? old?.hasLease == true : put.lease != 0
             created += old == nil ? 1 : 0
-            let size = key.count + (kept ?? put.value.count) + (isLeased ? 16 : 0)
+            let size = key.count + (kept ?? put.content.range.count) + (isLeased ? 16 : 0)
             if tree.hasQuotas { writes.append(NodeGrowth(Key(key), from: old?.bytes.count, to: size)) }
             areLeased = areLeased && isLeased
             added += size
@@ -169,8 +170,9 @@ extension Tree {
         let location = nodes.find(key.storage)
         let old = location.map { nodes.read($0) { $0.keyValue } }
         let id = put.keepsLease ? old?.lease ?? 0 : put.lease
+        let value = put.keepsValue ? old?.content ?? SharedBytes([]) : put.content
         let body = Body(
-            etcdKey: key.storage, value: put.keepsValue ? old?.value ?? [] : put.value[...],
+            etcdKey: key.storage, value: value,
             lease: leases.etcdLease(id).map { (id, $0) })
         if let location {
             _ = replace(location, key, with: body, attributes: nil, change)

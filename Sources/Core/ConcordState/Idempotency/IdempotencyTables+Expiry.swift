@@ -24,10 +24,15 @@ extension IdempotencyTables {
     }
 
     private mutating func expireKey(clock: UInt64, kept: UInt64) -> Bool {
-        guard keyExpiries.count > 0, let oldest = keyExpiries.record(at: keyExpiries.start), clock - oldest.clock > kept
+        guard keyExpiries.count > 0, clock - self.oldest.key > kept,
+            let oldest = keyExpiries.record(at: keyExpiries.start)
         else { return false }
+        self.oldest.key = oldest.clock
+        guard clock - oldest.clock > kept else { return false }
         keyExpiries.remove(oldest.key)
-        remove([KeyPrefix.key] + oldest.key[8...])
+        guard remove(IdempotencyTables.name(ofKey: oldest.key, from: 8)) else {
+            preconditionFailure("removed an outcome that was not stored")
+        }
         bytes -= StateLimits.idempotencyRecordBytes + UInt64(oldest.key.count - 8)
         return true
     }
@@ -35,11 +40,11 @@ extension IdempotencyTables {
     /// Expires the oldest queued client, or requeues it if it was seen recently. This avoids requeuing on every
     /// request.
     private mutating func expireClient(clock: UInt64, kept: UInt64) -> Bool {
-        guard clientExpiries.count > 0, let oldest = clientExpiries.record(at: clientExpiries.start),
-            clock - oldest.clock > kept
-        else {
-            return false
-        }
+        guard clientExpiries.count > 0, clock - self.oldest.client > kept,
+            let oldest = clientExpiries.record(at: clientExpiries.start)
+        else { return false }
+        self.oldest.client = oldest.clock
+        guard clock - oldest.clock > kept else { return false }
         guard let location = clients.find(oldest.name) else {
             preconditionFailure("the expiry queue contains an unknown client")
         }
@@ -50,29 +55,24 @@ extension IdempotencyTables {
         }
         clientExpiries.remove(oldest.key)
         clientExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(client.lastSeen, client.key)))
-        let (old, new) = clients.update(location) { client in
-            let old = client.digest
-            client.queuedAt = client.lastSeen
-            client.digest = StateHash.digest(of: client)
-            return (old, client.digest)
-        }
-        digest = digest &- old &+ new
+        update(clientAt: location) { $0.queuedAt = $0.lastSeen }
         return true
     }
 
     mutating func forget(_ client: ClientRecord) {
-        let forgotten = forgetOutcomes(of: client.key, through: UInt64.max)
+        let forgotten = forgetOutcomes(of: client.key, in: 0...UInt64.max)
         bytes -= (forgotten + 1) * StateLimits.idempotencyRecordBytes
         digest &-= client.digest
         clientExpiries.remove(IdempotencyTables.expiryKey(client.queuedAt, client.key))
         clients.remove(client.key)
     }
 
-    /// Removes a client's outcomes up to sequence `through` and returns how many were removed.
-    mutating func forgetOutcomes(of id: [UInt8], through: UInt64) -> UInt64 {
-        let kind = KeyPrefix.client
+    /// Removes a client's outcomes with these sequences and returns how many were removed.
+    mutating func forgetOutcomes(of id: [UInt8], in sequences: ClosedRange<UInt64>) -> UInt64 {
+        let last = IdempotencyTables.name(KeyPrefix.client, id, sequences.upperBound)
+        if sequences.lowerBound == sequences.upperBound { return remove(last) ? 1 : 0 }
         var (forgotten, digests, resultBytes): (UInt64, UInt128, UInt64) = (0, 0, 0)
-        outcomes.remove(from: IdempotencyTables.name(kind, id, 0), through: IdempotencyTables.name(kind, id, through)) {
+        outcomes.remove(from: IdempotencyTables.name(KeyPrefix.client, id, sequences.lowerBound), through: last) {
             forgotten += 1
             digests &+= $0.digest
             resultBytes += $0.outcome.stepResultsBytes
@@ -90,12 +90,12 @@ extension IdempotencyTables {
         outcomes.insert(record)
     }
 
-    private mutating func remove(_ name: [UInt8]) {
-        guard let record = outcomes.remove(name) else {
-            preconditionFailure("removed an outcome that was not stored")
-        }
+    /// - Returns: false if there is no such outcome.
+    private mutating func remove(_ name: [UInt8]) -> Bool {
+        guard let record = outcomes.remove(name) else { return false }
         digest &-= record.digest
         bytes -= record.outcome.stepResultsBytes
+        return true
     }
 }
 
@@ -104,31 +104,35 @@ extension IdempotencyTables {
 extension IdempotencyTables {
     /// Encodes an id as 16 big-endian bytes.
     static func bytes(_ id: UInt128) -> [UInt8] {
-        var writer = ByteWriter(capacity: idBytes)
-        writer.write(id.byteSwapped)
-        return writer.bytes
+        [UInt8](atMost: idBytes) { $0.write(id.byteSwapped) }
     }
 
     /// Returns the key of a stored outcome. Keys with the same id sort by sequence.
     static func name(_ kind: UInt8, _ id: [UInt8], _ sequence: UInt64) -> [UInt8] {
-        var writer = ByteWriter(capacity: 1 + idBytes + 8)
-        writer.write(kind)
-        writer.writeRaw(id)
-        writer.write(sequence.byteSwapped)
-        return writer.bytes
+        [UInt8](atMost: 1 + idBytes + 8) {
+            $0.write(kind)
+            $0.writeRaw(id)
+            $0.write(sequence.byteSwapped)
+        }
+    }
+
+    /// The same for the idempotency key that begins at `start`.
+    static func name(ofKey bytes: [UInt8], from start: Int = 0) -> [UInt8] {
+        [UInt8](atMost: 1 + bytes.count - start) {
+            $0.write(KeyPrefix.key)
+            $0.writeRaw(bytes, in: start..<bytes.count)
+        }
     }
 
     /// Returns a key for an expiry queue. The keys sort by cluster clock.
-    static func expiryKey(_ clock: UInt64, _ name: [UInt8]) -> [UInt8] {
-        var writer = ByteWriter(capacity: 8 + name.count)
-        writer.write(clock.byteSwapped)
-        writer.writeRaw(name)
-        return writer.bytes
+    static func expiryKey(_ clock: UInt64, _ name: [UInt8], from start: Int = 0) -> [UInt8] {
+        [UInt8](atMost: 8 + name.count - start) {
+            $0.write(clock.byteSwapped)
+            $0.writeRaw(name, in: start..<name.count)
+        }
     }
 
     static func number(_ bytes: [UInt8], at offset: Int) -> UInt64 {
-        var number: UInt64 = 0
-        for position in offset..<offset + 8 { number = number << 8 | UInt64(bytes[position]) }
-        return number
+        ByteOrder.word(bytes, from: offset, count: offset + 8)
     }
 }

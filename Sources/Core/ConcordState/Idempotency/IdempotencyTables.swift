@@ -47,9 +47,17 @@ struct ExpiryRecord: IndexedRecord {
 /// retry through another member. An outcome found that way is also stored under the new origin, so both lookups agree.
 struct IdempotencyTables: Sendable {
     enum LookupResult {
-        case fresh
+        case fresh(Place)
         case known(StoredOutcome)
         case refused(RefusalError)
+    }
+
+    /// Where the outcome of a new request will be stored. The tables must not change until then.
+    struct Place {
+        fileprivate let name: [UInt8]
+        fileprivate let hash: UInt128
+        /// `nil` for an idempotency key.
+        fileprivate var client: OrderedIndex<ClientRecord>.Location?
     }
 
     var origins = OriginTable()
@@ -62,67 +70,121 @@ struct IdempotencyTables: Sendable {
     var bytes: UInt64 = 0
     /// The sum of all digests outside `origins`.
     var digest: UInt128 = 0
+    /// No entry of the two expiry queues is older than this, so most commands need not look at them.
+    var oldest: (key: UInt64, client: UInt64) = (0, 0)
 
     var keysCount: UInt64 { keyExpiries.count }
+
+    mutating func lookUp(
+        _ retry: IdempotencyToken, of operation: Operation, clock: UInt64, _ settings: ReplicatedSettings
+    )
+        -> LookupResult
+    {
+        // The hash reveals a token that is used again for a different operation.
+        var writer = ByteWriter(capacity: operation.expectedBytes())
+        if case .put = operation { operation.encode(into: &writer) } else { operation.essence.encode(into: &writer) }
+        let hash = SipHash128.hash(writer.bytes)
+        // The capacity check comes before the results are known, so it assumes that every step runs.
+        let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
+        switch retry {
+        case .none: preconditionFailure("looked up a request without a token")
+        case .client(let call): return lookUp(call, hash: hash, outcomeBytes: needed, clock: clock, settings)
+        case .key(let key): return lookUp(key, hash: hash, outcomeBytes: needed, clock: clock, settings)
+        }
+    }
+
+    mutating func store(_ outcome: StoredOutcome, at place: Place, clock: UInt64) {
+        insert(place.name, outcome, hash: place.hash, clock: clock)
+        bytes += StateLimits.idempotencyRecordBytes
+        if let location = place.client { return update(clientAt: location) { $0.openCount += 1 } }
+        bytes += UInt64(place.name.count - 1)
+        keyExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(clock, place.name, from: 1)))
+    }
+
+    /// Returns the answer to a request whose outcome is stored.
+    private mutating func recall(_ place: Place) -> LookupResult? {
+        guard let location = outcomes.find(place.name, place.name.count) else { return nil }
+        let record = outcomes[location]
+        return record.operationHash == place.hash
+            ? .known(record.outcome) : .refused(RefusalError(.idempotencyConflict))
+    }
 
     // MARK: Clients
 
     /// Looks up a client library request, registering the client or refreshing its session as needed.
-    mutating func lookUp(
+    private mutating func lookUp(
         _ call: ClientRequestID, hash: UInt128, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
-    )
-        -> LookupResult
-    {
+    ) -> LookupResult {
         let id = IdempotencyTables.bytes(call.client)
-        if let client = clients.record(id), clock - client.lastSeen > settings[.clientKeptMilliseconds] {
-            forget(client)
+        var place = Place(
+            name: IdempotencyTables.name(KeyPrefix.client, id, call.sequence), hash: hash,
+            client: clients.find(id, id.count))
+        if let location = place.client,
+            clock - clients.read(location, { $0.lastSeen }) > settings[.clientKeptMilliseconds]
+        {
+            forget(clients[location])
+            place.client = nil
         }
-        guard let location = clients.find(id) else {
-            return registerClient(call, id, outcomeBytes: outcomeBytes, clock: clock, settings)
+        guard let location = place.client else {
+            if let refused = registerClient(call, id, outcomeBytes: outcomeBytes, clock: clock, settings) {
+                return .refused(refused)
+            }
+            place.client = clients.find(id)
+            return .fresh(place)
         }
-        var client = clients[location]
-        let old = client.digest
-        let done = Swift.max(client.done, call.done)
+        let known = clients.read(location) { $0.done }
+        let done = Swift.max(known, call.done)
         if call.sequence <= done { return .refused(RefusalError(.conflict, number: done)) }
 
-        let forgotten = done > client.done ? forgetOutcomes(of: id, through: done) : 0
-        client.openCount -= forgotten
+        let forgotten = done > known ? forgetOutcomes(of: id, in: known + 1...done) : 0
         bytes -= forgotten * StateLimits.idempotencyRecordBytes
-        client.done = done
-        client.lastSeen = clock
-        client.digest = StateHash.digest(of: client)
-        digest = digest &- old &+ client.digest
-        clients.update(location) { $0 = client }
+        let openCount = clients.update(location) { client in
+            client.openCount -= forgotten
+            client.done = done
+            client.lastSeen = clock
+            return client.openCount
+        }
+        let clientsCount = clients.count
+        var answer = openCount > 0 ? recall(place) : nil
+        if case .none = answer, openCount >= settings[.clientOpenMax] {
+            answer = .refused(RefusalError(.overloaded, number: settings[.clientOpenMax], setting: .clientOpenMax))
+        } else if case .none = answer, let refused = checkCapacity(outcomeBytes, clock: clock, settings) {
+            answer = .refused(refused)
+        }
+        // Making room may have removed other clients.
+        if clients.count != clientsCount { place.client = clients.find(id) }
+        // The record of a fresh request is hashed when its outcome is stored.
+        guard let answer else { return .fresh(place) }
+        if let location = place.client { update(clientAt: location) { _ in } }
+        return answer
+    }
 
-        if let record = outcomes.record(IdempotencyTables.name(KeyPrefix.client, id, call.sequence)) {
-            return record.operationHash == hash
-                ? .known(record.outcome) : .refused(RefusalError(.idempotencyConflict))
+    @inline(__always) mutating func update(
+        clientAt location: OrderedIndex<ClientRecord>.Location, _ change: (inout ClientRecord) -> Void
+    ) {
+        digest &+= clients.update(location) { client in
+            let old = client.digest
+            change(&client)
+            client.digest = StateHash.digest(of: client)
+            return client.digest &- old
         }
-        if client.openCount >= settings[.clientOpenMax] {
-            return .refused(
-                RefusalError(.overloaded, number: settings[.clientOpenMax], setting: .clientOpenMax))
-        }
-        if let refused = checkCapacity(outcomeBytes, clock: clock, settings) {
-            return .refused(refused)
-        }
-        return .fresh
     }
 
     private mutating func registerClient(
         _ call: ClientRequestID, _ id: [UInt8], outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
-    ) -> LookupResult {
-        if call.sequence <= call.done { return .refused(RefusalError(.conflict, number: call.done)) }
-        guard call.sequence == 1 else { return .refused(RefusalError(.clientExpired)) }
+    ) -> RefusalError? {
+        if call.sequence <= call.done { return RefusalError(.conflict, number: call.done) }
+        guard call.sequence == 1 else { return RefusalError(.clientExpired) }
         if clients.count >= settings[.clientsMax] {
             expire(clock: clock, settings, limit: StateLimits.expiriesWhenFullMax) {
                 $0.clients.count < settings[.clientsMax]
             }
             if clients.count >= settings[.clientsMax] {
-                return .refused(RefusalError(.overloaded, number: settings[.clientsMax], setting: .clientsMax))
+                return RefusalError(.overloaded, number: settings[.clientsMax], setting: .clientsMax)
             }
         }
         if let refused = checkCapacity(outcomeBytes + StateLimits.idempotencyRecordBytes, clock: clock, settings) {
-            return .refused(refused)
+            return refused
         }
         var client = ClientRecord(key: id, done: call.done, lastSeen: clock, queuedAt: clock, openCount: 0)
         client.digest = StateHash.digest(of: client)
@@ -130,34 +192,16 @@ struct IdempotencyTables: Sendable {
         bytes += StateLimits.idempotencyRecordBytes
         clients.insert(client)
         clientExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(clock, id)))
-        return .fresh
-    }
-
-    mutating func store(_ outcome: StoredOutcome, for call: ClientRequestID, hash: UInt128, clock: UInt64) {
-        let id = IdempotencyTables.bytes(call.client)
-        guard let location = clients.find(id) else {
-            preconditionFailure("stored an outcome for a client that was not looked up")
-        }
-        insert(IdempotencyTables.name(KeyPrefix.client, id, call.sequence), outcome, hash: hash, clock: clock)
-        bytes += StateLimits.idempotencyRecordBytes
-        let (old, new) = clients.update(location) { client in
-            let old = client.digest
-            client.openCount += 1
-            client.digest = StateHash.digest(of: client)
-            return (old, client.digest)
-        }
-        digest = digest &- old &+ new
+        return nil
     }
 
     // MARK: Keys
 
-    mutating func lookUp(
+    private mutating func lookUp(
         _ key: [UInt8], hash: UInt128, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
     ) -> LookupResult {
-        if let record = outcomes.record([KeyPrefix.key] + key) {
-            return record.operationHash == hash
-                ? .known(record.outcome) : .refused(RefusalError(.idempotencyConflict))
-        }
+        let place = Place(name: IdempotencyTables.name(ofKey: key), hash: hash)
+        if let answer = recall(place) { return answer }
         if keysCount >= settings[.idempotencyKeysMax] {
             expire(clock: clock, settings, limit: StateLimits.expiriesWhenFullMax) {
                 $0.keysCount < settings[.idempotencyKeysMax]
@@ -170,13 +214,7 @@ struct IdempotencyTables: Sendable {
         if let refused = checkCapacity(outcomeBytes + UInt64(key.count), clock: clock, settings) {
             return .refused(refused)
         }
-        return .fresh
-    }
-
-    mutating func store(_ outcome: StoredOutcome, for key: [UInt8], hash: UInt128, clock: UInt64) {
-        insert([KeyPrefix.key] + key, outcome, hash: hash, clock: clock)
-        bytes += StateLimits.idempotencyRecordBytes + UInt64(key.count)
-        keyExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(clock, key)))
+        return .fresh(place)
     }
 
     private mutating func checkCapacity(_ needed: UInt64, clock: UInt64, _ settings: ReplicatedSettings)

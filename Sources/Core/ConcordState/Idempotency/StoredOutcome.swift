@@ -75,7 +75,8 @@ struct StoredOutcome: Equatable, Sendable {
 
 extension Operation {
     /// Returns the key reported in a result: the requested key, or the generated one for a sequential create.
-    func namedKey(status: OperationResult.Status, number: Int64?) -> Key {
+    @inline(__always) func namedKey(status: OperationResult.Status, number: Int64?) -> Key {
+        if case .put(let put) = self { return put.joined }
         if case .createSequential(let create) = self, status == .created {
             return Tree.sequentialKey(create, number: number ?? 0)
         }

@@ -43,7 +43,7 @@ extension OrderedIndex {
 
     package func find(_ bytes: [UInt8]) -> Location? { find(bytes, bytes.count) }
 
-    package subscript(location: Location) -> Record {
+    @inline(__always) package subscript(location: Location) -> Record {
         leaves.read(location.leaf) { $0[location.position] }
     }
 

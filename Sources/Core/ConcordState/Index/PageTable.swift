@@ -1,3 +1,5 @@
+import ConcordBytes
+
 /// Copy-on-write storage in pages of 64 elements, under a three-level page table with a fan-out of 256.
 ///
 /// Copying the table copies one reference. A write to an unshared page happens in place; otherwise it copies that page
@@ -26,20 +28,21 @@ package struct PageTable<Element: Sendable>: Sendable {
     }
 
     /// Fills `slot`, which must be the next free slot in its page.
-    /// - Parameter used: how many slots of the page will be filled.
-    @inline(__always) package mutating func append(_ element: consuming Element, at slot: UInt32, used: Int = 64) {
-        if slot & 63 == 0 { addPage(at: slot, used: used) }
+    package mutating func append(_ element: consuming Element, at slot: UInt32) {
+        if slot & 63 == 0 { add(page: [], at: slot) }
         let count = root[Int(slot >> 22)][Int(slot >> 14 & 255)][Int(slot >> 6 & 255)].appendCounting(element)
         precondition(count == Int(slot & 63), "a page must be filled in slot order")
     }
 
-    @inline(never) private mutating func addPage(at slot: UInt32, used: Int) {
+    /// Adds the page that begins at `slot`.
+    @inline(never) mutating func add(page: consuming [Element], at slot: UInt32) {
+        if page.isEmpty { page.reserveCapacity(Int(Self.pageCount)) }
         precondition(slot < Self.capacity, "page table overflow: the caller did not enforce its limit")
         let (first, second, third) = (Int(slot >> 22), Int(slot >> 14 & 255), Int(slot >> 6 & 255))
         if first == root.count { root.append([]) }
         if second == root[first].count { root[first].append([]) }
         if third == root[first][second].count { root[first][second].append([]) }
-        root[first][second][third].reserveCapacity(used)
+        root[first][second][third] = page
     }
 
     /// The pages, in groups of up to 256.
@@ -72,38 +75,48 @@ package protocol Blankable: Sendable {
 
 /// A slab of elements with stable slot numbers. Freed slots are reused.
 package struct PagedArray<Element: Blankable>: Sendable {
+    /// The first page. Most indexes, and the branches of all but the largest, need no other, and so no walk of a table.
+    private var direct: [Element] = []
     private var table = PageTable<Element>()
+    @Indirect private var freeSlots = SlotStack()
     private var slotsUsed: UInt32 = 0
-    private var freeSlots = SlotStack()
+
+    @inline(__always) private static var directCount: UInt32 { PageTable<Element>.pageCount }
 
     package init() {}
 
     /// The number of occupied slots.
     package var count: Int { Int(slotsUsed - freeSlots.count) }
-    var pages: [[Element]] { table.groups.flatMap { $0 } }
+    var pages: [[Element]] { [direct] + table.groups.flatMap { $0 } }
 
     @inline(__always)
-    package subscript(slot: UInt32) -> Element { table[slot] }
+    package subscript(slot: UInt32) -> Element {
+        slot < Self.directCount ? direct[Int(slot)] : table[slot - Self.directCount]
+    }
 
     @inline(__always)
     package borrowing func read<Result>(_ slot: UInt32, _ body: (borrowing Element) -> Result) -> Result {
-        table.read(slot, body)
+        slot < Self.directCount ? body(direct[Int(slot)]) : table.read(slot - Self.directCount, body)
     }
 
     @inline(__always)
     package mutating func update<Result>(_ slot: UInt32, _ body: (inout Element) -> Result) -> Result {
-        table.update(slot, body)
+        slot < Self.directCount ? body(&direct[Int(slot)]) : table.update(slot - Self.directCount, body)
     }
 
     @inline(never)
     mutating func replace(_ slot: UInt32, with element: Element) {
-        table.update(slot) { $0 = element }
+        update(slot) { $0 = element }
     }
 
     @inline(never)
     package mutating func insert(_ element: Element) -> UInt32 {
         guard let slot = freeSlots.pop() else {
-            table.append(element, at: slotsUsed)
+            if slotsUsed < Self.directCount {
+                direct.append(element)
+            } else {
+                table.append(element, at: slotsUsed - Self.directCount)
+            }
             slotsUsed += 1
             return slotsUsed - 1
         }
@@ -145,6 +158,9 @@ private struct SlotStack: Sendable {
 /// A FIFO ring buffer whose elements have ever-increasing numbers, starting at 1.
 package struct PagedQueue<Element: Blankable>: Sendable {
     private var table = PageTable<Element>()
+    /// The page that is being filled, which enters the table once it is full, and the number of its first element.
+    private var tail: [Element] = []
+    private var tailStart: UInt64 = 1
     /// The number of the oldest element; equal to `next` when the queue is empty.
     package private(set) var first: UInt64 = 1
     /// The number assigned to the next appended element.
@@ -155,7 +171,7 @@ package struct PagedQueue<Element: Blankable>: Sendable {
     package var count: UInt64 { next - first }
     package var isEmpty: Bool { first == next }
     /// See `StateMachine.pieces`.
-    var pieces: [any Sendable] { table.groups.filter { !$0.isEmpty } }
+    var pieces: [any Sendable] { table.groups.filter { !$0.isEmpty } + (tail.isEmpty ? [] : [[tail]]) }
     /// The capacity is one page less than the ring, so that the tail never wraps around into the head's page.
     package static var countMax: UInt64 { (pagesCount - 1) * perPage }
     @inline(__always) private static var pagesCount: UInt64 {
@@ -171,34 +187,37 @@ package struct PagedQueue<Element: Blankable>: Sendable {
     @inline(__always)
     package subscript(number: UInt64) -> Element {
         precondition(contains(number), "accessed an element that is not in the queue")
-        return table[PagedQueue.slot(number)]
+        return number >= tailStart ? tail[Int(number - tailStart)] : table[PagedQueue.slot(number)]
     }
 
     @inline(__always)
     package borrowing func read<Result>(_ number: UInt64, _ body: (borrowing Element) -> Result) -> Result {
         precondition(contains(number), "read an element that is not in the queue")
-        return table.read(PagedQueue.slot(number), body)
+        return number >= tailStart ? body(tail[Int(number - tailStart)]) : table.read(PagedQueue.slot(number), body)
     }
 
     @inline(__always)
     package mutating func update<Result>(_ number: UInt64, _ body: (inout Element) -> Result) -> Result {
         precondition(contains(number), "updated an element that is not in the queue")
-        return table.update(PagedQueue.slot(number), body)
+        return number >= tailStart ? body(&tail[Int(number - tailStart)]) : table.update(PagedQueue.slot(number), body)
     }
 
     @inline(__always) package mutating func append(_ element: consuming Element) {
         precondition(count < PagedQueue.countMax, "queue overflow: the caller did not enforce its limit")
-        table.append(element, at: PagedQueue.slot(next), used: Int(PagedQueue.perPage))
+        if tail.capacity < PagedQueue.perPage { tail.reserveCapacity(Int(PagedQueue.perPage)) }
+        tail.append(element)
         next += 1
+        guard next - tailStart == PagedQueue.perPage else { return }
+        table.add(page: exchange(&tail, with: []), at: PagedQueue.slot(tailStart))
+        tailStart = next
     }
 
     package mutating func removeFirst() {
         precondition(!isEmpty, "an element was taken from an empty queue")
-        let slot = PagedQueue.slot(first)
         if first % PagedQueue.perPage == 0 {
-            table.dropPage(endingAt: slot | 63)
+            table.dropPage(endingAt: PagedQueue.slot(first) | 63)
         } else {
-            table.update(slot) { $0 = Element.blank }
+            update(first) { $0 = Element.blank }
         }
         first += 1
     }

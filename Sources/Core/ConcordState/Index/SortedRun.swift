@@ -23,11 +23,6 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
 
     package static var blank: SortedRun { SortedRun() }
 
-    init(_ records: ArraySlice<Record>) {
-        self.records = Array(records)
-        rebuildHints()
-    }
-
     package subscript(position: Int) -> Record { records[position] }
 
     /// Returns the position of the first record at or after the key, and whether it is an exact match.
@@ -60,19 +55,21 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
     }
 
     /// - Parameter capacity: the number of records to reserve space for.
-    mutating func insert(_ record: Record, at position: Int, capacity: Int) {
+    mutating func insert(_ record: __owned Record, at position: Int, capacity: Int) {
         if records.capacity < capacity {
             records.reserveCapacity(capacity)
             hints.reserveCapacity(capacity)
         }
-        let (bytes, count) = (record.keyBytes, record.keyCount)
-        records.insert(record, at: position)
-        self.count += 1
-        if records.count > 1, ByteOrder.commonPrefix(bytes, count, prefix, prefix.count) == prefix.count {
-            hints.insert(ByteOrder.word(bytes, from: prefix.count, count: count), at: position)
-        } else {
-            rebuildHints()
-        }
+        // A key between two others shares their prefix.
+        let keepsPrefix =
+            position > 0 && position < count
+            || count > 0
+                && ByteOrder.compare(record.keyBytes, min(record.keyCount, prefix.count), prefix, prefix.count) == 0
+        let hint = ByteOrder.word(record.keyBytes, from: prefix.count, count: record.keyCount)
+        records.insertByMoving(record, at: position)
+        hints.insertByMoving(hint, at: position)
+        count += 1
+        if !keepsPrefix { rebuildHints() }
     }
 
     /// Modifies a record in place. The closure must not change its key.
@@ -94,8 +91,11 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
 
     /// Removes and returns the records from `position` onwards.
     mutating func split(at position: Int) -> SortedRun {
-        let right = SortedRun(records[position...])
-        records.removeSubrange(position...)
+        var right = SortedRun()
+        right.records.reserveCapacity(count - position)
+        while records.count > position { right.records.append(records.removeLast()) }
+        right.records.reverseByMoving()
+        right.rebuildHints()
         rebuildHints()
         return right
     }
@@ -115,9 +115,10 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
             return
         }
         let shared = ByteOrder.commonPrefix(first.keyBytes, first.keyCount, last.keyBytes, last.keyCount)
-        prefix = Array(first.keyBytes[..<shared])
-        for record in records {
-            hints.append(ByteOrder.word(record.keyBytes, from: shared, count: record.keyCount))
+        prefix = [UInt8](copying: first.keyBytes, in: 0..<shared)
+        for position in records.indices {
+            let hint = ByteOrder.word(records[position].keyBytes, from: shared, count: records[position].keyCount)
+            hints.append(hint)
         }
     }
 }

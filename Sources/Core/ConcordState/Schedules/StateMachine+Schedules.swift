@@ -56,7 +56,7 @@ extension StateMachine {
 
     private mutating func start(_ request: RunStart, _ change: ChangeContext) throws(RefusalError) -> Outcome {
         try tree.checkKeyAndValue(request.lock, valueCount: 0, settings)
-        let lease = try tree.leases.checkAlive(request.lease, change)
+        try tree.leases.checkAlive(request.lease, change)
         let old = schedule(of: request.lock)
         let holder = locks.locks.record(request.lock.bytes)
         if let run = old?.runs[0], run.result == .running, holder?.lease == request.lease {
@@ -77,7 +77,7 @@ extension StateMachine {
 
         let run = ScheduledRun(
             token: Revision(holder?.token ?? change.revision), periodStart: period.lowerBound, startedAt: now,
-            clock: clock...clock, process: lease.process)
+            clock: clock...clock, process: tree.leases.record(request.lease)?.process ?? [])
         let record = StateMachine.record(old, adding: run, for: request)
         try checkCapacity(for: record, replacing: old, change)
         let claim = LockClaimRequest(lock: request.lock, lease: request.lease)

@@ -46,8 +46,8 @@ enum StateHash {
         stream.add(createRevision)
         stream.add(modifyRevision)
         stream.add(version)
-        stream.add(body.bytes, from: 0, count: body.keyCount)
-        stream.add(body.bytes, from: body.keyCount, count: body.valueCount)
+        stream.addInlined(body.bytes, from: 0, count: body.keyCount)
+        stream.addInlined(body.bytes, from: body.keyCount, count: body.valueCount)
         if body.hasAttributes {
             let start = body.attributesRange.lowerBound
             stream.add(body.bytes, from: start, count: body.attributesRange.count)
@@ -100,31 +100,32 @@ enum StateHash {
             modifyRevision: event.previousRevision, version: event.isDeletion ? event.version : event.version - 1)
     }
 
-    static func digest(of record: OutcomeRecord) -> UInt128 {
-        digest(of: record.outcome, operationHash: record.operationHash, storedAt: record.storedAt) {
-            $0.add(record.key, from: 0, count: record.key.count)
-        }
+    @_effects(releasenone) static func digest(of record: OutcomeRecord) -> UInt128 {
+        var stream = begin(record.outcome, operationHash: record.operationHash, storedAt: record.storedAt)
+        stream.add(record.key, from: 0, count: record.key.count)
+        return finish(stream, with: record.outcome.stepResults)
     }
 
     /// Returns the digest of the `OutcomeRecord` for an origin, without building its key.
-    @_effects(releasenone) static func digest(
+    @inline(__always) static func digest(
         of outcome: StoredOutcome, member: UInt128, sequence: UInt64, storedAt: UInt64
     ) -> UInt128 {
-        digest(of: outcome, operationHash: 0, storedAt: storedAt) { stream in
-            stream.add(UInt64(1 + IdempotencyTables.idBytes + 8))
-            // After the prefix, each big-endian number straddles two words.
-            let high = UInt64(truncatingIfNeeded: member >> 64).byteSwapped
-            let low = UInt64(truncatingIfNeeded: member).byteSwapped
-            stream.add(UInt64(IdempotencyTables.KeyPrefix.origin) | high << 8)
-            stream.add(high >> 56 | low << 8)
-            stream.add(low >> 56 | sequence.byteSwapped << 8)
-            stream.add(sequence.byteSwapped >> 56)
-        }
+        var stream = begin(outcome, operationHash: 0, storedAt: storedAt)
+        stream.add(UInt64(1 + IdempotencyTables.idBytes + 8))
+        // After the prefix, each big-endian number straddles two words.
+        let high = UInt64(truncatingIfNeeded: member >> 64).byteSwapped
+        let low = UInt64(truncatingIfNeeded: member).byteSwapped
+        stream.add(UInt64(IdempotencyTables.KeyPrefix.origin) | high << 8)
+        stream.add(high >> 56 | low << 8)
+        stream.add(low >> 56 | sequence.byteSwapped << 8)
+        stream.add(sequence.byteSwapped >> 56)
+        return finish(stream, with: outcome.stepResults)
     }
 
-    @inline(__always) private static func digest(
-        of outcome: StoredOutcome, operationHash: UInt128, storedAt: UInt64, addKey: (inout SipHashStream) -> Void
-    ) -> UInt128 {
+    /// Hashes what precedes an outcome's key.
+    @inline(__always) private static func begin(_ outcome: StoredOutcome, operationHash: UInt128, storedAt: UInt64)
+        -> SipHashStream
+    {
         var stream = SipHashStream()
         stream.add(
             Tag.outcome | UInt64(outcome.verdict.byte) << 8 | (outcome.number == nil ? 0 : 1 << 16)
@@ -134,8 +135,14 @@ enum StateHash {
         stream.add(outcome.number ?? 0)
         stream.add(operationHash)
         stream.add(storedAt)
-        addKey(&stream)
-        for result in outcome.stepResults {
+        return stream
+    }
+
+    @inline(__always) private static func finish(_ stream: SipHashStream, with results: [StoredOutcome.StepResult])
+        -> UInt128
+    {
+        var stream = stream
+        for result in results {
             let hasNumber: UInt64 = result.number == nil ? 0 : 1 << 24
             stream.add(UInt64(result.step) | UInt64(result.status.rawValue) << 16 | hasNumber)
             stream.add(UInt64(bitPattern: result.number ?? 0))
@@ -143,7 +150,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    static func digest(of client: ClientRecord) -> UInt128 {
+    @_effects(releasenone) static func digest(of client: ClientRecord) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.client)
         stream.add(client.done)
@@ -164,7 +171,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    static func digest(of lease: LeaseRecord) -> UInt128 {
+    @_effects(releasenone) static func digest(of lease: LeaseRecord) -> UInt128 {
         var stream = SipHashStream()
         stream.add(
             Tag.lease | (lease.isRenewable ? 1 << 8 : 0) | (lease.process.isEmpty ? 0 : 1 << 9)
@@ -192,7 +199,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    static func digest(of lock: LockRecord) -> UInt128 {
+    @_effects(releasenone) static func digest(of lock: LockRecord) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.lock | (lock.value == nil ? 0 : 1 << 8) | (lock.grantedAt == 0 ? 0 : 1 << 9))
         stream.add(lock.lease.rawValue)
@@ -264,7 +271,7 @@ extension StateMachine {
     @inline(__always) private var computedSummary: StateSummary {
         let tables =
             tree.digest &+ tree.history.digest &+ idempotency.digest &+ idempotency.origins.digest &+ membership.digest
-            &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessTable.digest
+            &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessVersion
             &+ tree.deadlines.digest &+ tree.etcd.digest &+ tree.quotas.digest &+ roomDigest
         return StateSummary(
             revision: revision, epoch: epoch, featureLevel: featureLevel, nodesCount: nodesCount, bytes: stateBytes,

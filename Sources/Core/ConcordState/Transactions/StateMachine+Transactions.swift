@@ -43,7 +43,7 @@ extension StateMachine {
         }
     }
 
-    private func checkTokens(
+    private mutating func checkTokens(
         _ tokens: [LockToken], ofStep operation: Operation, of command: Command, _ budget: inout StepBudget
     ) throws(RefusalError) {
         guard guards.records.count > 0 || !tokens.isEmpty else { return }

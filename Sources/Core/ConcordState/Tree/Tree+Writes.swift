@@ -265,7 +265,7 @@ extension Tree {
         case .exists: if location == nil { throw RefusalError(.revisionMismatch) }
         case .absent: if location != nil { throw RefusalError(.alreadyExists) }
         case .modifiedAt(let revisions):
-            guard let location, revisions.contains(Revision(nodes[location].modifyRevision)) else {
+            guard let location, revisions.contains(Revision(nodes.read(location) { $0.modifyRevision })) else {
                 throw RefusalError(.revisionMismatch)
             }
         }

@@ -39,24 +39,22 @@ extension StateMachine {
 
     package func allows(_ caller: ZNodeCaller, _ level: Right.Level, on key: Key) -> Bool {
         guard let identity = caller.identity else { return false }
-        if case .unrestricted = identity { return true }
-        return accessTable.allows(identity, Right(.kv, level, key))
+        return identity.isUnrestricted || identity.allows(Right(.kv, level, key))
     }
 
     /// Returns the position of the first step whose right the caller lacks. The ACL is checked when a step runs.
     package func firstDenied(of steps: [ZNodeStep], to caller: ZNodeCaller) -> Int? {
-        let table = accessTable
-        let identity = caller.identity.map { table.prepare($0, forChecks: steps.count) }
+        let identity = caller.identity?.prepared(forChecks: steps.count)
         return steps.firstIndex { step in
             guard let right = step.right else { return false }
-            return identity.map { !table.allows($0, right) } ?? true
+            return identity?.allows(right) != true
         }
     }
 
     /// Returns whether the caller has a right somewhere below `key`, and so may learn whether that node exists.
     package func isOnPath(of caller: ZNodeCaller, _ key: Key) -> Bool {
         guard let identity = caller.identity else { return false }
-        return accessTable.hasRight(identity) { $0.scope == .kv && (key.isRoot || $0.path.isBelow(key)) }
+        return identity.hasRight { $0.scope == .kv && (key.isRoot || $0.path.isBelow(key)) }
     }
 
     /// A token with the admin right on the path takes the place of ZooKeeper's superuser.

@@ -26,10 +26,17 @@ typedef struct {
     size_t name_count, value_count;
 } concord_http2_event;
 
+// The bytes of a stream's body that must follow the head of a DATA frame.
+typedef struct {
+    int32_t stream;
+    size_t count;
+} concord_http2_payload;
+
 // Returns 0, or anything else to fail the connection.
 typedef int (*concord_http2_handler)(void *context, const concord_http2_event *event);
-// Fills `bytes` with the next part of a stream's body, and returns its length. A server's source may return 0 without
-// setting `is_last`, and is then not asked until `concord_http2_resume`. It calls `concord_grpc_finish` before it sets it.
+// Returns the length of the next part of a stream's body. A client's source puts that part into `bytes`. A server's
+// keeps it until `concord_grpc_output` asks for it. It may return 0 without setting `is_last`, and is then not asked
+// until `concord_http2_resume`. It calls `concord_grpc_finish` before it sets `is_last`.
 typedef size_t (*concord_http2_source)(void *context, int32_t stream, uint8_t *bytes, size_t capacity, int *is_last);
 
 // These return NULL if memory is short. The preface and the settings are the first output.
@@ -47,6 +54,8 @@ int32_t concord_http2_request(concord_http2 *session, const uint8_t *text, const
 int concord_http2_receive(concord_http2 *session, const uint8_t *bytes, size_t count);
 // Returns the length of the next output, which is valid until the next call; 0 if there is none, or a negative number.
 int64_t concord_http2_output(concord_http2 *session, const uint8_t **bytes);
+// The same for a server, which must append `payload` to this output.
+int64_t concord_grpc_output(concord_http2 *session, const uint8_t **bytes, concord_http2_payload *payload);
 // Whether the connection has ended, by GOAWAY from either side.
 int concord_http2_is_finished(concord_http2 *session);
 

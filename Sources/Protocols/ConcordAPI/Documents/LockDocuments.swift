@@ -28,6 +28,34 @@ package struct LockRequest: RequestDocument, Equatable, Sendable {
         value = try members.decodeValue(text: .value, base64: .valueBase64)
     }
 
+    /// Reads a request body. Foundation's decoder takes a third of a lock's time, so it gets only the rare ones: those
+    /// with Base64 or a null, and those whose mistake it must name.
+    package init(body: [UInt8]) throws(Problem) {
+        if let request = try? LockRequest(strings: body) {
+            self = request
+        } else {
+            self = try JSONDocument.decodeRequest(LockRequest.self, from: body)
+        }
+    }
+
+    private init?(strings body: [UInt8]) throws(Problem) {
+        var cursor = try JSONCursor(body)
+        var texts: (lease: [UInt8]?, wait: [UInt8]?, value: [UInt8]?) = (nil, nil, nil)
+        try cursor.object(TextMember.self) { member, cursor throws(Problem) in
+            switch member {
+            case .lease: texts.lease = try cursor.string()
+            case .wait: texts.wait = try cursor.string()
+            case .value: texts.value = try cursor.string()
+            }
+        }
+        try cursor.finish()
+        guard let lease = texts.lease, let wait = texts.wait.map({ DurationText.milliseconds($0[...]) }) ?? .some(0)
+        else { return nil }
+        self.init(lease: String(decoding: lease, as: UTF8.self), waitMilliseconds: wait, value: texts.value)
+    }
+
+    private enum TextMember: String, CaseIterable { case lease, wait, value }
+
     package func encode(to encoder: any Encoder) throws {
         var members = encoder.container(keyedBy: CodingKeys.self)
         try members.encode(lease, forKey: .lease)

@@ -23,7 +23,7 @@ extension Endpoints {
     func acquireLock(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let lock = try key(of: request, after: "/v1/locks")
         try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.registrationBytesMax)
-        let document = try JSONDocument.decodeRequest(ConcordAPI.LockRequest.self, from: request.body)
+        let document = try ConcordAPI.LockRequest(body: request.body)
         guard document.waitMilliseconds <= ModelLimits.lockWaitMillisecondsMax else {
             throw Problem(.invalidRequest, "wait is at most 1h; ask again to wait longer")
         }

@@ -29,15 +29,19 @@ extension ReplyWriter {
             write(200, LeaseEndDocument(lease: lease.text, revision: revision), into: &writer)
         case .lockClaim(let lease):
             let token = UInt64(clamping: result.number ?? 0)
-            let document = LockGrantDocument(
-                path: key.text, token: token, lease: lease.text, revision: max(revision, token),
-                repeated: result.status == .lockHeldAlready)
-            write(200, document, into: &writer)
-        case .releasedLock: write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
+            var document = ByteWriter(capacity: 128 + key.count)
+            document.writeLockGrant(
+                key, to: lease, token: token, revision: max(revision, token),
+                isRepeated: result.status == .lockHeldAlready)
+            begin(200, into: &writer)
+            write(json: document.bytes, into: &writer)
         case .pathGuard(let lock):
             write(200, GuardDocument(path: key.text, lock: lock?.text ?? "", revision: revision), into: &writer)
-        case .removedGuard, .changedSchedule:
-            write(200, LockReleaseDocument(path: key.text, revision: revision), into: &writer)
+        case .releasedLock, .removedGuard, .changedSchedule:
+            var document = ByteWriter(capacity: 48 + key.count)
+            document.writeLockRelease(key, revision: revision)
+            begin(200, into: &writer)
+            write(json: document.bytes, into: &writer)
         case .instance(let instance, let content, let lease):
             write(result, of: instance, content, lease, into: &writer)
         case .keepAlive, .lease, .leases, .lock, .locks, .guards, .service, .services, .serviceChanges, .runStart,

@@ -93,8 +93,7 @@ extension HTTPFrontEnd {
     }
 
     @inline(never) private func mayRead(_ key: Key, in state: StateMachine, on connection: HTTPConnection) -> Bool {
-        let query = Query.node(NodeQuery(key: key))
-        return state.denial(of: query, to: connection.request.principal, clock: gateway.member.access.clock) == nil
+        gateway.identify(connection.request.principal, in: state)?.allows(.kv, .read, key) == true
     }
 
     @inline(never) private func submit(

@@ -81,7 +81,7 @@ extension HTTPFrontEnd {
             var caller = Caller(connection.request.principal)
             caller.isAfterBarrier = isAfterBarrier
             if kind == .secret { caller.randomBytes = gateway.environment.randomBytes(TokenText.secretBytes) }
-            if kind == .bulk, request.body.count > OverloadLimits.inlineBytesMax / 2 {
+            if request.body.count > kind.inlineBodyBytesMax {
                 return decideOnWorker(request, caller, tokenID: token?.id, on: connection)
             }
             decideHere(request, caller, tokenID: token?.id, on: connection)
@@ -173,5 +173,16 @@ extension HTTPFrontEnd {
         entry.revision = result.revision
         entry.details = record.details(of: result)
         gateway.audit(entry)
+    }
+}
+
+extension RouteKind {
+    /// A larger body is parsed on the worker.
+    fileprivate var inlineBodyBytesMax: Int {
+        switch self {
+        case .bulk: EndpointLimits.inlineBulkBytesMax
+        case .document: EndpointLimits.inlineDocumentBytesMax
+        default: .max
+        }
     }
 }

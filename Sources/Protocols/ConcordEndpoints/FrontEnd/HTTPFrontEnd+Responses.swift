@@ -27,7 +27,7 @@ extension HTTPFrontEnd {
         let bytes = reply.result.estimatedBytes
         if bytes > OverloadLimits.smallBytes, case .answer = reply.result, gateway.exceedsResponseBytes {
             refuseRead(exchange)
-        } else if bytes > OverloadLimits.inlineBytesMax {
+        } else if bytes > OverloadLimits.inlineBytesMax || exchange.pending.repeatsManyLabels {
             respondFromWorker(with: reply, to: exchange)
         } else {
             respond(with: reply, to: exchange)

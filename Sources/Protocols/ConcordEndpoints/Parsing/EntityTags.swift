@@ -35,7 +35,7 @@ enum EntityTags: Equatable, Sendable {
             var reader = EntityTagReader(rest: line)
             while let tag = try reader.next(name) {
                 guard !tag.isWeak || weakly, let nodeTag = NodeTag(tag.opaque) else { continue }
-                tags.append(nodeTag)
+                tags.appendToFew(nodeTag)
             }
         }
         guard tags.count <= ModelLimits.conditionRevisionsMax else {

@@ -41,7 +41,9 @@ extension Condition {
                     "a weak tag never matches a write; a proxy that compresses adds the W/, so send "
                         + "If-Match: \"\(tag.revision.rawValue)\"")
             }
-            self = .modifiedAt(tags.map { $0.revision })
+            var revisions: [Revision] = []
+            for tag in tags { revisions.appendToFew(tag.revision) }
+            self = .modifiedAt(revisions)
         case (nil, .any): self = .absent
         case (nil, .tags):
             throw Problem(
@@ -55,7 +57,7 @@ extension Condition {
 extension IdempotencyToken {
     /// Parses the `Idempotency-Key` or `Concord-Client` header.
     init(_ headers: HTTPHeaders) throws(Problem) {
-        let key = headers.first("idempotency-key")
+        let key = headers.mayContain("idempotency-key") ? headers.range(ofFirst: "idempotency-key") : nil
         let client = headers.first("concord-client")
         switch (key, client) {
         case (nil, nil): self = .none
@@ -66,18 +68,18 @@ extension IdempotencyToken {
         }
     }
 
-    private static func key(_ value: ArraySlice<UInt8>, _ headers: HTTPHeaders) throws(Problem) -> [UInt8] {
+    private static func key(_ value: Range<Int>, _ headers: HTTPHeaders) throws(Problem) -> [UInt8] {
         guard headers.count("idempotency-key") == 1 else {
             throw Problem(.invalidRequest, "Idempotency-Key is repeated; send it once")
         }
         guard (1...ModelLimits.idempotencyKeyBytesMax).contains(value.count),
-            value.allSatisfy({ $0 > 0x20 && $0 < 0x7F })
+            headers.head.skip(value, while: { $0 > 0x20 && $0 < 0x7F }) == value.upperBound
         else {
             throw Problem(
                 .invalidRequest,
                 "Idempotency-Key must be 1 to \(ModelLimits.idempotencyKeyBytesMax) visible ASCII characters")
         }
-        return [UInt8](value)
+        return [UInt8](copying: headers.head, in: value)
     }
 }
 

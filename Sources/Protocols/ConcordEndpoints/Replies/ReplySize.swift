@@ -19,6 +19,14 @@ extension ReplicaReply.Result {
     }
 }
 
+extension PendingReply {
+    /// Whether the response shows an instance whose tags and metadata take long to encode. One turn may answer hundreds.
+    @inline(__always) var repeatsManyLabels: Bool {
+        guard case .coordination(.instance(_, let content?, _)) = kind else { return false }
+        return (content.tags?.count ?? 0) + (content.metadata?.count ?? 0) > EndpointLimits.inlineLabelsMax
+    }
+}
+
 private func size<Item>(of items: [Item], _ bytes: (Item) -> Int) -> Int {
     items.responseBytes(limit: OverloadLimits.inlineBytesMax, bytes)
 }

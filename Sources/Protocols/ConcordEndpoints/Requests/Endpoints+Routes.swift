@@ -37,6 +37,7 @@ extension Endpoints {
         case .keepAlive, .keepAliveMany: return .renewal
         case .changeAccess: return .secret
         case .transact, .importNodes: return .bulk
+        case .register: return .document
         default: return .ordinary
         }
     }

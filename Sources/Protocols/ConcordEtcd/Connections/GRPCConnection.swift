@@ -143,7 +143,7 @@ final class GRPCConnection: EtcdConnection {
             while messages.count < countMax,
                 let message = try server.takeMessage(of: stream, bytesMax: bytesMax)
             {
-                messages.append(message)
+                messages.append(message.bytes)
             }
             if !messages.isEmpty { call.take(messages, state) } else if stream.hasInputEnded { call.endInput() }
         } catch {

@@ -122,7 +122,7 @@ final class GatewayConnection: EtcdConnection {
         case .success(let all) where call.method.hasRequestStream:
             messages = all[...]
             frontEnd.schedule(self)
-        case .success(let all): call.start(all[0], state)
+        case .success(let all): call.start(SharedBytes(all[0]), state)
         }
     }
 

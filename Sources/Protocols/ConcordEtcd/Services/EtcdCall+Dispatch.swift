@@ -1,3 +1,4 @@
+internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP2
 internal import ConcordModel
@@ -11,22 +12,22 @@ extension EtcdCall {
         if let reason = channel.origin.excess ?? hold(requestBytes: 0) { return refuse(reason) }
         guard method != .check else { return }
         if channel.lacksTLS { return end(GRPCStatus(.unauthenticated, "concord: this port requires TLS")) }
-        if gateway.member.awaitsFirstToken, principal.kind != .local { return end(.lacksFirstToken) }
+        if gateway.awaitsFirstToken, principal.kind != .local { return end(.lacksFirstToken) }
         if frontEnd.isStopping, method.isLasting { return end(.stopped) }
         if requiresLeader, frontEnd.lacksLeader { end(.noLeader) }
     }
 
     /// Starts a call that has one request.
-    func start(_ message: [UInt8], _ state: StateMachine) {
-        guard accept(bytes: message.count, state) else { return }
+    func start(_ message: SharedBytes, _ state: StateMachine) {
+        guard accept(bytes: message.range.count, state) else { return }
         if !method.isLasting { record.startNanoseconds = gateway.environment.nanoseconds() }
         do throws(GRPCStatus) {
-            let reader = ProtoReader(message)
+            let reader = ProtoReader(message.storage, in: message.range)
             switch method {
             case .range, .rangeStream, .put, .deleteRange, .txn, .importRange:
-                try startTransaction(reader, bytes: message.count, state)
+                try startTransaction(reader, bytes: message.range.count, state)
             case .importStep:
-                guard message.count <= ModelLimits.valueBytesMax else { throw .requestTooLarge }
+                guard message.range.count <= ModelLimits.valueBytesMax else { throw .requestTooLarge }
                 write(.importing(try EtcdImport(reader)))
             default: try dispatch(try ProtoFields(reader, as: method.request), state)
             }

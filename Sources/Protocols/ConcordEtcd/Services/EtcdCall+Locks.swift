@@ -1,3 +1,4 @@
+internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP2
 internal import ConcordModel
@@ -23,7 +24,7 @@ extension EtcdCall {
     func claim(_ name: [UInt8], lease: Int64, value: [UInt8]) throws(GRPCStatus) {
         subject = name
         // This has the length of the longest key that a lease can make.
-        _ = try EtcdPut(checking: name + "/-8000000000000000".utf8, value, lease: lease)
+        _ = try EtcdPut(checking: name + "/-8000000000000000".utf8, SharedBytes(value), lease: lease)
         guard lease == 0 else { return enqueue(name, lease: lease, value: value) }
         try grantLease(id: 0, seconds: Claim.defaultSeconds) { [self] lease in
             if isOpen { enqueue(name, lease: lease, value: value) }
@@ -83,7 +84,7 @@ extension EtcdCall {
     }
 
     func unlock(_ key: [UInt8]) throws(GRPCStatus) {
-        subject = try EtcdPut(checking: key, [], lease: 0).key
+        subject = try EtcdPut(checking: key, SharedBytes([]), lease: 0).key
         write(.transaction(EtcdTransaction(then: [.delete(EtcdRange(key), returnsPrevious: false)])))
     }
 
@@ -93,7 +94,7 @@ extension EtcdCall {
     func changeLeadership(_ request: ProtoFields) throws(GRPCStatus) {
         guard request.has(1) else { throw GRPCStatus(.unknown, #""leader" field must be provided"#) }
         let leader = try ProtoFields(request.reader(1), as: .leaderKey)
-        let put = try EtcdPut(checking: leader.bytes(2), request.bytes(2), lease: leader.signed(4))
+        let put = try EtcdPut(checking: leader.bytes(2), request.shared(2), lease: leader.signed(4))
         subject = put.key
         let notLeader = GRPCStatus(.unknown, "election: not leader")
         // A missing key has the revision 0, and must not be made a claim this way.

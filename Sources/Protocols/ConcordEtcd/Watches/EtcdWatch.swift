@@ -60,6 +60,13 @@ final class EtcdWatch: RangeWatch {
         next = start
     }
 
+    /// Whether two current watches have collected the same events.
+    func hasPending(of other: EtcdWatch) -> Bool {
+        pendingBytes == other.pendingBytes && pending.first?.current.modified == other.pending.first?.current.modified
+            && options.range == other.options.range && options.wantsPrevious == other.options.wantsPrevious
+            && options.skipsPuts == other.options.skipsPuts && options.skipsDeletions == other.options.skipsDeletions
+    }
+
     /// Collects an event of the watch's range, unless it is filtered out.
     func collect(_ event: EtcdEvent) {
         guard event.current.modified >= next, !(event.isDeletion ? options.skipsDeletions : options.skipsPuts) else {

@@ -10,7 +10,8 @@ extension EtcdWatchHub {
     // MARK: Events
 
     /// Sends what a watch has collected, which is everything up to `revision`.
-    func send(to watch: EtcdWatch, through revision: UInt64, _ state: StateMachine) {
+    /// - Parameter encoded: those events, if they have been encoded for another watch too.
+    func send(to watch: EtcdWatch, through revision: UInt64, encoded: [UInt8]? = nil, _ state: StateMachine) {
         let (events, bytes) = (watch.pending, watch.pendingBytes)
         (watch.pending, watch.pendingBytes) = ([], 0)
         watch.next = max(watch.next, revision + 1)
@@ -34,7 +35,11 @@ extension EtcdWatchHub {
             var response = call.response(at: revision)
             response.add(2, signed: watch.id)
             response.add(7, !rest.isEmpty)
-            response.add(events: part)
+            if let encoded, part.count == events.count {
+                response.add(encoded: encoded)
+            } else {
+                response.add(events: part)
+            }
             call.send(response)
         }
     }
@@ -42,7 +47,7 @@ extension EtcdWatchHub {
     /// A right is checked again whenever the tokens have changed, and once a second because they expire.
     private func isAllowed(_ watch: EtcdWatch, of call: EtcdCall, _ state: StateMachine) -> Bool {
         guard state.isAccessEnabled else { return true }
-        let current = (state.access.digest, gateway.now / 1000)
+        let current = (state.accessVersion, gateway.now / 1000)
         guard watch.checkedAccess != current else { return true }
         watch.checkedAccess = current
         guard let denial = call.denial(of: .reading(watch.options.range), in: state) else { return true }

@@ -226,12 +226,21 @@ final class EtcdWatchHub {
 
     private func sendCollected(_ state: StateMachine) {
         guard scan == nil || scan?.boundary != nil else { return }
+        // The watches of one range follow each other, and share one encoding of their events.
+        var shared: [UInt8]?
         while let watch = collecting.popFirst() {
+            let isNextAlike = collecting.first?.hasPending(of: watch) == true
+            defer { if !isNextAlike { shared = nil } }
             guard watch.stage == .current, !watch.pending.isEmpty else { continue }
             if watch.stream.call?.isFull == true {
                 fallBehind(watch, from: scanned + 1)
             } else {
-                send(to: watch, through: scanned, state)
+                if shared == nil, isNextAlike, watch.trigger == nil,
+                    watch.pendingBytes <= CallLimits.sharedEventBytesMax
+                {
+                    shared = Response.encode(watch.pending, bytes: watch.pendingBytes)
+                }
+                send(to: watch, through: scanned, encoded: shared, state)
             }
             if collecting.count % (1 + budgets.scanStride / 16) == 0, !mayWork { break }
         }

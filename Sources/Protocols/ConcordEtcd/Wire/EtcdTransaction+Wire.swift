@@ -1,3 +1,4 @@
+internal import ConcordBytes
 internal import ConcordHTTP2
 internal import ConcordModel
 
@@ -25,9 +26,9 @@ struct TransactionReader {
 
     func put(_ reader: ProtoReader) throws(GRPCStatus) -> EtcdTransaction.Step {
         let fields = try ProtoFields(reader, as: .putRequest)
-        var put = try EtcdPut(checking: fields.bytes(1), fields.bytes(2), lease: fields.signed(3))
+        var put = try EtcdPut(checking: fields.bytes(1), fields.shared(2), lease: fields.signed(3))
         (put.returnsPrevious, put.keepsValue, put.keepsLease) = (fields.bool(4), fields.bool(5), fields.bool(6))
-        guard !put.keepsValue || put.value.isEmpty else { throw .valueProvided }
+        guard !put.keepsValue || put.content.range.isEmpty else { throw .valueProvided }
         guard !put.keepsLease || put.lease == 0 else { throw .leaseProvided }
         return .put(put)
     }
@@ -45,15 +46,15 @@ struct TransactionReader {
         var lists: [[ProtoReader]] = [[], [], []]
         let wireTypes = MessageType.transactionRequest.wireTypes
         while let field = try reader.next(of: wireTypes) {
-            lists[field.number - 1].append(reader.inner(field))
+            lists[field.number - 1].appendToFew(reader.inner(field))
             partsLeft -= 1
             guard lists[field.number - 1].count <= stepsMax, partsLeft >= 0 else { throw .tooManyOperations }
         }
         let stepsLeft = stepsMax - lists.reduce(0) { max($0, $1.count) }
         var transaction = EtcdTransaction()
-        for part in lists[0] { transaction.comparisons.append(try comparison(part)) }
-        for part in lists[1] { transaction.success.append(try step(part, stepsMax: stepsLeft, depth: depth)) }
-        for part in lists[2] { transaction.failure.append(try step(part, stepsMax: stepsLeft, depth: depth)) }
+        for part in lists[0] { transaction.comparisons.appendToFew(try comparison(part)) }
+        for part in lists[1] { transaction.success.appendToFew(try step(part, stepsMax: stepsLeft, depth: depth)) }
+        for part in lists[2] { transaction.failure.appendToFew(try step(part, stepsMax: stepsLeft, depth: depth)) }
         return transaction
     }
 
@@ -99,13 +100,13 @@ extension ProtoReader {
 }
 
 extension EtcdPut {
-    init(checking key: [UInt8], _ value: [UInt8], lease: Int64) throws(GRPCStatus) {
+    init(checking key: [UInt8], _ value: SharedBytes, lease: Int64) throws(GRPCStatus) {
         guard !key.isEmpty else { throw .emptyKey }
         guard key.count <= EtcdLimits.keyBytesMax else {
             throw GRPCStatus(.invalidArgument, "concord: a key has at most \(EtcdLimits.keyBytesMax) bytes")
         }
-        guard value.count <= EtcdLimits.valueBytesMax else { throw .requestTooLarge }
-        self.init(key, value, lease: lease)
+        guard value.range.count <= EtcdLimits.valueBytesMax else { throw .requestTooLarge }
+        self.init(key, content: value, lease: lease)
     }
 }
 

@@ -88,10 +88,8 @@ struct ProtoFields {
     func bool(_ number: Int) -> Bool { values[number] != 0 }
     func reader(_ number: Int) -> ProtoReader { ProtoReader(storage, in: content(number)) }
 
-    func bytes(_ number: Int) -> [UInt8] {
-        let range = content(number)
-        return range.isEmpty ? [] : [UInt8](atMost: range.count) { $0.writeRaw(storage, in: range) }
-    }
+    func bytes(_ number: Int) -> [UInt8] { [UInt8](copying: storage, in: content(number)) }
+    func shared(_ number: Int) -> SharedBytes { SharedBytes(storage, in: content(number)) }
 
     func choice<Choice: RawRepresentable<UInt8>>(_ number: Int) -> Choice? {
         UInt8(exactly: values[number]).flatMap { Choice(rawValue: $0) }

@@ -15,6 +15,8 @@ struct Response: Sendable {
     private enum List: Sendable {
         case entries(field: Int, ArraySlice<EtcdKeyValue>)
         case events(ArraySlice<EtcdEvent>)
+        /// Fields that other responses may share.
+        case encoded([UInt8])
     }
 
     private var bytes: [UInt8] = []
@@ -22,6 +24,8 @@ struct Response: Sendable {
     private var position = 0
     /// Each list belongs at an offset of `bytes`.
     private var lists: ArraySlice<(offset: Int, list: List)> = []
+    /// The rest of a list or an item that is encoded, and is moved before anything else.
+    private var unmoved: ArraySlice<UInt8> = []
     /// The size of the whole encoding.
     private(set) var size = 0
     private(set) var itemsCount = 0
@@ -93,6 +97,21 @@ struct Response: Sendable {
         itemsCount += 2 * events.count
     }
 
+    /// - Parameter events: the result of `encode`.
+    mutating func add(encoded events: [UInt8]) {
+        lists.append((bytes.count, .encoded(events)))
+        size += events.count
+    }
+
+    /// Encodes events at once, for several responses.
+    /// - Parameter bytes: the sum of their `wireSize`.
+    static func encode(_ events: [EtcdEvent], bytes: Int) -> [UInt8] {
+        var output: [UInt8] = []
+        output.reserveCapacity(bytes + (events.count + 2) * protoFieldBytesMax)
+        for event in events { output.append(event) }
+        return output
+    }
+
     @inline(__always) private mutating func write(atMost limit: Int, _ body: (inout ReservedBytes) -> Void) {
         size -= bytes.count
         bytes.append(atMost: limit, body)
@@ -101,31 +120,49 @@ struct Response: Sendable {
 
     // MARK: Encoding
 
-    /// Appends the next parts of the encoding until `output` has `count` bytes.
-    /// - Returns: whether the message is complete.
-    mutating func move(_ count: Int, into output: inout [UInt8]) -> Bool {
-        while position < bytes.count || !lists.isEmpty {
-            guard output.count < count else { return false }
-            let end = min(lists.first?.offset ?? bytes.count, position + min(count, bytes.count))
-            if position < end {
+    /// Appends the next bytes of the encoding until `output` has `count`, or the message is complete.
+    mutating func move(_ count: Int, into output: inout [UInt8]) {
+        while output.count < count {
+            let room = count - output.count
+            let end = min(lists.first?.offset ?? bytes.count, position + room)
+            if !unmoved.isEmpty {
+                output.append(contentsOf: unmoved.prefix(room))
+                unmoved = unmoved.count > room ? unmoved.dropFirst(room) : []
+            } else if position < end {
                 output.append(atMost: end - position) { $0.writeRaw(bytes, in: position..<end) }
                 position = end
-                continue
-            }
-            switch lists[lists.startIndex].list {
-            case .entries(let field, var rest):
-                while output.count < count, let entry = rest.popFirst() { output.append(entry, as: field) }
-                if rest.isEmpty {
-                    lists.removeFirst()
-                } else {
-                    lists[lists.startIndex].list = .entries(field: field, rest)
-                }
-            case .events(var rest):
-                while output.count < count, let event = rest.popFirst() { output.append(event) }
-                if rest.isEmpty { lists.removeFirst() } else { lists[lists.startIndex].list = .events(rest) }
+            } else if lists.isEmpty {
+                return
+            } else if let rest = move(lists[lists.startIndex].list, count, into: &output) {
+                lists[lists.startIndex].list = rest
+            } else {
+                lists.removeFirst()
             }
         }
-        return true
+    }
+
+    /// Encodes the items that fit into `output`, and the next one into `unmoved`.
+    /// - Returns: the rest of the list.
+    private mutating func move(_ list: List, _ count: Int, into output: inout [UInt8]) -> List? {
+        var excess: [UInt8] = []
+        defer { unmoved = excess[...] }
+        switch list {
+        case .encoded(let fields):
+            excess = fields
+            return nil
+        case .entries(let field, var rest):
+            while excess.isEmpty, let entry = rest.popFirst() {
+                let fits = output.count + protoSize(ofContent: entry.wireSize) <= count
+                if fits { output.append(entry, as: field) } else { excess.append(entry, as: field) }
+            }
+            return rest.isEmpty ? nil : .entries(field: field, rest)
+        case .events(var rest):
+            while excess.isEmpty, let event = rest.popFirst() {
+                let fits = output.count + protoSize(ofContent: event.wireSize) <= count
+                if fits { output.append(event) } else { excess = Response.encode([event], bytes: event.wireSize) }
+            }
+            return rest.isEmpty ? nil : .events(rest)
+        }
     }
 }
 

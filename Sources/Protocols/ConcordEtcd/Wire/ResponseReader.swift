@@ -37,7 +37,7 @@ struct ResponseReader {
         if piece.count - position < count {
             piece.removeFirst(position)
             position = 0
-            _ = response.move(max(count, ResponseReader.pieceBytes), into: &piece)
+            response.move(max(count, ResponseReader.pieceBytes), into: &piece)
             precondition(piece.count >= count, "a response is shorter than its fields say")
         }
         position += count

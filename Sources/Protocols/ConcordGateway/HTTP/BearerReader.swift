@@ -12,12 +12,14 @@ package struct BearerReader: Sendable {
 
     /// Returns `nil` if the request has no bearer token. Other schemes are meant for a proxy, and are ignored.
     package mutating func principal(of request: HTTPRequest) -> Principal? {
-        guard let value = request.headers.first("authorization") else { return nil }
+        guard request.headers.mayContain("authorization"), let range = request.headers.range(ofFirst: "authorization")
+        else { return nil }
         guard request.headers.count("authorization") == 1 else { return .invalid }
+        // A proxy may send the requests of different users on one connection.
+        if !header.isEmpty, request.headers.head.matches(secret: header, in: range) { return principal }
+        let value = request.headers.head[range]
         let scheme = value.prefix { $0 != 0x20 }
         guard request.headers.head.matchesIgnoringCase("bearer", in: scheme.indices) else { return nil }
-        // A proxy may send the requests of different users on one connection.
-        if value.equalsInConstantTime(header) { return principal }
         principal = TokenText.principal(of: value[scheme.endIndex...].drop { $0 == 0x20 })
         header = principal.kind == .token ? Array(value) : []
         return principal

@@ -29,6 +29,8 @@ package protocol HTTPService: AnyObject {
     case secret
     /// Parses a body that may be too large for a turn.
     case bulk
+    /// The same for a body of thousands of items that Foundation decodes, which is slower.
+    case document
 
     /// Whether the route is served even under overload.
     @inlinable package var isUrgent: Bool { self == .healthCheck || self == .metrics || self == .renewal }

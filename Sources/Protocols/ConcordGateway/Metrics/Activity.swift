@@ -83,7 +83,7 @@ extension Gateway {
     package func skipSample() { activity.countdown = 1 }
 
     package func sample(_ principal: Principal, _ prefix: Right?, on channel: Channel) {
-        let token = member.access.token(of: principal, asEtcd: prefix?.scope == .etcd)
+        let token = self.token(of: principal, asEtcd: prefix?.scope == .etcd)
         activity.sample(token.map { .token($0.id) } ?? .address(channel.origin.address ?? "local"), prefix, now: now)
     }
 
@@ -98,7 +98,7 @@ extension Gateway {
             }
         }
         let seesCallers = member.access.denial(of: Right(.auth, .read), to: viewer) == nil
-        let own = member.access.token(of: viewer)?.id
+        let own = self.token(of: viewer)?.id
         let maySee = currentReplica()?.state.visibility(for: viewer, clock: member.access.clock)
         return ActivityDocument(
             callers: rows(windows.map(\.callers)) { caller in

@@ -41,6 +41,8 @@ package enum WatchEnd: String, Sendable {
 }
 
 package enum WatchLimits {
+    /// One turn wakes this many groups, takes their batches from a job, or frees them.
+    static let groupsPerTurnMax = 4096
     /// The maximum number of events, messages or nodes of the initial listing that one step sends to a watcher.
     static let eventsPerStep = 500
     /// The retry delay when a read barrier has not yet confirmed watch progress.

@@ -40,8 +40,10 @@ package final class BatchBudget {
 final class WatchGroup<Encoder: WatchEncoder> {
     let encoder: Encoder
     let number: Int
+    let slot: Int
     let subject: WatchSubject
     let content: WatchContent
+    let progressMilliseconds: UInt64
     private(set) var streams: [WatchStream<Encoder>] = []
     /// The subject has not changed after this revision.
     var changedAt: Revision
@@ -49,11 +51,13 @@ final class WatchGroup<Encoder: WatchEncoder> {
     private var latest: WatchBatch?
     private var latestMessages: MessageBatch?
 
-    init(_ encoder: Encoder, number: Int, revision: Revision) {
+    init(_ encoder: Encoder, number: Int, slot: Int, revision: Revision) {
         self.encoder = encoder
         self.number = number
+        self.slot = slot
         subject = encoder.subject
         content = encoder.content
+        progressMilliseconds = encoder.progressMilliseconds
         changedAt = revision
     }
 
@@ -132,10 +136,8 @@ final class WatchGroup<Encoder: WatchEncoder> {
     var hasBatch: Bool { latest != nil || latestMessages != nil }
 
     /// Releases the cached batch, unless further watchers can still join it before it is encoded.
-    /// - Returns: whether the group is now without one.
-    func forgetBatch() -> Bool {
+    func forgetBatch() {
         latestMessages = nil
         if latest?.parts != nil { latest = nil }
-        return latest == nil
     }
 }

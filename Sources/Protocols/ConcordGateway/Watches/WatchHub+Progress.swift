@@ -30,8 +30,8 @@ extension WatchHub {
             return
         }
         progress = WatchProgress()
+        checkRights(state)
         for watcher in watchers.elements {
-            endForbiddenWatches(of: watcher, state)
             progress.expect(at: max(sendProgress(to: watcher, state, isOutage: isOutage), now + 100))
         }
     }
@@ -39,6 +39,7 @@ extension WatchHub {
     /// - Returns: the time at which this watcher's next notification is due.
     private func sendProgress(to watcher: Watcher<Encoder>, _ state: StateMachine, isOutage: Bool) -> UInt64 {
         guard let first = watcher.streams.first else { return .max }
+        guard isAllowed(watcher, state) else { return gateway.now }
         let dueAt = watcher.channel.lastSent + watcher.progressMilliseconds
         // A channel with pending output needs no progress notification.
         let isDue = watcher.channel.output.isEmpty && gateway.now >= dueAt

@@ -26,14 +26,21 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private var groupsCount = 0
     /// Watchers that may have events to send and have buffer space. A full one is requeued when it drains.
     private var ready: ArraySlice<Watcher<Encoder>> = []
+    /// All groups, for a sweep.
+    private var slots = SlotTable<WatchGroup<Encoder>>()
+    private var freeSlots = SlotAllocator()
+    /// Changes that concern too many groups for one turn, and the slots that have yet to learn of them.
+    private var sweep: (changes: ChangedSubjects, rest: Range<Int>)?
     /// Set when recent changes may soon be compacted, so every watcher must capture them in this turn.
     private var endangeredSince: Revision?
     /// The groups that may have a cached batch. Their batches are released once no watcher is ready, or when the list
-    /// grows long under constant load.
+    /// grows long under constant load. A group that waits for the worker returns with its batch.
     private var cachingGroups: [WatchGroup<Encoder>] = []
     private let jobs: WatchJobs<Encoder>
-    /// The version of the tokens and roles against which all watches were last checked.
+    /// The version of the tokens and roles against which all watches were last checked, or are being checked.
     private var accessVersion: UInt128 = 0
+    /// The watchers whose rights must be checked again. They are sent nothing before that.
+    private var doubted: ArraySlice<Watcher<Encoder>> = []
 
     package init(_ gateway: Gateway) {
         self.gateway = gateway
@@ -45,7 +52,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     package var nextDeadline: UInt64 {
         guard count > 0 else { return jobs.hasWork ? 0 : .max }
-        return !ready.isEmpty && !gateway.exceedsResponseBytes || jobs.hasWork ? 0 : progress.nextAt
+        return !ready.isEmpty && !gateway.exceedsResponseBytes || jobs.hasWork || !doubted.isEmpty || !isAwake
+            ? 0 : progress.nextAt
     }
 
     /// Starts the watches of a channel that has none.
@@ -69,26 +77,56 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private func group(of encoder: Encoder) -> WatchGroup<Encoder> {
         if let known = groups[encoder.subject]?.first(where: { $0.encoder == encoder }) { return known }
         groupsCount += 1
-        let group = WatchGroup(encoder, number: groupsCount, revision: gateway.member.status.revision)
+        let group = WatchGroup(
+            encoder, number: groupsCount, slot: freeSlots.allocate(), revision: gateway.member.status.revision)
         groups[encoder.subject, default: []].append(group)
+        slots.insert(group, at: group.slot)
         return group
     }
 
     /// Wakes the watchers whose subjects changed in this turn. The others stay up to date without reading the history.
     package func note(_ changes: ChangedSubjects) {
         endangeredSince = changes.mayBeEvicted ? changes.since : nil
-        let changed =
-            if let subjects = changes.subjects, subjects.count < groups.count {
-                subjects.flatMap { groups[$0] ?? [] }
-            } else {
-                groups.flatMap { changes.subjects?.contains($0.key) == false ? [] : $0.value }
-            }
-        for group in changed.sorted(by: { $0.number < $1.number }) {
-            group.changedAt = gateway.member.status.revision
-            for stream in group.streams {
-                stream.wake(since: changes.since)
-                markReady(stream.watcher)
-            }
+        guard let changed = fewGroups(of: changes.subjects) else {
+            continueSweep(slotsCount: .max)
+            sweep = (changes, slots.slots.indices)
+            return
+        }
+        // The sweep may not have reached these groups yet, so they must not skip its changes.
+        let since = sweep?.changes.since ?? changes.since
+        for group in changed.sorted(by: { $0.number < $1.number }) { wake(group, since: since) }
+    }
+
+    /// Returns the groups of these subjects, or of all, unless they are too many for a turn.
+    private func fewGroups(of subjects: Set<WatchSubject>?) -> [WatchGroup<Encoder>]? {
+        var found: [WatchGroup<Encoder>] = []
+        func add(_ more: [WatchGroup<Encoder>]) -> Bool {
+            found += more.prefix(WatchLimits.groupsPerTurnMax + 1)
+            return found.count <= WatchLimits.groupsPerTurnMax
+        }
+        if let subjects, subjects.count < groups.count {
+            return subjects.allSatisfy { groups[$0].map(add) ?? true } ? found : nil
+        }
+        return groups.allSatisfy { subjects?.contains($0.key) == false || add($0.value) } ? found : nil
+    }
+
+    /// Whether every stream knows if it is behind. Only then may the others skip to the current revision.
+    var isAwake: Bool { sweep == nil }
+
+    private func continueSweep(slotsCount: Int) {
+        guard let (changes, rest) = sweep else { return }
+        for slot in rest.prefix(slotsCount) {
+            guard let group = slots[slot], changes.subjects?.contains(group.subject) != false else { continue }
+            wake(group, since: changes.since)
+        }
+        sweep = rest.count > slotsCount ? (changes, rest.dropFirst(slotsCount)) : nil
+    }
+
+    private func wake(_ group: WatchGroup<Encoder>, since: Revision) {
+        group.changedAt = gateway.member.status.revision
+        for stream in group.streams {
+            stream.wake(since: since)
+            markReady(stream.watcher)
         }
     }
 
@@ -111,9 +149,9 @@ package final class WatchHub<Encoder: WatchEncoder> {
     package func serve(_ state: StateMachine) {
         if count > 0 { serveWatchers(state) }
         jobs.start(state)
-        jobs.completed = []
-        if ready.isEmpty || cachingGroups.count > 2 * max(count, groups.count) {
-            cachingGroups.removeAll { $0.forgetBatch() || $0.streams.isEmpty }
+        cachingGroups += exchange(&jobs.completed, with: [])
+        if ready.isEmpty || cachingGroups.count > WatchLimits.groupsPerTurnMax {
+            cachingGroups.drain { $0.forgetBatch() }
         }
         isIdle = count == 0 && jobs.isIdle
     }
@@ -121,9 +159,12 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private func serveWatchers(_ state: StateMachine) {
         // Events from a diverged state may be wrong, so even up-to-date watches are ended.
         if gateway.member.isDiverged { return endAll(.diverged) }
+        continueSweep(slotsCount: endangeredSince == nil ? WatchLimits.groupsPerTurnMax : .max)
         if accessVersion != gateway.member.access.version {
             accessVersion = gateway.member.access.version
-            for watcher in watchers.elements { endForbiddenWatches(of: watcher, state) }
+            checkRights(state)
+        } else if !doubted.isEmpty {
+            checkDoubted(state)
         }
         for group in jobs.completed {
             for stream in group.streams { markReady(stream.watcher) }
@@ -134,19 +175,20 @@ package final class WatchHub<Encoder: WatchEncoder> {
         for _ in 0..<ready.count where !isOver {
             guard let watcher = ready.popFirst() else { break }
             watcher.isReady = false
+            endForbiddenWatches(of: watcher, state)
             // All watches of a channel share one send.
             for stream in watcher.laggingStreams where watcher.hasRoom && !isOver {
                 advance(stream, state)
                 isOver = gateway.exceedsResponseBytes || gateway.environment.nanoseconds() > end
             }
+            isOver = isOver || watcher.streams.isEmpty && gateway.environment.nanoseconds() > end
             markReady(watcher)
         }
         if ready.isEmpty { ready = [] }
-        sendProgress(state)
+        if isAwake { sendProgress(state) }
     }
 
     private func advance(_ stream: WatchStream<Encoder>, _ state: StateMachine) {
-        guard isAllowed(stream, state) else { return }
         if !stream.group.hasBatch { cachingGroups.append(stream.group) }
         switch stream.advance(state, jobs, gateway) {
         case .bytes(let bytes): send(bytes, to: stream.watcher)
@@ -162,12 +204,11 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     /// Makes lagging watchers capture their pending events, even if their output buffers are full.
     private func captureEvents(since: Revision, _ state: StateMachine) {
-        for group in groups.values.joined().sorted(by: { $0.number < $1.number }) where !group.sendsState {
-            let hadBatch = group.hasBatch
+        for group in slots.elements.sorted(by: { $0.number < $1.number }) where !group.sendsState {
             for stream in group.streams where !stream.captureEvents(since: since, state, captureBudget, jobs) {
                 end(stream, .compacted)
             }
-            if !group.forgetBatch(), !hadBatch { cachingGroups.append(group) }
+            group.forgetBatch()
         }
     }
 
@@ -186,24 +227,44 @@ package final class WatchHub<Encoder: WatchEncoder> {
         for stream in watcher.streams { leaveGroup(stream) }
         watcher.streams = []
         count -= 1
-        if count == 0 { ready = [] }
+        if count == 0 { (ready, doubted, sweep) = ([], [], nil) }
     }
 
-    func endForbiddenWatches(of watcher: Watcher<Encoder>, _ state: StateMachine) {
-        guard gateway.member.access.isEnabled else { return }
-        for stream in watcher.streams { _ = isAllowed(stream, state) }
+    /// Checks the watchers whose rights may have changed or expired, in as many turns as that takes.
+    func checkRights(_ state: StateMachine) {
+        for watcher in watchers.elements where !watcher.isInDoubt && !isAllowed(watcher, state) {
+            watcher.isInDoubt = true
+            doubted.append(watcher)
+        }
+        checkDoubted(state)
     }
 
-    /// Ends the watch if its caller no longer has the right to it.
-    private func isAllowed(_ stream: WatchStream<Encoder>, _ state: StateMachine) -> Bool {
-        guard state.isAccessEnabled,
-            let denial = state.denial(
-                watching: stream.group.subject, to: stream.watcher.principal, clock: gateway.member.access.clock)
-        else { return true }
-        delegate?.watchWasDenied(denial, on: stream.watcher.channel)
-        stream.skip(to: state.revision)
-        end(stream, .forbidden)
-        return false
+    private func checkDoubted(_ state: StateMachine) {
+        let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
+        while let watcher = doubted.popFirst() {
+            watcher.isInDoubt = false
+            endForbiddenWatches(of: watcher, state)
+            if gateway.environment.nanoseconds() > end { break }
+        }
+        if doubted.isEmpty { doubted = [] }
+    }
+
+    /// Whether the last check of the watcher's rights still holds.
+    func isAllowed(_ watcher: Watcher<Encoder>, _ state: StateMachine) -> Bool {
+        !state.isAccessEnabled
+            || watcher.allowed.version == state.accessVersion && gateway.member.access.clock < watcher.allowed.until
+    }
+
+    private func endForbiddenWatches(of watcher: Watcher<Encoder>, _ state: StateMachine) {
+        guard !isAllowed(watcher, state) else { return }
+        let caller = gateway.identify(watcher.principal, in: state)
+        watcher.allowed = (state.accessVersion, caller?.validity.upperBound ?? 0)
+        for stream in watcher.streams {
+            guard let denial = state.denial(watching: stream.group.subject, to: caller) else { continue }
+            delegate?.watchWasDenied(denial, on: watcher.channel)
+            if isAwake { stream.skip(to: state.revision) }
+            end(stream, .forbidden)
+        }
     }
 
     private func end(_ stream: WatchStream<Encoder>, _ reason: WatchEnd) {
@@ -220,7 +281,9 @@ package final class WatchHub<Encoder: WatchEncoder> {
         stream.endListing(gateway)
         let group = stream.group
         group.remove(stream)
-        guard group.streams.isEmpty else { return }
+        guard group.streams.isEmpty, slots[group.slot] === group else { return }
+        slots.remove(at: group.slot)
+        freeSlots.release(group.slot)
         groups[group.subject]?.removeAll { $0 === group }
         if groups[group.subject]?.isEmpty == true { groups[group.subject] = nil }
     }

@@ -4,17 +4,29 @@ import ConcordState
 /// Encodes on the worker thread what could be too large for a turn: the state of a lock or a service, and large
 /// revisions.
 ///
-/// One job of each kind runs at a time. It serves all groups that wait for the same thing, so a list is parsed once
+/// One job of each kind runs at a time. It serves thousands of groups that wait for the same thing, so a list is parsed once
 /// for all filters, and a revision is scanned once for all subjects.
 final class WatchJobs<Encoder: WatchEncoder> {
     private typealias Order = (group: WatchGroup<Encoder>, batch: WatchBatch)
 
     /// The groups that wait for the same revisions. The copy of the state keeps these from being compacted.
-    private struct Round {
+    private final class Round {
         let state: StateMachine
         let after: Revision
         let through: Revision
-        var orders: [Order] = []
+        /// In parts of `WatchLimits.groupsPerTurnMax`, each for one job.
+        var orders: [[Order]] = []
+
+        init(_ state: StateMachine, after: Revision, through: Revision) {
+            self.state = state
+            self.after = after
+            self.through = through
+        }
+
+        func add(_ order: Order) {
+            if orders.last?.count ?? .max >= WatchLimits.groupsPerTurnMax { orders.append([]) }
+            orders[orders.count - 1].append(order)
+        }
     }
 
     /// The groups whose batches were completed since the hub last looked.
@@ -47,8 +59,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
     {
         let batch = WatchBatch(after: after, through: through)
         let known = rounds.lastIndex { $0.after == after && $0.through == through }
-        if known == nil { rounds.append(Round(state: state, after: after, through: through)) }
-        rounds[known ?? rounds.count - 1].orders.append((group, batch))
+        if known == nil { rounds.append(Round(state, after: after, through: through)) }
+        rounds[known ?? rounds.count - 1].add((group, batch))
         return batch
     }
 
@@ -84,17 +96,18 @@ final class WatchJobs<Encoder: WatchEncoder> {
     private func startEvents() {
         let round = rounds[0]
         let (state, after, through) = (round.state, round.after, round.through)
-        let (orders, encoders) = (round.orders, round.orders.map { $0.group.encoder })
-        rounds[0].orders = []
+        let orders = round.orders.removeFirst()
+        let encoders = orders.map { $0.group.encoder }
         isEncodingEvents = true
         gateway.offload {
             let events = state.events(of: Set(encoders.map { $0.subject }), after: after, through: through)
             return WatchJobs.encode(encoders) { $0.encode(events[$0.subject] ?? []) }
         } then: { [self] results in
             isEncodingEvents = false
-            rounds[0].orders = complete(orders, with: results) + rounds[0].orders
+            let rest = complete(orders, with: results)
+            if !rest.isEmpty { round.orders.insert(rest, at: 0) }
             for order in orders { order.batch.charge(to: budget) }
-            if rounds[0].orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
+            if round.orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
         }
     }
 

@@ -127,7 +127,7 @@ final class Watcher<Encoder: WatchEncoder> {
     let channel: Channel
     let principal: Principal
     var streams: [WatchStream<Encoder>] = [] {
-        didSet { progressMilliseconds = streams.map { $0.group.encoder.progressMilliseconds }.min() ?? 0 }
+        didSet { progressMilliseconds = streams.lazy.map { $0.group.progressMilliseconds }.min() ?? 0 }
     }
     /// The shortest interval that a watch asks for. It is stored because every watcher is checked ten times a second.
     private(set) var progressMilliseconds: UInt64 = 0
@@ -135,6 +135,10 @@ final class Watcher<Encoder: WatchEncoder> {
     var isReady = false
     /// Whether the watcher has been notified that there is currently no leader.
     var hasReportedOutage = false
+    /// The version of the tokens and roles that allows all its watches, and until when on the cluster clock.
+    var allowed: (version: UInt128, until: UInt64) = (0, 0)
+    /// Whether the watcher waits in the hub for a check of its rights.
+    var isInDoubt = false
 
     init(_ channel: Channel, _ principal: Principal) {
         self.channel = channel

@@ -44,15 +44,9 @@ extension StateScenario {
         for sequence in 1...3 as ClosedRange<UInt64> {
             let write = Operation.put(PutOperation(key: path("/p"), value: filler(below(5))))
             let command = Command(operation: write, origin: Origin(member: 1, boot: 1, sequence: sequence, done: 0))
-            var (batch, decoded) = (CommandBatch(), DecodedBatch())
-            batch.append(command)
-            let payload = batch.payload()
-            try decoded.decode(payload)
-            guard let plain = decoded.puts.first else { throw Violation("\(command) is no plain put") }
-            var (answering, silent) = (state, state)
-            try expect(answering.apply(plain, in: payload), state.apply(command), "the outcome of a plain put")
-            try require(silent.applyUnanswered(plain, in: payload), "a plain put was not applied")
-            try expect([answering.summary, silent.summary], [state.summary, state.summary], "the states after a put")
+            var silent = state
+            _ = (state.apply(command), silent.applyUnanswered(command))
+            try expect(silent.summary, state.summary, "the state after a put that is not answered")
             try expect(state.nodesCount, 4 - sequence, "the nodes after a put")
         }
         let revision = state.revision

@@ -218,7 +218,7 @@ final class Registrar: Sendable {
             if checks.isEmpty { try await executor.run(call) } else { try await executor.runNeedingChecks(call) }
         let document = try reply.decode(InstanceDocument.self)
         // A drain may have overtaken the registration, and found nothing.
-        if isDraining, !document.draining { _ = try await executor.run(drainCall(lease)) }
+        if isDraining, !document.draining { await markDraining(lease) }
         return document.revision
     }
 
@@ -272,20 +272,20 @@ final class Registrar: Sendable {
     private func drain(_ lease: KeptLease?, for duration: Duration) async {
         if progress.advance(to: .draining) { executor.events.report(event(.draining, .info, "is draining")) }
         guard let lease else { return }
-        let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
-        do {
-            _ = try await limited.run(drainCall(lease))
-        } catch {
-            if progress.status != .ended, error.code != .notFound {
-                reportTrouble("could not be drained", error.description)
-            }
-        }
+        await markDraining(lease)
         await executor.environment.sleep(duration)
     }
 
-    private func drainCall(_ lease: KeptLease) -> RequestExecutor.Call {
-        let body = JSONDocument.encode(DrainRequest(draining: true))
-        return RequestExecutor.Call(
-            request: .json("PUT", "\(target)/drain?lease=\(lease.id)", body), isWrite: false, lease: lease)
+    private func markDraining(_ lease: KeptLease) async {
+        let request = TransportRequest.json(
+            "PUT", "\(target)/drain?lease=\(lease.id)", JSONDocument.encode(DrainRequest(draining: true)))
+        let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
+        do {
+            _ = try await limited.run(RequestExecutor.Call(request: request, isWrite: false, lease: lease))
+        } catch {
+            // With these errors, the lease has no instance to drain, or none yet.
+            guard progress.status != .ended, ![.notFound, .conflict, .cancelled].contains(error.code) else { return }
+            reportTrouble("could not be drained", error.description)
+        }
     }
 }

@@ -27,8 +27,10 @@ extension HTTPFrontEnd {
         let bytes = reply.result.estimatedBytes
         if bytes > OverloadLimits.smallBytes, case .answer = reply.result, gateway.exceedsResponseBytes {
             refuseRead(exchange)
-        } else if bytes > OverloadLimits.inlineBytesMax || exchange.pending.repeatsManyLabels {
-            respondFromWorker(with: reply, to: exchange)
+        } else if bytes > OverloadLimits.inlineBytesMax {
+            respondFromWorker(with: reply, to: exchange, holding: OverloadLimits.outputBytesMax)
+        } else if exchange.pending.repeatsManyLabels {
+            respondFromWorker(with: reply, to: exchange, holding: connection.requestBytes)
         } else {
             respond(with: reply, to: exchange)
         }
@@ -91,11 +93,11 @@ extension HTTPFrontEnd {
         }
     }
 
-    private func respondFromWorker(with reply: ReplicaReply, to exchange: Exchange) {
+    private func respondFromWorker(with reply: ReplicaReply, to exchange: Exchange, holding heldBytes: Int) {
         let (connection, channel) = (exchange.connection, exchange.connection.channel)
         connection.activity = .job
         // This bounds the number of waiting jobs. The response counts with its real size once it exists.
-        channel.held.responses = OverloadLimits.outputBytesMax
+        channel.held.responses = heldBytes
         let isRead = if case .answer = reply.result { true } else { false }
         gateway.account(channel)
         gateway.offload { [routes, localMember, pending = exchange.pending] in

@@ -41,6 +41,8 @@ package enum WatchEnd: String, Sendable {
 }
 
 package enum WatchLimits {
+    /// An event is read with its value, also for a watch that does not send it.
+    static let passedBytesPerStep = 2 << 20
     /// One turn wakes this many groups, takes their batches from a job, or frees them.
     static let groupsPerTurnMax = 4096
     /// The maximum number of events, messages or nodes of the initial listing that one step sends to a watcher.

@@ -47,6 +47,8 @@ final class WatchGroup<Encoder: WatchEncoder> {
     private(set) var streams: [WatchStream<Encoder>] = []
     /// The subject has not changed after this revision.
     var changedAt: Revision
+    /// The number of the last sweep that the group needs no more.
+    var sweptBy = 0
     /// The most recent batch, cached because most watchers are at the same revision.
     private var latest: WatchBatch?
     private var latestMessages: MessageBatch?
@@ -90,7 +92,7 @@ final class WatchGroup<Encoder: WatchEncoder> {
         }
         let (events, through) = state.events(
             of: subject, after: revision, limit: isWhole ? .max : WatchLimits.eventsPerStep,
-            bytesMax: isWhole || !withValues ? .max : OverloadLimits.streamOutputBytes)
+            bytesMax: isWhole ? .max : withValues ? OverloadLimits.streamOutputBytes : WatchLimits.passedBytesPerStep)
         let bytes = events.reduce(0) {
             $0 + OverloadLimits.itemBytes + $1.key.bytes.count + (withValues ? $1.value?.count ?? 0 : 0)
         }

@@ -31,6 +31,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private var freeSlots = SlotAllocator()
     /// Changes that concern too many groups for one turn, and the slots that have yet to learn of them.
     private var sweep: (changes: ChangedSubjects, rest: Range<Int>)?
+    private var sweepsCount = 0
     /// Set when recent changes may soon be compacted, so every watcher must capture them in this turn.
     private var endangeredSince: Revision?
     /// The groups that may have a cached batch. Their batches are released once no watcher is ready, or when the list
@@ -61,6 +62,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         let watcher = Watcher<Encoder>(channel, principal)
         watcher.streams = zip(encoders, starts).map { encoder, start in
             let stream = WatchStream(group(of: encoder), start, of: watcher)
+            if let sweep { wakeOnce(stream.group, for: sweep.changes) }
             stream.group.append(stream)
             // A subscriber needs its offset to resume, even if the stream breaks before the first message.
             if start.offset != nil { channel.append(encoder.encode(.progress(start.revision, next: start.offset))) }
@@ -89,12 +91,15 @@ package final class WatchHub<Encoder: WatchEncoder> {
         endangeredSince = changes.mayBeEvicted ? changes.since : nil
         guard let changed = fewGroups(of: changes.subjects) else {
             continueSweep(slotsCount: .max)
+            sweepsCount += 1
             sweep = (changes, slots.slots.indices)
             return
         }
-        // The sweep may not have reached these groups yet, so they must not skip its changes.
-        let since = sweep?.changes.since ?? changes.since
-        for group in changed.sorted(by: { $0.number < $1.number }) { wake(group, since: since) }
+        for group in changed.sorted(by: { $0.number < $1.number }) {
+            // A group must not skip the changes of a sweep that has yet to reach it.
+            if let sweep { wakeOnce(group, for: sweep.changes) }
+            wake(group, since: changes.since)
+        }
     }
 
     /// Returns the groups of these subjects, or of all, unless they are too many for a turn.
@@ -116,10 +121,14 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private func continueSweep(slotsCount: Int) {
         guard let (changes, rest) = sweep else { return }
         for slot in rest.prefix(slotsCount) {
-            guard let group = slots[slot], changes.subjects?.contains(group.subject) != false else { continue }
-            wake(group, since: changes.since)
+            if let group = slots[slot] { wakeOnce(group, for: changes) }
         }
         sweep = rest.count > slotsCount ? (changes, rest.dropFirst(slotsCount)) : nil
+    }
+
+    private func wakeOnce(_ group: WatchGroup<Encoder>, for swept: ChangedSubjects) {
+        guard exchange(&group.sweptBy, with: sweepsCount) != sweepsCount else { return }
+        if swept.subjects?.contains(group.subject) != false { wake(group, since: swept.since) }
     }
 
     private func wake(_ group: WatchGroup<Encoder>, since: Revision) {

@@ -105,9 +105,9 @@ final class WatchJobs<Encoder: WatchEncoder> {
         } then: { [self] results in
             isEncodingEvents = false
             let rest = complete(orders, with: results)
-            if !rest.isEmpty { round.orders.insert(rest, at: 0) }
+            if !rest.isEmpty { rounds[0].orders.insert(rest, at: 0) }
             for order in orders { order.batch.charge(to: budget) }
-            if round.orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
+            if rounds[0].orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
         }
     }
 

@@ -72,7 +72,15 @@ extension StateMachine {
     package func events(
         of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max
     ) -> ([Event], through: Revision) {
-        var found: [Event] = []
+        changes(of: subject, after: revision, limit: limit, bytesMax: bytesMax, as: Tree.event)
+    }
+
+    /// The same in any form, for a caller that needs no copies of the values.
+    func changes<Change>(
+        of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max,
+        as form: (HistoryEvent) -> Change
+    ) -> ([Change], through: Revision) {
+        var found: [Change] = []
         var number = tree.history.firstNumber(after: revision.rawValue)
         var (scannedCount, last, bytes) = (0, revision.rawValue, 0)
         while tree.history.events.contains(number) {
@@ -85,7 +93,7 @@ extension StateMachine {
             }
             last = event.revision
             if subject.contains(event.body.key) {
-                found.append(Tree.event(event))
+                found.append(form(event))
                 bytes += event.after?.valueCount ?? 0
             }
             number += 1

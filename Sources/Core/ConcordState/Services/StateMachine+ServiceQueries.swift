@@ -156,8 +156,8 @@ extension StateMachine {
     )? {
         guard revision.next >= historyFloor, largeRevision(after: revision) == nil else { return nil }
         let subject = WatchSubject.subtree(Key(Array(ServiceInstanceKey.root.dropLast())))
-        let (events, through) = events(of: subject, after: revision, limit: limit)
-        return (events.compactMap { ServiceInstanceKey($0.key) }, through)
+        let (keys, through) = changes(of: subject, after: revision, limit: limit) { $0.body.key }
+        return (keys.compactMap { ServiceInstanceKey($0) }, through)
     }
 
     /// Returns the leases that began or ended as a side effect since the last call.

@@ -132,10 +132,14 @@ extension ConsulCall {
                     }
                     let hash = HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(json.encoded)))
                     return Reply(json.adding(["ContentHash": JSON(hash)]))
-                case .services: return try filter.reply(services, as: \.agentJSON, named: { $0.id }, &budget)
+                case .services:
+                    return try filter.reply(
+                        services, as: \.agentJSON, named: { $0.id }, bytesMax: catalog.bytesLeft, &budget)
                 case .checks:
                     let own = try catalog.node(node, &budget).checks.filter { $0.id.text != CatalogCheck.serfID }
-                    return try filter.reply(own + services.flatMap(\.checks), as: \.json, named: { $0.id }, &budget)
+                    return try filter.reply(
+                        own + services.flatMap(\.checks), as: \.json, named: { $0.id }, bytesMax: catalog.bytesLeft,
+                        &budget)
                 }
             }
         }

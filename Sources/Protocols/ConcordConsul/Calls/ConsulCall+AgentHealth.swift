@@ -33,7 +33,7 @@ extension ConsulCall {
                 }
                 if wantsText { return Reply(code, worst.consulName) }
                 if byID { return Reply(document(services[0]), status: code) }
-                return try Filter.none.reply(services, as: document, status: code, &budget)
+                return try Filter.none.reply(services, as: document, status: code, bytesMax: catalog.bytesLeft, &budget)
             }
         }
     }

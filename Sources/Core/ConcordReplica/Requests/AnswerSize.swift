@@ -29,7 +29,8 @@ extension QueryResult {
         case .coordination(.schedules(let records)): 4 * size(of: records) { $0.lock.count + $0.runs[0].process.count }
         case .coordination(.guards(let views, _)): 4 * size(of: views) { $0.path.count + $0.lock.count }
         case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }
-        case .access(.roles(let roles, _)): size(of: roles) { size(of: $0.rights) { $0.path.count + $0.end.count } }
+        case .access(.roles(let roles, _)), .access(.identity(_, _, let roles, _)):
+            4 * size(of: roles) { size(of: $0.rights) { $0.path.count + $0.end.count } }
         case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0
         }
     }

@@ -78,7 +78,10 @@ package struct Catalog {
 
     /// The instances that were registered on a node through Consul's API.
     mutating func services(on node: [UInt8], _ budget: inout StepBudget) throws -> [CatalogService] {
-        try state.consulInstances(on: node, &budget).compactMap { try service($0, &budget) }
+        let copies = try state.consulInstances(on: node, &budget)
+        // These exist all at once, beside what is made of them.
+        bytesLeft -= copies.reduce(0) { $0 + $1.instance.document.count + $1.instance.encodedHealth.count }
+        return try copies.compactMap { try service($0, &budget) }
     }
 
     private mutating func service(_ registered: RegisteredInstance, _ budget: inout StepBudget) throws

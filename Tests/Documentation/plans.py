@@ -182,7 +182,8 @@ USES = {
         await "$ready && $ready && $ready"
     """),
     "docs/guides/from-etcd.md": Plan({
-        "tls client pki kube": Rule(before="stop_cluster; rm -r concord-data; secure_cluster; cp -r concord-data/tls pki"),
+        "tls client pki kube": Rule(
+            before="stop_cluster; rm -r concord-data; secure_cluster; cp -r concord-data/tls pki"),
     }, before="cluster --etcd"),
     "docs/guides/from-zookeeper.md": Plan({
         "role set": Rule(before="stop_cluster; rm -r concord-data; secure_cluster"),

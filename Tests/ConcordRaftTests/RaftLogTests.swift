@@ -22,6 +22,43 @@ struct RaftLogTests {
         #expect(empty.lastIndex == LogIndex(10) && empty.lastTerm == Term(3))
     }
 
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    func `evicted entries keep their position, kind and size, and get their payloads back`(seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        var (log, model) = (released(10, term: 1, []), [Entry]())
+        for _ in 0..<40 {
+            let term = Term(log.lastTerm.rawValue + random.below(2))
+            for number in 0...(random.chance(percent: 5) ? 1500 : random.below(30)) {
+                let isFirst = term != log.lastTerm
+                let clock = log.lastClock + (number == 7 ? 1 << 32 : random.below(3))
+                let payload = [UInt8](repeating: UInt8(number % 256), count: isFirst ? 0 : 1 + Int(random.below(9)))
+                model.append(
+                    Entry(
+                        index: log.lastIndex.next, term: term, clock: clock, kind: isFirst ? .noop : .commands,
+                        payload: payload))
+                log.append(model[model.count - 1])
+            }
+            log.evict(upTo: log.lastIndex, keeping: Int(random.below(50)))
+            let offset = Int(random.below(UInt64(model.count)))
+            let read = Array(model[offset...].prefix(20))
+            log.reload(read)
+            #expect(log.batch(from: read[0].index).starts(with: read))
+            switch random.below(4) {
+            case 0:
+                log.release(upTo: read[0].index)
+                model.removeFirst(offset + 1)
+            case 1:
+                log.truncate(from: read[0].index)
+                model.removeSubrange(offset...)
+            default: log.evictReloaded(except: [])
+            }
+            let found = log.firstIndex > log.lastIndex ? [] : Array(log.entries(in: log.firstIndex...log.lastIndex))
+            var expected = model
+            for offset in expected.indices where log.isEvicted(expected[offset].index) { expected[offset].evict() }
+            #expect(found == expected && log.cachedBytes == found.reduce(0) { $0 + $1.payload.count })
+        }
+    }
+
     @Test func `a conflict hint never points into the compacted prefix`() {
         let log = released(10, term: 3, [3, 4])
         #expect(log.lastIndex(atOrBelow: LogIndex(50), termAtMost: Term(9)) == LogIndex(12))

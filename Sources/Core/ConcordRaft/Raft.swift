@@ -231,10 +231,7 @@ package struct Raft: Sendable {
             output.write = persistence.issue(hardState: hardState, log: log, now: now)
         }
         if deliveredIndex < commitIndex {
-            for entry in log.entries(in: deliveredIndex.next...commitIndex) {
-                guard !entry.isEvicted else { break }
-                output.committed.append(entry)
-            }
+            for entry in log.cachedEntries(in: deliveredIndex.next...commitIndex) { output.committed.append(entry) }
             deliveredIndex = output.committed.last?.index ?? deliveredIndex
         }
         if raftStatus != reportedStatus {

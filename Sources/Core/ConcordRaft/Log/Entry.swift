@@ -17,7 +17,7 @@ package struct Entry: Equatable, Sendable {
     package var clock: UInt64
     package var kind: EntryKind
     /// The size of the payload while it is only on disk, and otherwise 0.
-    private var evictedBytes: UInt32 = 0
+    var evictedBytes: UInt32 = 0
     /// Empty while the entry is evicted.
     package var payload: [UInt8]
 

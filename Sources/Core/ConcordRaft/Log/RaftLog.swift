@@ -13,24 +13,30 @@ package struct RaftLog: Sendable {
 
     /// The last compacted entry.
     package private(set) var released: LogPosition
-    private var entries: [Entry]
+    private var entries: LogEntries
+    /// The last entry, or else `released`.
+    private var last: LogPosition
     /// The configurations in index order. The first is committed or is the initial one. It can never be rolled back, so
     /// older configurations are not kept.
     package private(set) var configurationHistory: [IndexedConfiguration]
-    /// The size of the payloads in memory.
-    package private(set) var cachedBytes = 0
     /// Eviction has passed the entries up to here.
     private var evictedThrough = LogIndex.zero
     /// The entries that were read back from disk. Each range is evicted again once nobody is reading it.
     private var reloaded: [ClosedRange<LogIndex>] = []
 
     package init(restored: RestoredLog) {
-        released = restored.released
-        entries = []
+        (released, last) = (restored.released, restored.released)
+        entries = LogEntries(from: released.index.next)
         let base = restored.base
         configurationHistory = [IndexedConfiguration(index: base.position.index, configuration: base.configuration)]
-        entries.reserveCapacity(restored.entries.count)
-        for entry in restored.entries { append(entry) }
+        let evicted = restored.entries.prefix {
+            $0.index <= base.position.index && ($0.isEvicted || $0.kind != .commands)
+        }
+        evictedThrough = evicted.last?.index ?? .zero
+        for entry in restored.entries {
+            append(entry)
+            if entry.index <= evictedThrough { entries.pack(upTo: entry.index) }
+        }
         precondition(
             released.index <= base.position.index && term(at: base.position.index) == base.position.term,
             "the restored log does not contain the snapshot's last entry")
@@ -38,15 +44,17 @@ package struct RaftLog: Sendable {
 
     /// Creates an empty log that continues after a snapshot.
     package init(base: SnapshotMetadata) {
-        released = base.position
-        entries = []
+        (released, last) = (base.position, base.position)
+        entries = LogEntries(from: released.index.next)
         configurationHistory = [IndexedConfiguration(index: base.position.index, configuration: base.configuration)]
     }
 
     package var firstIndex: LogIndex { released.index.next }
-    package var lastIndex: LogIndex { LogIndex(released.index.rawValue + UInt64(entries.count)) }
-    package var lastTerm: Term { entries.last?.term ?? released.term }
-    package var lastClock: UInt64 { entries.last?.clock ?? released.clock }
+    package var lastIndex: LogIndex { last.index }
+    package var lastTerm: Term { last.term }
+    package var lastClock: UInt64 { last.clock }
+    /// The size of the payloads in memory.
+    package var cachedBytes: Int { entries.cachedBytes }
 
     /// The latest configuration, committed or not: a member uses it as soon as it is in its log
     /// (dissertation §4.1).
@@ -58,15 +66,14 @@ package struct RaftLog: Sendable {
     package func term(at index: LogIndex) -> Term? {
         if index == released.index { return released.term }
         guard index > released.index, index <= lastIndex else { return nil }
-        return entries[position(of: index)].term
+        return entries.position(at: index).term
     }
 
     /// Like `term(at:)`, but also returns the entry's cluster clock.
     package func position(at index: LogIndex) -> LogPosition? {
         if index == released.index { return released }
         guard index > released.index, index <= lastIndex else { return nil }
-        let entry = entries[position(of: index)]
-        return LogPosition(index: index, term: entry.term, clock: entry.clock)
+        return entries.position(at: index)
     }
 
     /// Returns the metadata for a snapshot at `index`, or `nil` if it is no longer known.
@@ -83,41 +90,41 @@ package struct RaftLog: Sendable {
         precondition(
             range.lowerBound >= firstIndex && range.upperBound <= lastIndex,
             "the requested entries are not in the log")
-        return entries[position(of: range.lowerBound)...position(of: range.upperBound)]
+        return entries.prefix(of: range) { _ in true }
+    }
+
+    /// Like `entries(in:)`, but stops before the first evicted entry.
+    func cachedEntries(in range: ClosedRange<LogIndex>) -> ArraySlice<Entry> {
+        entries.prefix(of: range) { !$0.isEvicted }
     }
 
     /// Returns as many entries from `start` as fit in one message. An entry over the byte limit is sent alone. The
     /// result is empty if `start` was compacted, in which case the follower needs a snapshot, or if it is evicted.
     package func batch(from start: LogIndex, entriesMax: Int = RaftLimits.appendEntriesMax) -> ArraySlice<Entry> {
         guard start >= firstIndex, start <= lastIndex else { return [] }
-        let first = position(of: start)
-        let bound = min(entries.count, first + entriesMax)
-        var end = first
         var bytes = 0
-        while end < bound, !entries[end].isEvicted {
-            bytes += entries[end].payload.count
-            if bytes > RaftLimits.appendBytesMax, end > first { break }
-            end += 1
+        let batch = entries.prefix(of: start...lastIndex) { entry in
+            let before = entry.index.rawValue - start.rawValue
+            bytes += entry.payload.count
+            return before < entriesMax && !entry.isEvicted && (bytes <= RaftLimits.appendBytesMax || before == 0)
         }
-        return entries[first..<end]
+        return batch
     }
 
     /// Returns the last index at or below `bound` whose term is at most `term`, but no less than `released.index`.
     /// Terms never decrease along a log, so leader and follower use this to skip whole terms when resolving a conflict
     /// (dissertation §3.5, last paragraphs).
     package func lastIndex(atOrBelow bound: LogIndex, termAtMost term: Term) -> LogIndex {
-        var low = 0
-        let reachable = min(bound, lastIndex)
-        var high = reachable < firstIndex ? 0 : position(of: reachable) + 1
+        var (low, high) = (firstIndex.rawValue, min(bound, lastIndex).next.rawValue)
         while low < high {
-            let middle = (low + high) / 2
-            if entries[middle].term <= term {
+            let middle = low + (high - low) / 2
+            if entries.position(at: LogIndex(middle)).term <= term {
                 low = middle + 1
             } else {
                 high = middle
             }
         }
-        return LogIndex(firstIndex.rawValue - 1 + UInt64(low))
+        return LogIndex(low - 1)
     }
 
     package mutating func append(_ entry: Entry) {
@@ -125,7 +132,7 @@ package struct RaftLog: Sendable {
         precondition(entry.term >= lastTerm, "terms must not decrease along the log")
         precondition(entry.clock >= lastClock, "the cluster clock must not decrease along the log")
         entries.append(entry)
-        cachedBytes += entry.payload.count
+        last = LogPosition(index: entry.index, term: entry.term, clock: entry.clock)
         guard entry.kind == .configuration, entry.index > configurationHistory[0].index else { return }
         guard let configuration = Configuration(payload: entry.payload) else {
             preconditionFailure("a configuration entry in the log cannot be read")
@@ -136,9 +143,9 @@ package struct RaftLog: Sendable {
     /// Removes the entries from `index` on, and rolls back any configurations among them.
     package mutating func truncate(from index: LogIndex) {
         precondition(index >= firstIndex, "released entries were committed and cannot be removed")
-        guard index <= lastIndex else { return }
-        for entry in entries[position(of: index)...] { cachedBytes -= entry.payload.count }
-        entries.removeSubrange(position(of: index)...)
+        guard index <= lastIndex, let kept = position(at: index.previous) else { return }
+        entries.remove(from: index)
+        last = kept
         evictedThrough = min(evictedThrough, index.previous)
         // The entries that replace these are not durable yet.
         reloaded = reloaded.filter { $0.lowerBound < index }.map { $0.lowerBound...min($0.upperBound, index.previous) }
@@ -153,15 +160,10 @@ package struct RaftLog: Sendable {
         guard let newReleased = position(at: index) else {
             preconditionFailure("cannot compact beyond the end of the log")
         }
-        for entry in entries[...position(of: index)] { cachedBytes -= entry.payload.count }
-        entries.removeFirst(Int(index.rawValue - released.index.rawValue))
+        entries.remove(before: index.next)
         released = newReleased
         let superseded = configurationHistory.prefix { $0.index <= index }.count - 1
         if superseded > 0 { configurationHistory.removeFirst(superseded) }
-    }
-
-    private func position(of index: LogIndex) -> Int {
-        Int(index.rawValue - firstIndex.rawValue)
     }
 }
 
@@ -169,7 +171,7 @@ package struct RaftLog: Sendable {
 
 extension RaftLog {
     package func isEvicted(_ index: LogIndex) -> Bool {
-        index >= firstIndex && index <= lastIndex && entries[position(of: index)].isEvicted
+        index >= firstIndex && index <= lastIndex && entries[index].isEvicted
     }
 
     /// Evicts the oldest entries, but none after `last`, until at most `bytes` are cached.
@@ -178,14 +180,9 @@ extension RaftLog {
         while cachedBytes > bytes, evictedThrough < last {
             evictedThrough = evictedThrough.next
             // A reader may be waiting for this entry.
-            if !reloaded.contains(where: { $0.contains(evictedThrough) }) { evict(at: position(of: evictedThrough)) }
+            if !reloaded.contains(where: { $0.contains(evictedThrough) }) { entries[evictedThrough].evict() }
+            entries.pack(upTo: evictedThrough)
         }
-    }
-
-    private mutating func evict(at position: Int) {
-        cachedBytes -= entries[position].payload.count
-        entries[position].evict()
-        cachedBytes += entries[position].payload.count
     }
 
     /// Restores the payloads of evicted entries. Equal index and term imply an equal entry (dissertation §3.5), so
@@ -193,8 +190,7 @@ extension RaftLog {
     package mutating func reload(_ read: [Entry]) {
         var range: ClosedRange<LogIndex>?
         for entry in read where isEvicted(entry.index) && term(at: entry.index) == entry.term {
-            entries[position(of: entry.index)] = entry
-            cachedBytes += entry.payload.count
+            entries[entry.index] = entry
             range = (range?.lowerBound ?? entry.index)...entry.index
         }
         if let range { reloaded.append(range) }
@@ -205,8 +201,8 @@ extension RaftLog {
     /// Evicts the reloaded ranges that contain none of the indices at which readers will continue.
     package mutating func evictReloaded(except readers: [LogIndex]) {
         for range in reloaded where !readers.contains(where: range.contains) && range.upperBound >= firstIndex {
-            for position in position(of: max(range.lowerBound, firstIndex))...position(of: range.upperBound) {
-                evict(at: position)
+            for index in max(range.lowerBound, firstIndex).rawValue...range.upperBound.rawValue {
+                entries[LogIndex(index)].evict()
             }
         }
         reloaded.removeAll { !readers.contains(where: $0.contains) }

@@ -85,8 +85,10 @@ extension Replica {
         case .commands:
             let (eventsBefore, revisionBefore) = (state.eventCounts().made, state.revision.rawValue)
             var work = decoded.count + decoded.extraWork
-            decoded.commands.reverseByMoving()
-            while !decoded.commands.isEmpty { work += apply(decoded.commands.removeLast()) }
+            var commands = exchange(&decoded.commands, with: [])
+            for position in commands.indices { work += apply(&commands[position]) }
+            commands.discardFirst(commands.count)
+            decoded.commands = commands
             state.endEntry()
             let events = state.eventCounts().made - eventsBefore
             return max(work, Int(max(events, state.revision.rawValue - revisionBefore)))
@@ -143,8 +145,9 @@ extension Replica {
         if !isHalting { rememberHash() }
     }
 
+    /// - Parameter command: is not changed. Any other way of passing an array's element copies or moves it.
     /// - Returns: the work of the command's reads.
-    @inline(__always) private mutating func apply(_ command: Command) -> Int {
+    @inline(never) private mutating func apply(_ command: inout Command) -> Int {
         var work = 0
         let isOwn = command.isFrom(record.id, boot: record.boot)
         if let outcome = isOwn ? state.apply(command) : state.applyUnanswered(command) {

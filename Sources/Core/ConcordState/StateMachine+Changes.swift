@@ -142,7 +142,8 @@ extension StateMachine {
         var number = tree.history.firstNumber(after: revision.rawValue)
         guard tree.history.next - number <= UInt64(StateMachine.scannedEventsMax) else { return nil }
         while tree.history.events.contains(number) {
-            subjects.formUnion(WatchSubject.all(touchedBy: tree.history.events[number].body.key))
+            let body = tree.history.events[number].body
+            if !Key.isFlat(body.bytes) { subjects.formUnion(WatchSubject.all(touchedBy: body.key)) }
             number += 1
         }
         return subjects

@@ -128,8 +128,10 @@ extension StateMachine {
     /// - Returns: the outcome, unless the command is a plain write to a node, whose outcome is then never built.
     package mutating func applyUnanswered(_ command: Command) -> Outcome? {
         defer { removeEmptiedContainers(after: command) }
-        guard case .outcome(let outcome) = execute(command, isAnswered: false) else { return nil }
-        return outcome
+        switch execute(command, isAnswered: false) {
+        case .outcome(let outcome): return outcome
+        case .nodeWrite: return nil
+        }
     }
 
     /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.

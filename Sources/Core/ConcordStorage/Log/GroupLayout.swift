@@ -66,7 +66,7 @@ struct GroupLayout: Equatable, Sendable {
                 blocks.write(sectorMarker)
             }
             let share = min(stream.count - position, end - blocks.count)
-            blocks.writeRaw(stream[position..<position + share])
+            blocks.writeRaw(stream, in: position..<position + share)
             if blocks.count < end { blocks.writeRaw([UInt8](repeating: 0, count: end - blocks.count)) }
             blocks.write(sectorMarker)
             position += share

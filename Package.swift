@@ -51,7 +51,7 @@ let folders = [
     ],
     "Protocols": [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
-        "ConcordZooKeeper", "ConcordEtcd", "ConcordHTTP2", "CConcordHTTP2", "ConcordConsul",
+        "ConcordZooKeeper", "ConcordEtcd", "ConcordHTTP2", "CConcordHTTP2", "ConcordConsul", "ConcordFrontEnds",
     ],
     "Server": [
         "ConcordServer", "ConcordAgent", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux",
@@ -202,6 +202,9 @@ let package = Package(
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft",
                 "ConcordModel", "ConcordBytes",
             ]),
+        module(
+            "ConcordFrontEnds",
+            ["ConcordEndpoints", "ConcordEtcd", "ConcordZooKeeper", "ConcordConsul", "ConcordGateway"]),
         module("ConcordConsole"),
         module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
         module("ConcordProbe", ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
@@ -229,7 +232,7 @@ let package = Package(
                 "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup",
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
-                "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul", "ConcordAgent",
+                "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
             ]),
         module(
             "ConcordClient",
@@ -272,6 +275,7 @@ let package = Package(
                 "ConcordScripted", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
                 "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
+                "ConcordFrontEnds",
             ]),
         module("ConcordReference", ["ConcordBytes"]),
         module(

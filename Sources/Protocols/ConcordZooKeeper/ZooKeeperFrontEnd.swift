@@ -17,7 +17,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         case members(ZooKeeperConnection)
     }
 
-    package let settings: ZooKeeperSettings
+    package var settings: ZooKeeperSettings
     package internal(set) var counters = ZooKeeperCounters()
     /// Returns the process's open file descriptors and their limit, for `mntr`.
     package var descriptors: (() -> (open: Int, limit: Int))?

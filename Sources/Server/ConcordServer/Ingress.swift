@@ -3,12 +3,12 @@ internal import ConcordConsul
 internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordEndpoints
-internal import ConcordEtcd
+internal import ConcordFrontEnds
 internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordZooKeeper
 
-/// Everything between the clients' sockets and the replica. This is the only place that lists the protocols.
+/// Everything between the clients' sockets and the replica.
 final class Ingress {
     let gateway: Gateway
     private(set) var ports: [any Port] = []
@@ -28,7 +28,10 @@ final class Ingress {
     ) throws(StartFailure) {
         self.gateway = gateway
         portNumbers = [listener.port]
-        http = HTTPFrontEnd(endpoints, gateway)
+        let all = FrontEnds(endpoints, Ingress.settings(configuration, endpoints, peerAddress: peerAddress), gateway)
+        http = all.http
+        frontEnds = all.all
+        all.served.forEach(gateway.add)
         auditLog = try Server.openAuditLog(configuration.access, log: log)
         gateway.isAuditing = auditLog != nil
         gateway.metrics.slowMilliseconds = configuration.slowRequestMilliseconds
@@ -45,23 +48,16 @@ final class Ingress {
             return port
         }
 
-        frontEnds.append(http)
-        gateway.add(http)
-        addEtcd(configuration, to: serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax))
-
+        serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax).acceptsHTTP2 =
+            configuration.servesEtcd
         try addDNS(configuration, beside: listener, log: log)
 
-        var settings = configuration.zooKeeper?.1 ?? ZooKeeperSettings()
-        let opened = try configuration.zooKeeper.map { port throws(StartFailure) in
-            try listen(port.0, flag: "--zookeeper-listen", beside: listener)
-        }
-        settings.port = opened?.0.port ?? 0
-        settings.build = ServerConfiguration.build
-        let zooKeeper = ZooKeeperFrontEnd(settings: settings, gateway)
-        if let (opened, text) = opened {
+        let zooKeeper = all.zooKeeper
+        if let address = configuration.zooKeeper?.0 {
+            let (opened, text) = try listen(address, flag: "--zookeeper-listen", beside: listener)
+            zooKeeper.settings.port = opened.port
             serve("zookeeper", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax)
             zooKeeper.descriptors = { [weak self] in (self?.descriptorsCount ?? 0, ProcessEnvironment.descriptorLimit) }
-            gateway.add(zooKeeper)
             log.info("zookeeper_listening", [("address", .text(text))])
         }
         if let address = configuration.zooKeeper?.plainAddress {
@@ -69,12 +65,10 @@ final class Ingress {
             serve("zookeeper-plain", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax).tls = nil
             log.info("zookeeper_plain_listening", [("address", .text(text))])
         }
-        frontEnds.append(zooKeeper)
 
-        let consul = consulFrontEnd(configuration, endpoints, peerAddress: peerAddress)
         if let address = configuration.consulListen {
             let (opened, text) = try listen(address, flag: "--consul-listen", beside: listener)
-            serve("consul", consul, on: opened, connectionsMax: ConnectionLimits.connectionsMax)
+            serve("consul", all.consul, on: opened, connectionsMax: ConnectionLimits.connectionsMax)
             log.info("consul_listening", [("address", .text(text))])
         }
 
@@ -108,32 +102,18 @@ final class Ingress {
         log.info("dns_listening", [("address", .text(text))])
     }
 
-    /// etcd's clients share the client port, because some of them replace their endpoints by the members' URLs.
-    private func addEtcd(_ configuration: ServerConfiguration, to port: StreamPort) {
-        let etcd = EtcdFrontEnd(settings: configuration.etcd, gateway)
-        frontEnds.append(etcd)
-        guard configuration.servesEtcd else { return }
-        gateway.add(etcd)
-        port.acceptsHTTP2 = true
-
-        http.guest = HTTPGuest(
-            etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
-    }
-
-    /// Returns the front end that keeps the connections of Consul's clients.
-    private func consulFrontEnd(_ configuration: ServerConfiguration, _ endpoints: Endpoints, peerAddress: String)
-        -> HTTPFrontEnd
+    private static func settings(_ configuration: ServerConfiguration, _ endpoints: Endpoints, peerAddress: String)
+        -> FrontEnds.Settings
     {
-        var settings = configuration.consul
-        settings.ownHost = HostAndPort(peerAddress)?.host ?? settings.ownHost
-        settings.probeAllowList = endpoints.settings.probeAllowList
-        let consul = ConsulFrontEnd(settings: settings, gateway)
-        http.serviceOfAgents = consul
-        let own = HTTPFrontEnd(endpoints, gateway, service: consul)
-        frontEnds += [own, consul]
-        if configuration.consulListen != nil { gateway.add(own) }
-        gateway.add(consul)
-        return own
+        var (zooKeeper, consul) = (configuration.zooKeeper?.1 ?? ZooKeeperSettings(), configuration.consul)
+        zooKeeper.build = ServerConfiguration.build
+        consul.ownHost = HostAndPort(peerAddress)?.host ?? consul.ownHost
+        consul.probeAllowList = endpoints.settings.probeAllowList
+        var settings = FrontEnds.Settings(etcd: configuration.etcd, zooKeeper: zooKeeper, consul: consul)
+        settings.servesEtcd = configuration.servesEtcd
+        settings.servesZooKeeper = configuration.zooKeeper != nil
+        settings.servesConsul = configuration.consulListen != nil
+        return settings
     }
 
     private static func zone(of configuration: ServerConfiguration) -> DNSZone? {

@@ -6,6 +6,9 @@ enum SimulatorFlags {
     static let seed = OptionalFlag("seed", .integer(in: 0...Int.max), help: "Replays this seed.")
     static let seeds = OptionalFlag("seeds", .seedRange, help: "Runs these seeds; a number N means 1..N.")
 
+    static let kind = OptionalFlag(
+        "kind", .choice(of: SeedKind.allCases.map(\.rawValue)).named("KIND"),
+        help: "Counts --seed and --seeds from the first seed of this kind.")
     static let trace = Switch("trace", help: "With --seed: prints what happens, one event per line.")
     static let history = OptionalFlag(
         "history", .pathOrStream, help: "With --seed: writes what the clients saw, for concord-jepsen check.")
@@ -31,17 +34,16 @@ enum SimulatorFlags {
             clients and up to eight fault classes. At the end, a quorum is healed and must serve requests. \
             A seed always gives the same run. A failing run is shrunk and printed as a command. Exit codes: \
             0 success; 1 a seed failed, or coverage was too low; 2 invalid command line. \
+            Kinds of seeds, a billion each: \(SeedKind.allCases.map(\.rawValue).joined(separator: ", ")). \
             Classes of faults: \(FaultClass.allCases.map(\.rawValue).joined(separator: ", ")).
             """,
         version: Release.version,
-        flags: [seed, seeds, trace, history, faults, without, clients, faulty, jobs, append, shapes, stop],
+        flags: [seed, seeds, kind, trace, history, faults, without, clients, faulty, jobs, append, shapes, stop],
         examples: [
             .init("--seeds 2000", "The first two thousand seeds"),
             .init("--seeds 10000..19999 --jobs 4 --append seeds.csv", "Ten thousand others, on four cores"),
-            .init("--seeds 1000000001..1000002000", "Seeds from a billion on test transactions, topics and tokens"),
-            .init("--seeds 4000000001..4000001000", "From four billion on, clients use the whole API, as bytes"),
-            .init("--seeds 5000000001..5000000300", "From five billion on, scenarios predict every answer"),
-            .init("--seeds 12000000001..12000001000", "From twelve billion on, links are narrow and disks slow"),
+            .init("--kind mixed --seeds 1000", "Clients of all protocols on the same members, with tokens"),
+            .init("--kind bad-world --seeds 1000", "Links are narrow and disks slow"),
             .init("--seed 4711 --trace", "What happens in one of them"),
             .init("--seed 4711 --faults 3,8 --faulty 900ms", "The same with two of its faults"),
         ])

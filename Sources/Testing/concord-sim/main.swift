@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordSimulator
+import ConcordSimulator
 import Foundation
 
 let arguments = Program.arguments
@@ -21,12 +22,18 @@ func end(_ code: ExitCode) -> Never {
 
 /// Runs one seed or a range of seeds, depending on the flags.
 func run(_ parsed: ParsedArguments) -> ExitCode {
-    switch (parsed[SimulatorFlags.seed], parsed[SimulatorFlags.seeds]) {
-    case (let seed?, nil): OneSeed(parsed, seed: UInt64(seed)).run()
+    let (seed, seeds) = (parsed[SimulatorFlags.seed].map { UInt64($0) }, parsed[SimulatorFlags.seeds])
+    let kind = parsed[SimulatorFlags.kind].flatMap(SeedKind.init(rawValue:))
+    guard kind == nil || seed ?? seeds?.upperBound ?? 0 < SeedKind.seedsCount else {
+        return refuse("a seed of a billion or more has its own kind, so leave --kind out")
+    }
+    let first = kind?.seeds.lowerBound ?? 0
+    return switch (seed, seeds) {
+    case (let seed?, nil): OneSeed(parsed, seed: first + seed).run()
     case (nil, let seeds?):
         hasSingleSeedFlags(parsed)
             ? refuse("--trace, --history, --faults, --without, --clients and --faulty require --seed N")
-            : Swarm(parsed, seeds: seeds).run()
+            : Swarm(parsed, seeds: first + seeds.lowerBound...first + seeds.upperBound).run()
     default: refuse("give either --seed N or --seeds A..B")
     }
 }

@@ -32,11 +32,12 @@ extension HistoryChecker {
             }
             // A client counts from its first attempt, so a replay promises nothing. The expiry may be in flight behind it.
             let promises = call.response?.headers["idempotency-replayed"] == nil ? answers : []
+            // Its clock may be 1 % slow.
             for lease in leases {
                 let isRenewed = promises.contains { $0["lease"]?.string?.lease == lease && $0["ttl_ms"] != nil }
                 let endedAt = call.response?.isFailure == false ? call.ended.time : call.ended.time + 2_100_000
                 found[lease, default: []].append(
-                    Renewal(sentAt: call.sent.time, endedAt: endedAt, promise: isRenewed ? (call.sent.time, 100) : nil))
+                    Renewal(sentAt: call.sent.time, endedAt: endedAt, promise: isRenewed ? (call.sent.time, 101) : nil))
             }
         }
         for conversation in history.zooKeeper {

@@ -80,6 +80,7 @@ package struct HistoryChecker {
     private mutating func apply(_ action: LoggedCommand.Action, of entry: LogEntry) {
         switch action {
         case .none: break
+        case .ofGuest: while model.revision < model.command?.revision ?? 0 { model.commit() }
         case .call(let candidates, let operation): execute(oneOf: candidates, operation: operation)
         case .direct(let request): _ = model.serve(request)
         case .expireLeases(let leases, let timers):

@@ -14,7 +14,7 @@ package struct ShapeCoverage: Sendable {
     /// By route, the number of requests with each feature. The empty name counts all of them.
     package private(set) var counts: [String: [String: Int]] = [:]
     /// Error codes, types of lines, causes of events and the like.
-    private var outcomes: Set<String> = []
+    package private(set) var outcomes: Set<String> = []
 
     /// A batch of runs must have seen each of these.
     private static let requiredOutcomes = [
@@ -41,6 +41,10 @@ package struct ShapeCoverage: Sendable {
         guard let response = call.response, call.request.defect == nil else { return }
         outcomes.formUnion(
             [response.code, response.headers["idempotency-replayed"].map { _ in "a replay" }].compactMap(\.self))
+        if call.execution?.reply.isQueued == true, response.status < 300 { outcomes.insert("a claim that waited") }
+        if response.code == "compacted", call.request.template == "/v1/topics/{name}" {
+            outcomes.insert("a compacted topic")
+        }
         if response.document?["values_omitted"] != nil { outcomes.insert("values_omitted") }
         outcomes.formUnion(
             call.lines.compactMap { ($0.document["reason"] ?? $0.document["type"])?.string.map { "line " + $0 } })

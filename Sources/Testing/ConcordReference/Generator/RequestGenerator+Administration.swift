@@ -19,6 +19,23 @@ extension RequestGenerator {
 
     func setUpAccess(step: Int) -> APIRequest { step < 6 ? setRole(pick(["r", "s"])) : createToken() }
 
+    func admitGuests(step: Int) -> APIRequest {
+        guard known.hasGuestRole else {
+            var request = APIRequest("PUT", "/v1/auth/roles/{name}", "guests")
+            let rights: [JSON] = [
+                ["scope": "etcd", "level": "write", "prefix": ""], ["scope": "consul", "level": "write", "prefix": ""],
+                ["scope": "services", "level": "write", "prefix": "/"], ["scope": "leases", "level": "write"],
+                ["scope": "cluster", "level": "write"],
+            ]
+            request.document = ["rights": rights]
+            return request
+        }
+        // The response to an earlier attempt may have been lost.
+        var request = APIRequest("PUT", "/v1/auth/tokens/{id}", "guest\(step)")
+        request.document = ["roles": ["guests"], "secret": secret()]
+        return request
+    }
+
     func accessRequest() -> APIRequest {
         var request: APIRequest
         switch below(20) {
@@ -102,6 +119,9 @@ extension RequestGenerator {
             "etcd_request_bytes_max", "etcd_txn_ops_max",
         ]
         for name in others where chance(5) { settings[name] = Model.defaultSettings[name].map { .number($0 + 1) } }
+        if profile == .besideGuests || hasOldMembers {
+            settings = settings.filter { $0.key.hasPrefix("lease") || $0.key.hasPrefix("history") }
+        }
         if !isFirst, settings.count > 1, chance(50) { settings["lease_ttl_min_ms"] = nil }
         var request = APIRequest("PUT", "/v1/cluster/settings")
         request.document = ["settings": JSON.object(settings)]

@@ -3,24 +3,28 @@
 extension RequestGenerator {
     func grant() -> APIRequest {
         var request = APIRequest("POST", "/v1/leases")
-        request.document = ["ttl": pick(["100ms", "300ms", "600ms", "1s", "1s", "2s", "2s", "24h"])]
+        let ttls =
+            profile == .holders
+            ? ["600ms", "1s", "1s", "1s", "3s"] : ["100ms", "300ms", "600ms", "1s", "1s", "2s", "2s", "24h"]
+        request.document = ["ttl": pick(ttls)]
+        guard !hasOldMembers else { return request }
         request.add(header: "Concord-Process", maybe(30, pick(["host=db1&pid=42", "user=root&program=backup.sh"])))
         return request
     }
 
     func leaseRequest() -> APIRequest {
         var request: APIRequest
-        switch below(20) {
+        switch below(hasOldMembers ? 19 : 20) {
         case 0..<6: request = grant()
         case 6..<10: request = APIRequest("POST", "/v1/leases/{id}/keepalive", lease())
         case 10..<13:
             request = APIRequest("POST", "/v1/leases/keepalive")
             request.document = ["leases": some(1...3, lease)]
         case 13..<16: request = APIRequest("GET", "/v1/leases/{id}", lease())
-        case 16:
+        case 16 where profile != .besideGuests:
             request = APIRequest("GET", "/v1/leases")
             request.add("limit", maybe(60, limit()))
-        case 17, 18: request = APIRequest("DELETE", "/v1/leases/{id}", lease())
+        case 16...18: request = APIRequest("DELETE", "/v1/leases/{id}", lease())
         default:
             request = APIRequest("POST", "/v1/leases/{id}/evict", lease())
             request.add("ttl", maybe(50, pick(["1ms", "200ms", "24h"])))

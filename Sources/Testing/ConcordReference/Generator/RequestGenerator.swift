@@ -16,6 +16,7 @@ package final class RequestGenerator {
         var offset = 1
         var bearerTokens: [String] = []
         var adminToken: String?
+        var hasGuestRole = false
         var cluster: String?
         var member: String?
         /// Requests for next pages, and reads with the tag of an earlier response.
@@ -25,6 +26,7 @@ package final class RequestGenerator {
     /// The only token with a rate limit.
     static let limitedToken = "slow"
 
+    package let profile: Profile
     var random: SeededRandom
     var known = Knowledge()
     /// Whether an administrator turns access control on.
@@ -33,37 +35,31 @@ package final class RequestGenerator {
     let usesACLs: Bool
     /// Whether the simulation changes the members, which no request may then disturb.
     let changesMembers: Bool
+    /// Whether the cluster may stay at feature level 3.
+    let hasOldMembers: Bool
+    var errands = Errands()
+    /// The token of the clients of etcd and Consul.
+    package private(set) var guestToken: String?
     /// Whether imports make the tree and the history outgrow a page of the product's tables.
     let isWide: Bool
     /// How often a request is written in an unusual way.
     private let unusualPercent: Int
-    private var families: [(weight: Int, draw: (RequestGenerator) -> APIRequest)] = []
+    private var families: [Family] = []
     private var lastValue = 0
     private var writes: [APIRequest] = []
     private var sequences: [Int: Int] = [:]
     private var setUpCount = 0
 
-    package init(seed: UInt64, changesMembers: Bool) {
+    package init(seed: UInt64, _ profile: Profile, changesMembers: Bool, hasOldMembers: Bool) {
         random = SeededRandom(seed: seed ^ 0x4150_4920_4745)
-        usesTokens = random.chance(percent: 40)
+        usesTokens = random.chance(percent: profile.tokensPercent)
         usesACLs = random.chance(percent: 30)
-        unusualPercent = random.chance(percent: 25) ? 40 : 4
+        unusualPercent = random.chance(percent: 25) && profile == .wholeAPI ? 40 : 4
         isWide = random.chance(percent: 8)
+        self.profile = profile
         self.changesMembers = changesMembers
-        let all: [(Int, (RequestGenerator) -> APIRequest)] = [
-            (14, { $0.writeNode() }), (12, { $0.readNode() }), (7, { $0.transaction() }), (1, { $0.nodeImport() }),
-            (4, { $0.watch() }), (8, { $0.leaseRequest() }), (9, { $0.lockRequest() }), (2, { $0.guardRequest() }),
-            (9, { $0.serviceRequest() }), (7, { $0.topicRequest() }), (usesTokens ? 5 : 1, { $0.accessRequest() }),
-            (2, { $0.clusterRequest() }), (2, { $0.invalidRequest() }),
-        ]
-        families = all.enumerated().map { position, family in
-            // Nodes and leases are what the other features work with.
-            let factors = position == 3 && isWide ? [4] : position == 0 || position == 5 ? [1, 1, 2] : [0, 1, 1, 3]
-            return (family.0 * pick(factors), family.1)
-        }
-        // This draws no number, so that the other seeds, some of which are recorded, keep their runs.
-        if [7, 8].contains(seed % 10) { families.append((25, { $0.scheduleRequest() })) }
-        if seed % 20 == 9 { families.append((8, { $0.capacityRequest() })) }
+        self.hasOldMembers = hasOldMembers
+        families = drawFamilies(seed: seed)
     }
 
     // MARK: Drawing
@@ -88,7 +84,11 @@ package final class RequestGenerator {
     }
 
     func lockPath() -> String { pick(["/l", "/l", "/l", "/l/m", "/l.m"]) }
-    func lease() -> String { maybe(96, recent(known.leases)) ?? pick([1, known.revision + 1, 1 << 20]).leaseText }
+    /// Beside guests, a guess could hit a session of Consul.
+    func lease() -> String {
+        maybe(96, recent(known.leases))
+            ?? pick(profile == .besideGuests ? [1 << 20] : [1, known.revision + 1, 1 << 20]).leaseText
+    }
 
     /// Mostly a recent one, and sometimes one that has not happened.
     func revision() -> Int {
@@ -139,6 +139,7 @@ package final class RequestGenerator {
             addRetryHeader(to: &request, of: client)
             writes.append(request)
         }
+        guard profile == .wholeAPI else { return request }
         if chance(2) { return spoiled(request) }
         return chance(request.hasChunks ? 2 * unusualPercent : unusualPercent / 2) ? reframed(request) : request
     }
@@ -157,6 +158,7 @@ package final class RequestGenerator {
         setUpCount += 1
         if setUpCount == 1 { return changeSettings(isFirst: true) }
         guard usesTokens, setUpCount > 2 else { return nil }
+        if profile == .besideGuests, known.adminToken != nil, guestToken == nil { return admitGuests(step: setUpCount) }
         return known.adminToken == nil ? initializeAccess() : setUpCount < 10 ? setUpAccess(step: setUpCount) : nil
     }
 
@@ -165,7 +167,8 @@ package final class RequestGenerator {
             request.add("timeout", maybe(60, pick(["300ms", "300ms", "1s", "1s", "2s", "1ms", "60s"])))
         }
         let token = maybe(
-            usesTokens ? 90 : 3, chance(55) ? known.adminToken : maybe(97, recent(known.bearerTokens)) ?? "wrong")
+            usesTokens ? 90 : 3,
+            chance(profile == .tenants ? 40 : 55) ? known.adminToken : maybe(97, recent(known.bearerTokens)) ?? "wrong")
         request.add(header: "Authorization", token.map { "Bearer " + $0 })
         request.add(header: "Concord-Cluster", maybe(10, known.cluster))
         request.add(header: "Connection", maybe(3, pick(["close", "a ,\tClose , b", "closed, keep-alive"])))
@@ -201,7 +204,10 @@ package final class RequestGenerator {
             known.leases.removeAll { $0 == named }
         }
         guard response.status < 300, let document = response.document else { return }
-        if let token = document["token"]?.string {
+        if request.names.first?.hasPrefix("guest") == true {
+            known.hasGuestRole = true
+            guestToken = guestToken ?? document["token"]?.string
+        } else if let token = document["token"]?.string {
             known.bearerTokens.append(token)
             if request.template == "/v1/auth/init" || known.adminToken?.hasPrefix(token.dropLast(64)) == true {
                 known.adminToken = token

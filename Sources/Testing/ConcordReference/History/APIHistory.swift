@@ -98,6 +98,8 @@ package struct LoggedCommand {
         /// One of these calls. `operation` is equal for requests that ask for the same thing.
         case call([APICall], operation: Int)
         case direct(APIRequest)
+        /// A command of etcd's or Consul's clients. It may take revisions, and must change nothing else here.
+        case ofGuest
         case expireLeases([Int], timers: [Timer])
         case expireWaits([Wait])
         case expireNodes, expireMessages, expireTokens
@@ -117,6 +119,8 @@ package struct LoggedCommand {
     let floor: Int
     /// The token with the digest that the command stores, if a client has received it.
     package var issuedToken: String?
+    /// In a run with guests, all leases whose expiry by this command takes a revision.
+    package var expiredLeases: [Int] = []
     /// The leader's wall clock, if the command starts a run.
     package var leaderMilliseconds: Int?
 

@@ -1,7 +1,7 @@
 /// A client's end of a connection. It records what it receives, and leaves the transport to its owner.
 package class Conversation {
     /// Why a member serves a connection little or nothing.
-    package enum Flaw: CaseIterable {
+    package enum Flaw {
         case lacksTLS, isOneTooMany
     }
 
@@ -19,6 +19,8 @@ package class Conversation {
     /// Whether the client has shut its side down.
     package var hasEndedOutput = false
     package var trace: ((String) -> Void)?
+
+    package init() {}
 
     /// Whether a request has no complete response yet.
     package var isWaiting: Bool { false }
@@ -84,6 +86,7 @@ package final class HTTPConversation: Conversation {
         trace?("asks \(request)")
         let call = APICall(request, at: moment, on: self)
         calls.append(call)
+        generator.planErrands(after: call)
         if request.expectsContinue, request.isValid {
             output += request.head
             withheld = request.framedContent
@@ -102,6 +105,7 @@ package final class HTTPConversation: Conversation {
                 call.response = response
                 call.answered = moment
                 generator.learn(from: response, to: call.request)
+                generator.planErrands(after: response, to: call)
                 if !call.request.isStream || response.status != 200 { endedCount += 1 }
             case (.proceed, let call?):
                 if !call.request.expectsContinue { violation = "100 Continue was not asked for" }

@@ -110,7 +110,7 @@ extension Model {
 
     /// Ends each lease in a revision of its own. No lock passes from one of them to another.
     mutating func end(_ ids: [Int], cause: String) {
-        let ending = ids.filter { leases[$0] != nil }.sorted()
+        let ending = ids.filter { leases[$0] != nil || command?.expiredLeases.contains($0) == true }.sorted()
         for id in ending {
             for path in paths(ownedBy: id) { remove(path, cause: cause) }
             for name in instanceNames(ownedBy: id) {

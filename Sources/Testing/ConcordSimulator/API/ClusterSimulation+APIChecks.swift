@@ -11,14 +11,13 @@ import ConcordState
 extension ClusterSimulation {
     func checkAPIClients() {
         guard let api else { return }
-        closeRecords()
         checkBackups(among: api.history.calls)
         var history = api.history
         history.log = committedLog(api)
-        history.hasTrueClocks = plan.classes.isDisjoint(with: [.wildDrift, .clockJump])
+        history.hasTrueClocks = plan.hasTrueClocks
         // The scripts that race with jobs hold some of them back.
         if plan.jobThreshold != nil { history.slack = 150_000 }
-        if plan.classes.isEmpty, plan.jobThreshold == nil || plan.slowJobsPercent == 0,
+        if plan.classes.isEmpty, plan.world == nil, plan.jobThreshold == nil || plan.slowJobsPercent == 0,
             plan.pendingWriteBytesMax > 1 << 20
         {
             history.calmTimes.append(0...Int(plan.faultyMicroseconds))
@@ -33,17 +32,23 @@ extension ClusterSimulation {
         let checker = HistoryChecker(checking: history)
         for complaint in checker.problems { problem(complaint) }
         shapes = checker.coverage
+        let situations: [String: Sometimes] = [
+            "a claim that waited": .lockPassedOn, "stale_token": .staleTokenRefused, "line compacted": .watcherCutOff,
+            "a compacted topic": .subscriberCutOff, "line forbidden": .watchLostItsRight,
+        ]
+        for case let situation? in shapes.outcomes.map({ situations[$0] }) { coverage.reached(situation) }
     }
 
     private func committedLog(_ api: APIWorkload) -> [LogEntry] {
-        var log = invariants.committedEntries.enumerated().map {
-            LogEntry(epoch: $1.term.rawValue, clock: $1.clock, committedAt: api.commitTimes.dropFirst($0).first ?? now)
+        var log = invariants.committedEntries.map {
+            LogEntry(epoch: $0.term.rawValue, clock: $0.clock, committedAt: committedAt($0.index))
         }
         let issued = api.history.calls.compactMap { $0.response?.document?["token"]?.string }
         var origins: Set<[UInt128]> = []
         var operations: [Operation] = []
         forEachCommittedCommand { committed, state in
             let command = committed.command
+            if let situation = committed.situation { coverage.reached(situation) }
             let isCopy =
                 command.origin.map { !origins.insert([$0.member, UInt128($0.boot), UInt128($0.sequence)]).inserted }
                 ?? false
@@ -54,11 +59,16 @@ extension ClusterSimulation {
                     operations.append(command.operation.essence)
                 }
                 let number = command.retry == .none ? nil : operations.firstIndex(of: command.operation.essence)
-                action = (calls.isEmpty ? command.operation.action : nil) ?? .call(calls, operation: number ?? 0)
+                if plan.kind == .mixed, command.operation.isOfGuest {
+                    action = .ofGuest
+                } else {
+                    action = (calls.isEmpty ? command.operation.action : nil) ?? .call(calls, operation: number ?? 0)
+                }
             }
             var logged = LoggedCommand(
                 action, wallMilliseconds: command.wallMilliseconds, revision: state.revision.rawValue,
                 floor: state.historyFloor.rawValue)
+            if plan.kind == .mixed { logged.expiredLeases = committed.expired.map { Int($0.rawValue) } }
             if case .lock(.schedule(.start(let start))) = command.operation {
                 logged.leaderMilliseconds = Int(start.leaderTime)
             }
@@ -81,7 +91,30 @@ extension ShapeCoverage {
     }
 }
 
+extension CommittedCommand {
+    fileprivate var situation: Sometimes? {
+        if [.forbidden, .unauthenticated].contains(outcome.refusalCode) { return .deniedInApply }
+        return switch (command.operation, outcome.verdict) {
+        case (.lease(.expire), _) where !expired.isEmpty: expired.count > 1 ? .leasesExpiredTogether : .leaseExpired
+        case (.transaction, _) where outcome.replayed: .transactionReplayed
+        case (.transaction, .refused(let refusal)) where refusal.step ?? 0 > 0: .transactionRolledBack
+        case (.topic(.expire), .applied): .messageExpired
+        case (.access(.expire), .applied): .tokenExpired
+        case (.access(.revokeToken), .applied): .tokenRevoked
+        default: nil
+        }
+    }
+}
+
 extension Operation {
+    /// Whether the model of etcd or of Consul checks it, in a run that has them. Services are left to Consul's clients.
+    fileprivate var isOfGuest: Bool {
+        switch self {
+        case .etcd, .consul, .service: true
+        default: false
+        }
+    }
+
     /// What the model must do for a command that is no request of the HTTP API; `nil` if it must be one.
     fileprivate var action: LoggedCommand.Action? {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }

@@ -15,14 +15,13 @@ extension ClusterSimulation {
         guard let api, let port = member.ingress?.port else { return }
         port.gateway.limits = api.limits
         port.gateway.isAuditing = api.isAuditing
-        port.enforcesDeadlines = true
         let record = ProcessRecord(isAuditing: api.isAuditing)
         member.ingress?.record = record
         self.api?.history.processes.append(record)
     }
 
     func recordNotices(of member: SimulatedMember) {
-        guard let record = member.ingress?.record, let port = member.ingress?.port else { return }
+        guard let port = member.ingress?.port else { return }
         for case .clientDropped(_, let address, let reason) in port.gateway.notices {
             traceEvent("\(member.name) drops \(address): \(reason)")
         }
@@ -31,7 +30,9 @@ extension ClusterSimulation {
                 address: entry.address ?? "", method: entry.method, path: entry.path,
                 tokenID: entry.tokenID.map { String(decoding: $0, as: UTF8.self) }, result: entry.result,
                 isDenial: entry.isDenial, revision: entry.revision.map { Int($0.rawValue) }, details: entry.details)
-            if record.auditLog?.append(line) == nil { problem("\(member.name) audits without an audit log") }
+            if member.ingress?.record?.auditLog?.append(line) == nil {
+                problem("\(member.name) audits without an audit log")
+            }
         }
         let buffered = port.gateway.buffered
         if buffered.requests != port.channels.reduce(0, { $0 + $1.input.count + $1.held.requests })
@@ -42,7 +43,7 @@ extension ClusterSimulation {
     }
 
     /// Checks that a healthy member has let go of everything that its clients asked for, and reads its metrics.
-    func closeRecords() {
+    func checkClientsAreForgotten() {
         for member in members where healing?.quorum.contains(member.position) == true && member.isUp && serves(member) {
             guard let port = member.ingress?.port else { continue }
             let gateway = port.gateway

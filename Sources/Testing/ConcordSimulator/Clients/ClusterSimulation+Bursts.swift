@@ -53,8 +53,7 @@ extension ClusterSimulation {
         healing == nil && faultRandom.chance(percent: 50) ? 5 + faultRandom.below(300) : 300 + faultRandom.below(3000)
     }
 
-    /// - Parameter mayFail: whether even a healed cluster need not serve the request.
-    func handleBurstReply(_ reply: ReplicaReply, by member: SimulatedMember, mayFail: Bool) {
+    func handleBurstReply(_ reply: ReplicaReply, by member: SimulatedMember) {
         guard let request = bursts.removeValue(forKey: reply.id) else { return }
         burstsEnded += 1
         switch reply.result {
@@ -62,7 +61,7 @@ extension ClusterSimulation {
             healing?.writes += 1
             guard case .applied(let results) = outcome.verdict else {
                 // A write refused by a limit has no effect. It is not recorded, because the model has no limits.
-                guard !plan.hasAPIClients, case .refused(let refusal) = outcome.verdict else { return }
+                guard api == nil, case .refused(let refusal) = outcome.verdict else { return }
                 if let setting = refusal.setting, seen.asked.mayReach(setting, refusal.number ?? .max) { return }
                 return problem("a plain write of a child of the root was refused: \(refusal)")
             }
@@ -85,7 +84,7 @@ extension ClusterSimulation {
                 let kind = request.value == nil ? "read" : "write"
                 problem("\(member.name) has a quorum, but its \(kind) of \(request.invokedAt) µs ended in \(failure)")
             }
-            if !mayFail, let healthyTransfer, request.invokedAt >= healthyTransfer.since {
+            if let healthyTransfer, request.invokedAt >= healthyTransfer.since {
                 problem("while leadership moved in a healed cluster a plain request ended in \(failure)")
             }
             if failure == .outcomeUnknown { record(reply.id, request, .unknown, .null, nil) }

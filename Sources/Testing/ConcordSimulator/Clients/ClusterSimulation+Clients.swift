@@ -81,9 +81,7 @@ extension ClusterSimulation {
 
     /// Picks the member for a client's request. After healing, clients rotate through the healed quorum.
     private func chooseMember(_ number: Int) -> SimulatedMember? {
-        let running = members.filter {
-            $0.isUp && healing?.quorum.contains($0.position) != false && (healing == nil || serves($0))
-        }
+        let running = usableMembers
         guard !running.isEmpty else { return nil }
         if healing != nil {
             clients[number].turns += 1
@@ -117,25 +115,11 @@ extension ClusterSimulation {
         checkMetadata(of: reply, from: member)
         member.deadlines[reply.id] = nil
         guard let number = member.waiting.removeValue(forKey: reply.id) else { return }
-        var reply = reply
-        var mayFail = false
-        // A write sent below feature level 3 carries no principal, so it fails if access control starts before it is
-        // applied. `TenantModel` checks that denial in the log.
-        if plan.hasTenants, case .outcome(let outcome) = reply.result, outcome.isDenied,
-            number != ClusterSimulation.tenant
-        {
-            reply.result = .failed(.timeout)
-            mayFail = true
-        }
         switch number {
         case ClusterSimulation.memberChanger: return handleMembershipReply(reply, at: member)
-        case ClusterSimulation.burst: return handleBurstReply(reply, by: member, mayFail: mayFail)
+        case ClusterSimulation.burst: return handleBurstReply(reply, by: member)
         case ClusterSimulation.transfer: return handleTransferReply(reply, by: member)
         case ClusterSimulation.backup: return handleBackupReply(reply, by: member)
-        case ClusterSimulation.leaseHolder: return handleHolderReply(reply, by: member)
-        case ClusterSimulation.watcher: return handleWatchReply(reply, by: member)
-        case ClusterSimulation.tenant: return handleTenantReply(reply, by: member)
-        case ClusterSimulation.poller: return handlePollReply(reply, by: member)
         case ClusterSimulation.lister: return handleListing(reply, by: member)
         case ClusterSimulation.registrant: return handleRegistrantReply(reply)
         default: break
@@ -145,8 +129,7 @@ extension ClusterSimulation {
         else { return }
         mixIntoEventHash(reply.id.rawValue)
         traceEvent("\(member.name) answers client \(number): \(reply.result) at \(reply.revision.rawValue)")
-        if case .failed(let failure) = reply.result, !mayFail, let mustServeSince, pending.requestedAt >= mustServeSince
-        {
+        if case .failed(let failure) = reply.result, let mustServeSince, pending.requestedAt >= mustServeSince {
             unserved.append(
                 (member.position, "\(pending.kind) at \(member.name) of a healed cluster ended in \(failure)"))
             if !plan.classes.contains(.membership) { problem(unserved[unserved.count - 1].what) }
@@ -185,20 +168,13 @@ extension ClusterSimulation {
     /// Submits a request to the member and records who waits for the answer.
     func submit(_ member: SimulatedMember, _ request: ReplicaRequest, by asker: Int) {
         var request = request
-        if plan.hasTenants || plan.hasAPIClients, asker != ClusterSimulation.tenant { request.principal = .local }
+        if api != nil { request.principal = .local }
         if case .write(let operation, _, _) = request.body { seen.asked.add(operation) }
         member.waiting[request.id] = asker
         step(member, .request(request))
     }
 
     func handleConnectionLoss(of number: Int, _ request: RequestID) {
-        switch number {
-        case ClusterSimulation.leaseHolder: return loseHolderRequest(request)
-        case ClusterSimulation.watcher: return loseWatcherRequest(request)
-        case ClusterSimulation.tenant: return loseTenantRequest(request)
-        case ClusterSimulation.poller: return losePoll(request)
-        default: break
-        }
         guard number >= 0, let pending = clients[number].pending, pending.request == request else {
             return
         }
@@ -243,7 +219,6 @@ extension ClusterSimulation {
             let waiting = member.waiting.sorted { $0.key.rawValue < $1.key.rawValue }
             member.waiting = [:]
             for (request, client) in waiting { handleConnectionLoss(of: client, request) }
-            loseWatchers(of: member)
         }
         for number in clients.indices where clients[number].pending == nil { wake(number, at: now + 1000) }
     }

@@ -9,9 +9,29 @@ struct CommittedCommand {
     var term: Term
     var command: Command
     var outcome: Outcome
+    /// The leases whose expiry by this command takes a revision, in order. Each model checks its own, and skips the
+    /// revisions of the others.
+    var expired: [LeaseID]
+}
+
+extension Outcome {
+    var refusalCode: RefusalCode? { if case .refused(let refusal) = verdict { refusal.code } else { nil } }
+}
+
+extension StateMachine {
+    fileprivate func leases(expiredBy command: Command) -> [LeaseID] {
+        guard case .lease(.expire(let leases)) = command.operation else { return [] }
+        return leases.sorted { $0.rawValue < $1.rawValue }.filter { lease in
+            var (copy, single) = (self, command)
+            single.operation = .lease(.expire([lease]))
+            return !lease.isHidden && copy.apply(single).revision > revision
+        }
+    }
 }
 
 extension ClusterSimulation {
+    func committedAt(_ index: LogIndex) -> UInt64 { commitTimes.dropFirst(Int(index.rawValue) - 1).first ?? now }
+
     /// Replays the committed log on a fresh state machine.
     /// - Parameter visit: called with each command and the resulting state.
     func forEachCommittedCommand(_ visit: (CommittedCommand, StateMachine) -> Void) {
@@ -24,39 +44,43 @@ extension ClusterSimulation {
             }
             guard entry.kind == .commands, let commands = try? CommandBatch.decode(entry.payload) else { continue }
             for command in commands {
+                let expired = state.leases(expiredBy: command)
                 let outcome = state.apply(command)
                 visit(
-                    CommittedCommand(index: entry.index, term: entry.term, command: command, outcome: outcome), state)
+                    CommittedCommand(
+                        index: entry.index, term: entry.term, command: command, outcome: outcome, expired: expired),
+                    state)
             }
         }
     }
 
-    /// Returns the committed changes to the clients' tree, and the model of leases and locks built from the log. The
+    /// Returns the committed changes to the clients' tree, and the revisions that changed something else. The
     /// changes let the checker decide which operations with an unknown outcome took effect.
-    func replayCommitted() -> ([CommittedOperation], CoordinationModel) {
+    func replayCommitted() -> ([CommittedOperation], ForeignRevisions) {
         var newest = Revision.zero
         var operations: [CommittedOperation] = []
-        var model = CoordinationModel()
+        var foreign = ForeignRevisions()
         var nodesCount: UInt64 = 0
         forEachCommittedCommand { agreed, state in
-            model.apply(agreed, state)
             if state.nodesCount > max(nodesCount, state.setting(.stateNodesMax)) {
                 problem("entry \(agreed.index.rawValue) grows the state to \(state.nodesCount) nodes, beyond its limit")
             }
             nodesCount = state.nodesCount
             guard agreed.outcome.revision > newest, !agreed.outcome.replayed else { return }
-            newest = agreed.outcome.revision
-            guard let recorded = agreed.command.operation.recorded, !recorded.key.isHidden else { return }
+            defer { newest = agreed.outcome.revision }
+            guard let recorded = agreed.command.operation.recorded else {
+                return foreign.append(newest.rawValue + 1...agreed.outcome.revision.rawValue)
+            }
             operations.append(
                 CommittedOperation(
                     revision: Int64(newest.rawValue), function: recorded.function, key: .text(recorded.key.text),
                     argument: recorded.argument))
         }
-        return (operations.map(model.foreign.removed), model)
+        return (operations.map(foreign.removed), foreign)
     }
 
     /// The clients' history, prepared for the tree checker.
-    var treeHistory: [RecordedOperation] { replayCommitted().1.foreign.removed(from: seen.history) }
+    var treeHistory: [RecordedOperation] { replayCommitted().1.removed(from: seen.history) }
 
     /// The committed log in readable form, one command per line.
     package var committedLog: [String] {

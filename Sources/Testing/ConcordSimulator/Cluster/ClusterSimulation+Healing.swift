@@ -69,7 +69,6 @@ extension ClusterSimulation {
                 problem("\(member.name) still leads, and has reached nobody for ten election timeouts")
             }
             for number in clients.indices where clients[number].pending == nil { wake(number, at: now) }
-            beginLastClaims()
             if plan.hasHealthChecks { beginHealthFinale() }
             events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
             events.schedule(.stage(.strandedStopped), at: now + ClusterSimulation.lastStageMicroseconds / 2)
@@ -226,12 +225,10 @@ extension ClusterSimulation {
 
     /// Whether all clients have finished and the quorum's members have applied the same log.
     var isAtRest: Bool {
-        guard let healing, healing.stage == .served, clientsAreDone, tenantsAreDone, etcd.clients.allSatisfy(\.isDone)
+        guard let healing, healing.stage == .served, clientsAreDone, wire.clients.allSatisfy(\.isDone),
+            membershipChangesAreSettled, healthIsSettled
         else { return false }
-        guard membershipChangesAreSettled, healthIsSettled, consul.clients.allSatisfy(\.isDone) else { return false }
-        guard api?.clients.allSatisfy(\.isDone) != false else { return false }
         let quorum = remainingMembers(healing.quorum)
-        guard leasesHaveEnded(at: quorum) else { return false }
         let running = quorum.map { members[$0].running }
         guard let first = running.first??.replica.appliedIndex, first > .zero else { return false }
         return running.allSatisfy { $0?.replica.appliedIndex == first && $0?.replica.lastIndex == first }
@@ -263,14 +260,11 @@ extension ClusterSimulation {
         for number in clients.indices { clients[number].giveUpPostponed(&seen) }
         endBursts()
         checkMessages()
-        if plan.hasConsulClients { return checkConsulClients() }
-        if plan.hasAPIClients { return checkAPIClients() }
-        guard plan.hasTreeClients else { return plan.hasTenants ? checkTenants() : checkEtcdClients() }
+        if plan.kind.hasWireClients { return checkWireClients() }
         let limits = CheckLimits(configurationsMax: ClusterSimulation.configurationsMax)
-        let (operations, coordinationModel) = replayCommitted()
-        check(coordinationModel)
+        let (operations, foreign) = replayCommitted()
         if plan.hasHealthChecks { checkHealth(at: quorum) }
-        let history = coordinationModel.foreign.removed(from: seen.history)
+        let history = foreign.removed(from: seen.history)
         switch Checker.checkTree(history, limits: limits, committed: operations) {
         case .valid: break
         case .violation(let violation): problem(violation.explanation + describe(violation.operations))

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
+import ConcordReference
 import ConcordReplica
 
 // Runs the replicas' jobs after random delays, so that they finish in any order, and crashes, snapshots and elections
@@ -20,8 +21,6 @@ struct JobRaces {
     /// The random source for the delays of jobs, and for the scripts.
     var random: SeededRandom
     var overtaken: Overtaken?
-    /// Until this time, renewals race with the leader's entry jobs.
-    var renewalsUntil: UInt64 = 0
     /// The member whose next read job is slow.
     var slowReader: Int?
     var readRacesLeft = 5
@@ -58,7 +57,6 @@ extension ClusterSimulation {
         }
         guard let result = job.run() else { return }
         coverage.count(.jobs)
-        noteJobEnd(at: member)
         step(member, .jobFinished(result))
     }
 
@@ -66,12 +64,8 @@ extension ClusterSimulation {
     private func race(_ jobs: [ReplicaJob], of member: SimulatedMember, _ appliesEntry: Bool) -> UInt64? {
         guard appliesEntry else { return raceWithReadJob(of: member) }
         guard member.isLeader else { return overtake(jobs, of: member) }
-        guard now < jobRaces.renewalsUntil else { return nil }
-        for holder in coordination.holders.dropLast() {
-            guard let lease = holder.lease else { continue }
-            coordination.holders[holder.number].requestsLeft += 1
-            keepAliveLate(lease, by: holder.number, after: 500, within: 2000)
-        }
+        guard api?.generator.renewBehindRecentChange(at: Int(now)) == true else { return nil }
+        scheduleErrands()
         return 10_000
     }
 

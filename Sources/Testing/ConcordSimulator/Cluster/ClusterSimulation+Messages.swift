@@ -76,8 +76,7 @@ extension ClusterSimulation {
     /// messages per request. Appends get more, because reordered ones are rejected and resent.
     func checkMessages() {
         let pairs = UInt64(members.count * (members.count - 1))
-        let requests = lastRequest + coordination.requestsCount
-        let others = pairs * (now / 25_000) + requests * 5 + UInt64(health.rounds.count) * 2 + 1_000
+        let others = pairs * (now / 25_000) + lastRequest * 5 + UInt64(health.rounds.count) * 2 + 1_000
         let appends = pairs * (now / 10_000) + UInt64(lastRequest) * 100 + 10_000
         for (count, allowed) in [(otherMessagesCount, others), (replicationCount, appends)] where count > allowed {
             problem("\(count) messages exceed the budget of \(allowed)")

@@ -51,7 +51,7 @@ extension ClusterSimulation {
         guard let running = member.running else { return }
         let (committed, applied) = (position.commitIndex, running.withReplica { $0.appliedIndex })
         invariants.recordCommit(member.position, upTo: committed, term: position.term)
-        coordination.observations.recordCommitted(invariants.committedCount, at: now)
+        while commitTimes.count < invariants.committedCount { commitTimes.append(now) }
         invariants.checkNewConfigurations()
         checkWatchdog(of: member)
         guard applied > member.checkedIndex else { return }

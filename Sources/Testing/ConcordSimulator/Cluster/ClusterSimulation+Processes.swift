@@ -67,7 +67,7 @@ extension ClusterSimulation {
         member.targets = Set(replica.targets)
         member.running = Member(replica, environment: environment(of: member), now: start.now)
         member.loop = SimulatedLoop(self, member)
-        if plan.hasEtcdClients || plan.hasConsulClients || plan.hasAPIClients { startIngress(of: member) }
+        if plan.kind.hasWireClients { startIngress(of: member) }
         setWriteLimit(of: member)
         member.knownID = data.member.record.id
         member.highestAnnouncedLevel = max(member.highestAnnouncedLevel, replica.advertisedFeatureLevel)
@@ -195,7 +195,6 @@ extension ClusterSimulation {
         traceEvent("\(member.name) \(cuttingPower ? "loses power" : "is killed")")
         let clients = member.waiting.sorted { $0.key.rawValue < $1.key.rawValue }
         forgetDamageOfMemory(member)
-        loseWatchers(of: member)
         member.resetProcess()
         for (request, client) in clients { handleConnectionLoss(of: client, request) }
         for other in members where other.isUp {

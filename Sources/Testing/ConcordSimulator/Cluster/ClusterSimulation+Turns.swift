@@ -24,7 +24,7 @@ final class SimulatedLoop: MemberOwner {
         simulation.perform(effects, of: member)
     }
 
-    func observeStatus() { if simulation.plan.hasAPIClients { simulation.noteProgress(of: member) } }
+    func observeStatus() { if simulation.plan.kind.hasWireClients { simulation.noteProgress(of: member) } }
     func flushPorts() { member.ingress?.port.flush() }
 }
 
@@ -57,7 +57,6 @@ extension ClusterSimulation {
         precondition(!member.isPaused, "a paused process read its clock, which would hide the stall from it")
         member.turnsCount += 1
         member.turnMilliseconds = member.clock.milliseconds(now)
-        member.heardClock.now = member.turnMilliseconds
         member.running?.beginTurn(now: member.turnMilliseconds, wallMilliseconds: member.clock.wallMilliseconds(now))
         member.ingress?.port.runWaiting()
     }
@@ -82,12 +81,8 @@ extension ClusterSimulation {
             member.noteWrites(effects.logWrites, milliseconds: member.clock.milliseconds(now))
             invariants.recordPendingWrites(effects.logWrites, by: member.position)
             checkClusterClock(in: effects.logWrites, of: member)
-            if !coordination.holders.isEmpty {
-                for write in effects.logWrites { coordination.observations.recordWritten(write.entries, at: now) }
-            }
             if !invariants.configurations.unchecked.isEmpty { appendedConfiguration(member) }
         }
-        if plan.hasTenants { noteClusterClock(of: member) }
         effects.forEachLogJob { member.logJobs.append($0) }
         beginDiskWork(of: member)
         startJobs(effects, of: member)
@@ -103,7 +98,6 @@ extension ClusterSimulation {
             checkTransfer(of: member, position)
         }
         for reply in effects.replies { deliver(reply, from: member) }
-        serveWatchers(of: member, effects.changes)
     }
 
     private func scheduleTick(of member: SimulatedMember) {

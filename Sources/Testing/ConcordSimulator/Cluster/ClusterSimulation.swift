@@ -28,16 +28,9 @@ package final class ClusterSimulation {
         case restart(SimulatedMember)
         case resume(SimulatedMember, process: UInt64)
         case client(Int)
-        case leaseHolder(HolderEvent)
-        case watcher(Int)
-        case poller(Int)
-        case tenant(Int)
-        case etcd(EtcdWorkload.Event)
-        case consulClient(Int)
-        case api(APIWorkload.Event)
+        case wire(WireWorkload.Event)
         case health(HealthEvent)
         case endurance(Endurance.Event)
-        case leasesMustHaveEnded
         case fault(PlannedFault)
         /// A later step of a fault, such as its end.
         case perform(ScheduledAction)
@@ -64,8 +57,7 @@ package final class ClusterSimulation {
     var clients: [SimulatedClient] = []
     var clientRandom: [SeededRandom] = []
     var lastRequest: UInt64 = 0
-    var coordination: CoordinationWorkload
-    var tenants: TenantWorkload
+    var wire: WireWorkload
     var etcd: EtcdWorkload
     var consul: ConsulWorkload
     var api: APIWorkload?
@@ -101,6 +93,8 @@ package final class ClusterSimulation {
     var wipedMembers: Set<Int> = []
     /// Members that have been part of a formed cluster at some point.
     var formedMembers: Set<Int> = []
+    /// When each entry was committed, from index 1 on.
+    var commitTimes: [UInt64] = []
     var hashes: [LogIndex: UInt128] = [:]
     /// The same without the history, as a backup has them. Only runs with the whole API need these.
     var backupHashes: [LogIndex: UInt128] = [:]
@@ -120,10 +114,7 @@ package final class ClusterSimulation {
         network = SimulatedNetwork(members: all, conditions: conditions, seed: random.next())
         network.world = plan.world
         invariants = ClusterInvariants(members: all)
-        coordination = CoordinationWorkload(
-            seed: plan.seed, isIdle: !plan.hasTreeClients || plan.hasHealthChecks || plan.endurance != nil,
-            hasJobs: plan.jobThreshold != nil)
-        tenants = TenantWorkload(requests: TenantRequests(seed: plan.seed))
+        wire = WireWorkload(seed: plan.seed)
         etcd = EtcdWorkload(requests: EtcdRequests(seed: plan.seed))
         consul = ConsulWorkload(requests: ConsulRequests(seed: plan.seed))
         health = HealthWorkload(seed: plan.seed, members: plan.members)
@@ -139,20 +130,16 @@ package final class ClusterSimulation {
         jobRaces = JobRaces(random: SeededRandom(seed: plan.seed ^ 0x4A4F_4253))
         seen = ClientObservations(
             membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
-        if plan.hasTenants { startTenants() }
-        if plan.hasEtcdClients { startEtcdClients() }
-        if plan.hasConsulClients { startConsulClients() }
-        if plan.hasAPIClients { startAPIClients() }
-        if let endurance = plan.endurance {
+        if plan.kind.hasWireClients {
+            startWireClients()
+        } else if let endurance = plan.endurance {
             startEndurance(endurance)
-        } else if plan.hasTreeClients {
+        } else {
             clients = SimulatedClient.all(of: plan.workload, random: &random)
         }
         clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
         for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
-        startLeaseHolders()
-        startWatchers()
         if plan.hasHealthChecks { startRegistrants() }
         for member in members {
             setRate(of: member, &random)
@@ -167,13 +154,11 @@ package final class ClusterSimulation {
     }
 
     /// What the clients saw, as JSON lines.
-    package var historyLines: String {
-        HistoryWriter.lines(plan.hasTenants ? tenants.requests.appends.history : treeHistory)
-    }
+    package var historyLines: String { HistoryWriter.lines(treeHistory) }
 
     /// The number of answers that clients recorded.
     package var operationsCount: Int {
-        seen.operations.count + tenants.observations.count + etcd.calls.count + consul.calls.count
+        seen.operations.count + etcd.calls.count + consul.calls.count
             + (api?.history.calls.count ?? 0)
     }
 
@@ -189,7 +174,7 @@ package final class ClusterSimulation {
         }
         if problems.isEmpty { checkTheEnd() }
         recordCoverage()
-        if plan.hasTreeClients, plan.world == nil { runComponentTrials() }
+        if plan.kind == .tree { runComponentTrials() }
     }
 
     private func runComponentTrials() {
@@ -261,20 +246,23 @@ package final class ClusterSimulation {
         case .restart(let member): restart(member)
         case .resume(let member, let process): if member.process == process { resume(member) }
         case .client(let number): runClient(number)
-        case .leaseHolder(let moment): runLeaseHolder(moment)
-        case .watcher(let number): runWatcher(number)
-        case .poller(let number): runPoller(number)
-        case .tenant(let number): runTenant(number)
-        case .etcd(let event): run(event)
-        case .consulClient(let number): runConsulClient(number)
-        case .api(let event): run(event)
+        case .wire(let event): run(event)
         case .health(let event): run(event)
         case .endurance(let event): run(event)
-        case .leasesMustHaveEnded: checkLeasesHaveEnded()
         case .fault(let fault): if healing == nil { inject(fault) }
         case .perform(let action): if healing == nil { perform(action) }
         case .stage(let stage): enter(stage)
         }
+    }
+
+    /// The running members that clients may use.
+    var usableMembers: [SimulatedMember] {
+        members.filter { $0.isUp && healing?.quorum.contains($0.position) != false && (healing == nil || serves($0)) }
+    }
+
+    func drawMember(_ random: inout SeededRandom) -> SimulatedMember? {
+        let usable = usableMembers
+        return usable.isEmpty ? nil : random.draw(from: usable)
     }
 
     /// Returns the member if `process` is still running. If the process is paused, defers the event and returns `nil`.

@@ -95,14 +95,8 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case joinerDialledByOtherCluster = "a joining member was dialled by another cluster"
     case joinOfOtherClusterRefused = "a member of one cluster refused to join another"
     case pinnedStartRefused = "a pinned member refused its directory"
-    case renewalDuringJob = "a leader renewed a lease while a job applied an entry"
     case snapshotDuringJob = "a snapshot replaced the state while a job applied an entry"
     case tenMinutes = "ten minutes of cluster clock"
-    case leaseExpired = "a lease ended because nobody renewed it"
-    case leasesExpiredTogether = "several leases ended in one entry"
-    case lockPassedOn = "a lock passed on to the next in its queue"
-    case staleTokenRefused = "an old fencing token was refused"
-    case watcherCutOff = "a watcher fell behind the retained history"
     case leaderOverruled = "a voter reached a target that the leader could not"
     case probeStalled = "a member was paused for the whole timeout of a probe"
     case lateResultIgnored = "a change of status reached a check that was defined anew"
@@ -113,6 +107,13 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case checkExpired = "a reported check reached its TTL"
     case instanceRemoved = "an instance was removed after failing for remove_after"
     case instanceGone = "the leader confirmed that an unreachable instance is gone"
+    case renewalDuringJob = "a leader renewed a lease while a job applied an entry"
+    case leaseExpired = "a lease ended because nobody renewed it"
+    case leasesExpiredTogether = "several leases ended in one entry"
+    case lockPassedOn = "a lock passed on to the next in its queue"
+    case staleTokenRefused = "an old fencing token was refused"
+    case watcherCutOff = "a watcher fell behind the retained history"
+
     case transactionRolledBack = "a transaction was refused after its first step"
     case transactionReplayed = "a retried transaction was answered by a replay"
     case messageExpired = "a message reached its topic's maximum age"
@@ -138,12 +139,6 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case snapshotInBadWorld = "a snapshot was sent while links or disks were slow"
     case rollbackNoticed = "a member noticed that its directory was rolled back"
     case directoryRemoved = "the directory of a running member was removed"
-
-    /// The situations that only runs with tenants can reach.
-    package static let ofTenants = Array(allCases.drop { $0 != .transactionRolledBack }.prefix { $0 != .etcdReadInJob })
-    package static let ofEtcd = Array(allCases.drop { $0 != .etcdReadInJob }.prefix { $0 != .consulQueryWoken })
-    package static let ofConsul = Array(allCases.drop { $0 != .consulQueryWoken }.dropLast(ofBadWorld.count))
-    package static let ofBadWorld = Array(allCases.drop { $0 != .leaderKilledInBadWorld })
 }
 
 /// Coverage counters for one run or for many.
@@ -198,7 +193,7 @@ package struct Coverage: Equatable, Sendable {
         let rare = Occurrence.allCases.filter { self[$0] * 20 < runs }.map {
             "\($0.rawValue): in \(self[$0]) of \(runs) seeds, but 5 % are required"
         }
-        return rare + gaps(among: Array(Sometimes.allCases.prefix { $0 != Sometimes.ofTenants[0] }))
+        return rare + gaps(among: SeedKind.tree.situations)
     }
 
     func gaps(among required: [Sometimes]) -> [String] {

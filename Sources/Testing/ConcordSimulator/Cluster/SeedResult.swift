@@ -54,21 +54,13 @@ package struct SwarmSummary: Sendable {
     package private(set) var operationsCount = 0
     package private(set) var shapes = ShapeCoverage()
     private var responses = ResponseCoverage()
-    private var tenantSeeds = 0
-    private var etcdSeeds = 0
-    private var consulSeeds = 0
-    private var apiSeeds = 0
-    private var badWorldSeeds = 0
+    private var kind = SeedKind.tree
 
     package init() {}
 
     package mutating func add(_ result: SeedResult) {
         seeds += 1
-        if SimulationPlan.tenantSeeds.contains(result.seed) { tenantSeeds += 1 }
-        if SimulationPlan.etcdSeeds.contains(result.seed) { etcdSeeds += 1 }
-        if SimulationPlan.consulSeeds.contains(result.seed) { consulSeeds += 1 }
-        if SimulationPlan.apiSeeds.contains(result.seed) { apiSeeds += 1 }
-        if SimulationPlan.badWorldSeeds.contains(result.seed) { badWorldSeeds += 1 }
+        kind = SeedKind(of: result.seed)
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
         responses.merge(result.responses)
@@ -80,13 +72,11 @@ package struct SwarmSummary: Sendable {
 
     /// Descriptions of what the seeds failed to cover.
     package var gaps: [String] {
-        guard eventsCount > 0 else { return [] }
-        guard badWorldSeeds == 0 else { return coverage.gaps(among: Sometimes.ofBadWorld) }
-        guard apiSeeds == 0 else { return shapes.gaps }
-        guard consulSeeds == 0 else { return coverage.gaps(among: Sometimes.ofConsul) }
-        guard etcdSeeds == 0 else { return coverage.gaps(among: Sometimes.ofEtcd) }
-        guard tenantSeeds > 0 else { return coverage.gaps + responses.gaps }
-        return coverage.gaps(among: Sometimes.ofTenants)
+        switch kind {
+        case .tree: coverage.gaps + responses.gaps
+        case .api: shapes.gaps
+        default: coverage.gaps(among: kind.situations)
+        }
     }
 
     package var virtualHours: Double { Double(virtualMicroseconds) / 3.6e9 }

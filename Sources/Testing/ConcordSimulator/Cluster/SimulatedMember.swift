@@ -63,10 +63,6 @@ final class SimulatedMember {
     /// The deadline of each pending request, in milliseconds on the member's clock.
     var deadlines: [RequestID: UInt64] = [:]
     var answered: Set<RequestID> = []
-    /// The numbers of the watchers that stream from this member.
-    var watchers: [Int] = []
-    /// Whether the replica reports the changes of each turn.
-    var tracksChanges = false
     /// The last append or heartbeat received from a leader.
     var leaderContact: LeaderContact?
     /// Counts the pre-vote requests that arrived while the member had no live leader and that it has yet to grant.
@@ -75,7 +71,6 @@ final class SimulatedMember {
     var handover: Handover?
     /// Where each write was last forwarded, by its sequence.
     var forwards: [UInt64: (member: Int, connection: UInt64)] = [:]
-    var heardClock = HeardClock()
     /// The member's time at the start of its latest turn, which holds for all of that turn.
     var turnMilliseconds: UInt64 = 0
     var ingress: MemberIngress?
@@ -88,6 +83,8 @@ final class SimulatedMember {
     var build = SimulatedBuild()
     /// The build of the running process.
     var runningBuild = SimulatedBuild()
+    /// The highest index that any of its processes has applied.
+    var highestAppliedIndex = 0
     /// How many times the member's address has changed.
     var moves = 0
     /// The highest feature level that the member has advertised.
@@ -182,7 +179,6 @@ final class SimulatedMember {
         logJobs = []
         snapshots = nil
         snapshotStepIsScheduled = false
-        heardClock = HeardClock()
         forwards = [:]
         unfinishedWrites = []
         slowestWriteMilliseconds = 0
@@ -194,7 +190,6 @@ final class SimulatedMember {
         waiting = [:]
         deadlines = [:]
         answered = []
-        tracksChanges = false
         leaderContact = nil
         grantablePreVotes = [:]
         handover = nil

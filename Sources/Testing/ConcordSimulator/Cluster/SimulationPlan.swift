@@ -1,10 +1,12 @@
 import ConcordBytes
+import ConcordModel
 package import ConcordRaft
 package import ConcordReplica
 
 /// The parameters that a seed determines before the run starts. A failing run is shrunk by reducing its plan.
 package struct SimulationPlan: Sendable {
     package let seed: UInt64
+    let kind: SeedKind
     /// The initial cluster size, from 1 to 7.
     package var members: Int
     /// The number of extra members that wait to be added to the cluster.
@@ -32,7 +34,7 @@ package struct SimulationPlan: Sendable {
     package private(set) var jobThreshold: Int?
     /// The share of jobs that outlast an election timeout or two during the fault phase.
     let slowJobsPercent: UInt64
-    /// Whether service instances with health checks replace the lease holders.
+    /// Whether registrants run beside the tree clients.
     package private(set) var hasHealthChecks: Bool
     /// The snapshot threshold, and the chunk and window sizes for transfers.
     package var snapshots: SnapshotSettings
@@ -43,34 +45,20 @@ package struct SimulationPlan: Sendable {
     static let stateChecks = StateCheckSettings(
         reportMilliseconds: 250, disagreementTimeoutMilliseconds: 3000, stepMilliseconds: 10, pauseMilliseconds: 400)
 
-    /// In these seeds, tenants with tokens, transactions and topics replace the tree clients and lease holders. A range
-    /// of their own keeps the runs of all other seeds, and the failures recorded for them, unchanged.
-    package static let tenantSeeds: Range<UInt64> = 1_000_000_000..<2_000_000_000
+    /// Wire clients and their faults start this late, because a member that is lost earlier keeps the feature level
+    /// from rising.
+    static let wireStartMicroseconds: UInt64 = 800_000
 
-    /// Tenants and faults start this late, because a member that is lost earlier keeps the feature level from rising.
-    static let tenantStartMicroseconds: UInt64 = 800_000
+    /// Whether all clocks stay within the drift bound. Lease timing is guaranteed only then.
+    var hasTrueClocks: Bool { classes.isDisjoint(with: [.wildDrift, .clockJump]) }
 
-    /// In these seeds, etcd's clients do the same. They speak to the front ends, in bytes.
-    package static let etcdSeeds: Range<UInt64> = 2_000_000_000..<3_000_000_000
-
-    /// The same for Consul's clients.
-    package static let consulSeeds: Range<UInt64> = 3_000_000_000..<4_000_000_000
-
-    /// The same for clients of the whole HTTP API and of ZooKeeper's protocol.
-    package static let apiSeeds: Range<UInt64> = 4_000_000_000..<5_000_000_000
-
-    /// These seeds run in a `BadWorld`: the even ones with the clients and faults of the first billion, and the odd
-    /// ones with an `EndurancePlan`.
-    package static let badWorldSeeds: Range<UInt64> = 12_000_000_000..<13_000_000_000
-
-    var hasTenants: Bool { SimulationPlan.tenantSeeds.contains(seed) }
-    var hasEtcdClients: Bool { SimulationPlan.etcdSeeds.contains(seed) }
-    var hasConsulClients: Bool { SimulationPlan.consulSeeds.contains(seed) }
-    var hasAPIClients: Bool { SimulationPlan.apiSeeds.contains(seed) }
-    var hasTreeClients: Bool { !hasTenants && !hasEtcdClients && !hasConsulClients && !hasAPIClients }
+    /// The feature level that the clients need. Leases came with level 3.
+    var featureLevelMin: UInt16 { !kind.hasWireClients ? 1 : classes.contains(.upgrade) ? 3 : ModelLimits.featureLevel }
 
     package init(seed: UInt64) {
         self.seed = seed
+        let kind = SeedKind(of: seed)
+        self.kind = kind
         var random = SeededRandom(seed: seed ^ 0x5157_4152_4D00)
         members = SimulationPlan.sizes[Int(random.below(UInt64(SimulationPlan.sizes.count)))]
         classes = SimulationPlan.drawClasses(&random)
@@ -78,13 +66,12 @@ package struct SimulationPlan: Sendable {
         // These faults are excluded because a permanently lost member would have to be tolerable in every later
         // configuration.
         if classes.contains(.membership) { classes.subtract([.wipe, .bitRot, .badMemory]) }
-        let hasTenants = (SimulationPlan.tenantSeeds.lowerBound..<SimulationPlan.apiSeeds.upperBound).contains(seed)
-        // All these clients need a high feature level, and compare the stored outcomes that memory corruption alters.
-        if hasTenants { classes.subtract([.upgrade, .badMemory]) }
+        // The models compare the stored outcomes that memory corruption alters, and all but holders need the last level.
+        if kind.hasWireClients { classes.subtract(kind == .holders ? [.badMemory] : [.upgrade, .badMemory]) }
         // Only without faults is it known when each answer is due.
-        if SimulationPlan.apiSeeds.contains(seed), seed.isMultiple(of: 3) { classes = [] }
+        if kind.profile != nil, seed.isMultiple(of: kind == .api ? 3 : 7) { classes = [] }
         // A few runs outlast the ten-minute retention of idempotency records.
-        let isLong = random.chance(percent: 2) && !hasTenants && !SimulationPlan.badWorldSeeds.contains(seed)
+        let isLong = random.chance(percent: 2) && kind == .tree
         faultyMicroseconds = isLong ? 700_000_000 : 1_000_000 + random.below(7_000_000)
         encodesMessages = random.chance(percent: 25)
         segmentBytes = [16 << 10, 32 << 10, 64 << 10, 256 << 10][Int(random.below(4))]
@@ -105,7 +92,7 @@ package struct SimulationPlan: Sendable {
         slowJobsPercent = jobs.draw(from: [0, 1, 5, 20])
         // This constant does the same for health checks.
         var health = SeededRandom(seed: seed ^ 0x4845_005C_9596_7000)
-        hasHealthChecks = health.chance(percent: 24) && !hasTenants
+        hasHealthChecks = health.chance(percent: 24) && !kind.hasWireClients
         let chunkBytes = [100, 700, 5000, 256 << 10][Int(random.below(4))]
         snapshots = SnapshotSettings(
             logBytes: [300, 2000, 10_000, 40_000, 64 << 20][Int(random.below(5))], chunkBytes: chunkBytes,
@@ -116,14 +103,14 @@ package struct SimulationPlan: Sendable {
         if classes.contains(.wildDrift) || classes.contains(.clockJump) {
             workload.keyLifetimeMicroseconds = 200_000_000
         }
-        if hasTenants { workload.retryModes = Array(repeating: .key, count: 2 + Int(random.below(3))) }
+        if kind.hasWireClients { workload.retryModes = Array(repeating: .key, count: 2 + Int(random.below(3))) }
         self.workload = workload
         faults = []
-        if SimulationPlan.badWorldSeeds.contains(seed) { enterBadWorld(&random) }
+        if kind == .badWorld || kind == .holders && seed.isMultiple(of: 10) { enterBadWorld(&random) }
         faults = drawFaults(&random, isLong: isLong)
-        guard hasTenants else { return }
-        for index in faults.indices { faults[index].time += SimulationPlan.tenantStartMicroseconds }
-        faultyMicroseconds += SimulationPlan.tenantStartMicroseconds
+        guard kind.hasWireClients else { return }
+        for index in faults.indices { faults[index].time += SimulationPlan.wireStartMicroseconds }
+        faultyMicroseconds += SimulationPlan.wireStartMicroseconds
     }
 
     private mutating func enterBadWorld(_ random: inout SeededRandom) {

@@ -67,12 +67,17 @@ extension ClusterSimulation {
             case .consul(.destroySession(let id)):
                 if past.current.model.end(id, index: index, clock: state.clock) { past.commit() }
             case .lease(.expire(let leases)):
-                for id in past.current.model.sessions.keys.sorted(by: { $0.lease.rawValue < $1.lease.rawValue })
-                where leases.contains(id.lease) {
-                    past.current.model.end(id, index: past.revision + 2, clock: state.clock)
+                let sessions = past.current.model.sessions.keys.filter { leases.contains($0.lease) }
+                let ending = Set(committed.expired + sessions.map(\.lease))
+                for lease in ending.sorted(by: { $0.rawValue < $1.rawValue }) {
+                    if let id = sessions.first(where: { $0.lease == lease }) {
+                        past.current.model.end(id, index: past.revision + 2, clock: state.clock)
+                    }
                     if !past.current.model.touched.isEmpty { coverage.reached(.consulSessionExpired) }
                     past.commit()
                 }
+                // The leases of other protocols may have emptied containers.
+                while ending.count > sessions.count, past.revision < state.revision.rawValue { past.commit() }
             case let operation:
                 if operation == .expireNodes { past.current.model.endDelays(clock: state.clock) }
                 let names = past.current.model.apply(operation)
@@ -159,8 +164,7 @@ extension ClusterSimulation {
             return nil
         }
         coverage.reached(.consulQueryTimedOut)
-        let hasTrueClocks = plan.classes.isDisjoint(with: [.wildDrift, .clockJump])
-        return hasTrueClocks && waited + 2000 < wait * 980 ? "the query did not wait" : nil
+        return plan.hasTrueClocks && !call.isHindered && waited + 2000 < wait * 980 ? "the query did not wait" : nil
     }
 }
 

@@ -61,6 +61,9 @@ extension ClusterSimulation {
                     Prediction(operation: operation, result: result, before: before, after: model.revision))
                 if case .grant = operation, let lease = state.etcdLease(chosen) { ids[lease] = chosen }
             case .lease(.expire(let leases)):
+                // The leases of other protocols end first, and the containers that they have emptied go last.
+                let othersCount = committed.expired.count { ids[$0] == nil }
+                model.advance(to: model.revision + UInt64(othersCount))
                 for lease in leases.sorted(by: { $0.rawValue < $1.rawValue }) {
                     guard let id = ids[lease], ids.keys.allSatisfy({ ids[$0] != id || $0.rawValue <= lease.rawValue })
                     else { continue }
@@ -68,6 +71,7 @@ extension ClusterSimulation {
                         coverage.reached(.etcdLeaseExpired)
                     }
                 }
+                if othersCount > 0 { model.advance(to: state.etcdRevision) }
             default: model.advance(to: state.etcdRevision)
             }
             guard model.revision != state.etcdRevision || model.leases != Set(state.etcdLeaseIDs) else { return }
@@ -167,8 +171,7 @@ extension ClusterSimulation {
         let settled = (lives ? revocations : grants).filter { $0.code == 0 && $0.returnedAt < call.invokedAt }
         guard let first = settled.last, !isUndone(first, by: lives ? grants : revocations) else { return nil }
         if lives { return "the lease was revoked at \(first.returnedAt) µs" }
-        let hasTrueClocks = plan.classes.isDisjoint(with: [.wildDrift, .clockJump])
-        return hasTrueClocks && call.returnedAt < first.invokedAt + 1_900_000
+        return plan.hasTrueClocks && call.returnedAt < first.invokedAt + 1_900_000
             ? "the lease was granted at \(first.invokedAt) µs" : nil
     }
 }

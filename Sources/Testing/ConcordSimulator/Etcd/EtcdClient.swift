@@ -1,157 +1,167 @@
+import ConcordBytes
+import ConcordEtcd
+import ConcordGateway
 import ConcordModel
+import ConcordReference
+import ConcordScripted
 
-/// A program that uses etcd's protocol: one request at a time, beside a stream of watches that it resumes by itself.
-final class EtcdClient {
-    enum Request {
-        /// A transaction of one step without comparisons is sent as Range, Put or DeleteRange.
-        case operation(EtcdOperation, isSerializable: Bool)
-        case keepAlive(Int64)
-        case timeToLive(Int64)
-        case lock(lease: Int64)
-        case unlock([UInt8])
-    }
+struct EtcdWorkload {
+    var requests: EtcdRequests
+    /// `nil` in a run without these clients.
+    var budgets: EtcdBudgets?
+    /// The calls that have ended, with or without an answer.
+    var calls: [EtcdClient.Call] = []
+    var watches: [EtcdClient.Watch] = []
+    /// The highest Compact that has been acknowledged.
+    var compacted: Int64 = -1
+}
 
-    /// One call, and what the client knew when it made it.
-    struct Call {
-        let request: Request
-        let stream: Int32
-        let invokedAt: UInt64
-        let revisionMin: UInt64
-        let compactedMin: Int64
-        var response: WireMessage?
-        var code = 14
-        var message = ""
-        var returnedAt = UInt64.max
-    }
-
-    /// A watch through all its resumptions, until it is compacted.
-    final class Watch {
-        let range: EtcdRange
-        /// etcd's number of the filter: 0 drops puts, and 1 deletions.
-        let filter: Int64?
-        let wantsPrevious: Bool
-        /// The first revision; 0 until a watch from now has been created.
-        var start: UInt64
-        /// The client has been told that it has all events up to this revision.
-        var covered: UInt64
-        var events: [EtcdEvent] = []
-        var compactedAt: Int64?
-        var isCreated = false
-
-        init(_ range: EtcdRange, filter: Int64?, wantsPrevious: Bool, start: UInt64) {
-            self.range = range
-            self.filter = filter
-            self.wantsPrevious = wantsPrevious
-            self.start = start
-            covered = max(start, 1) - 1
+extension ClusterSimulation {
+    func startEtcdClients() {
+        var budgets = EtcdBudgets()
+        if chance(60) {
+            budgets.inlineSteps = wire.random.draw(from: [0, 10, 1000])
+            budgets.scanStride = wire.random.draw(from: [1, 2, 256])
+            budgets.eventBytes = wire.random.draw(from: [1, 60, 1 << 20])
+            budgets.streamBytes = wire.random.draw(from: [1, 300, 1 << 20])
+            budgets.pendingEvents = wire.random.draw(from: [1, 6, 1000])
         }
-
-        var creation: WireMessage {
-            let request = WireMessage(range).with(3, "start_revision", start == 0 ? 0 : Int64(covered) + 1)
-                .with(4, "progress_notify", true).with(5, "filters", filter.map { [UInt8($0)] } ?? [])
-                .with(6, "prev_kv", wantsPrevious)
-            return WireMessage().with(1, "create_request", [request])
-        }
-    }
-
-    let speaksJSON: Bool
-    var requestsLeft: Int
-    var link: (connection: WireConnection, member: SimulatedMember, process: UInt64)?
-    var call: Call?
-    /// By their id on the stream.
-    var watches: [Watch] = []
-    var watchStream: Int32?
-    var heldLock: [UInt8]?
-    /// The client reads nothing until this time.
-    var stalledUntil: UInt64 = 0
-    var wakeAt: UInt64 = 0
-    /// The revision of the client's last read, which its watches must reach.
-    var finalRevision: UInt64?
-
-    init(speaksJSON: Bool, requests: Int) {
-        self.speaksJSON = speaksJSON
-        requestsLeft = requests
-    }
-
-    var isDone: Bool {
-        finalRevision.map { revision in
-            watches.allSatisfy { $0.compactedAt != nil || $0.start > 0 && $0.covered >= revision }
-        } ?? false
-    }
-
-    /// - Returns: what is wrong with a response of the watch stream.
-    func take(watchResponse response: WireMessage) -> String? {
-        let id = Int(response.number(2, "watch_id"))
-        guard id != -1 else {
-            for watch in watches where watch.isCreated && watch.compactedAt == nil {
-                guard response.revision >= watch.covered else { return "progress goes back before \(watch.covered)" }
-                watch.covered = response.revision
-            }
-            return response.number(4, "canceled") == 0 ? nil : "a watch was refused"
-        }
-        guard watches.indices.contains(id), case let watch = watches[id], watch.compactedAt == nil,
-            watch.isCreated != (response.number(3, "created") == 1)
-        else { return "watch \(id) is not in a state to get a response" }
-        if !watch.isCreated {
-            watch.isCreated = true
-            if watch.start == 0 { (watch.start, watch.covered) = (response.revision + 1, response.revision) }
-        } else if response.number(4, "canceled") == 1 {
-            watch.compactedAt = response.number(5, "compact_revision")
-        } else {
-            let events = response.events
-            let reached = events.last?.current.modified ?? response.revision
-            guard events.first.map({ $0.current.modified > watch.covered }) ?? (reached >= watch.covered),
-                reached <= response.revision
-            else {
-                return "watch \(id) gets revision \(reached) after it was told that it had all up to \(watch.covered)"
-            }
-            watch.events += events
-            watch.covered = reached
-        }
-        return nil
+        etcd.budgets = budgets
+        for number in 0...plan.workload.clients { start(EtcdClient(self, speaksJSON: number > 0 && chance(25))) }
     }
 }
 
-extension EtcdClient.Request {
-    static let lockName: [UInt8] = [0x6C]
+/// A program that uses etcd's protocol: one request at a time, beside a stream of watches that it resumes by itself.
+final class EtcdClient: WireClient {
+    private unowned let simulation: ClusterSimulation
+    private let speaksJSON: Bool
+    private var requestsLeft = 50
+    private var connection: WireConnection?
+    private var call: Call?
+    /// By their id on the stream.
+    private(set) var watches: [Watch] = []
+    private var watchStream: Int32?
+    private var heldLock: [UInt8]?
+    /// The revision of the client's last read, which its watches must reach.
+    private var finalRevision: UInt64?
 
-    /// The number of the response's kind in a `ResponseOp`.
-    var resultKind: Int {
-        guard case .operation(.transaction(let transaction), _) = self, transaction.comparisons.isEmpty,
-            transaction.failure.isEmpty, transaction.success.count == 1
-        else { return 4 }
-        return switch transaction.success[0] {
-        case .read: 1
-        case .put: 2
-        case .delete: 3
-        case .nested: 4
+    init(_ simulation: ClusterSimulation, speaksJSON: Bool) {
+        self.simulation = simulation
+        self.speaksJSON = speaksJSON
+    }
+
+    private var requests: EtcdRequests {
+        get { simulation.etcd.requests }
+        set { simulation.etcd.requests = newValue }
+    }
+
+    var isReady: Bool { simulation.guestHeaders != nil }
+
+    var hasFinished: Bool {
+        guard let finalRevision else { return !isReady && simulation.isFinaleOver }
+        return watches.allSatisfy { $0.compactedAt != nil || $0.start > 0 && $0.covered >= finalRevision }
+    }
+
+    func connect(to member: SimulatedMember, _ ingress: MemberIngress, from address: String) -> (Conversation, Channel)
+    {
+        let channel = ingress.port.connect(from: Channel.Origin(address: address))
+        connection = WireConnection(channel, speaksJSON: speaksJSON)
+        connection?.headers = simulation.guestHeaders ?? []
+        return (Conversation(), channel)
+    }
+
+    func impatience(on link: WireLink) -> UInt64? {
+        if let call, simulation.now > call.invokedAt + 1_500_000 { return 100 }
+        return simulation.healing != nil ? nil : call == nil ? 10 : 4
+    }
+
+    func leave() {
+        if let call = call.take() { simulation.etcd.calls.append(call) }
+        watchStream = nil
+        connection = nil
+    }
+
+    func act(on link: WireLink) {
+        guard let connection else { return }
+        if watchStream == nil, !speaksJSON { openWatches(on: connection) }
+        if call == nil, let request = drawRequest() {
+            let (method, message) = request.wire
+            link.conversation.trace?("asks \(request)")
+            call = connection.call(method, [message]).map {
+                Call(
+                    request: request, stream: $0, invokedAt: simulation.now, revisionMin: requests.revision,
+                    compactedMin: simulation.etcd.compacted)
+            }
+        }
+        link.send(&connection.inFlight)
+    }
+
+    private func drawRequest() -> Request? {
+        guard simulation.mustServeSince == nil else {
+            let everything = EtcdTransaction(then: [.read(EtcdRead(EtcdRange([0], end: [0])))])
+            return finalRevision == nil ? .operation(.transaction(everything), isSerializable: false) : nil
+        }
+        guard requestsLeft > 0 else { return nil }
+        requestsLeft -= 1
+        if simulation.chance(40), let key = heldLock.take() { return .unlock(key) }
+        return switch requests.random.below(100) {
+        case ..<10: .keepAlive(requests.leaseID())
+        case ..<13: .timeToLive(requests.leaseID())
+        case ..<18: .lock(lease: requests.leaseID())
+        default: .operation(requests.operation(), isSerializable: simulation.chance(20))
         }
     }
 
-    var wire: (method: (grpc: String, json: String), message: WireMessage) {
-        func named(_ service: String, _ method: String, _ route: String) -> (String, String) {
-            ("etcdserverpb.\(service)/\(method)", route)
+    private func openWatches(on connection: WireConnection) {
+        watches.removeAll { $0.compactedAt != nil }
+        while watches.count < 3 {
+            let start = simulation.chance(30) ? 0 : requests.someRevision() + (simulation.chance(15) ? 4 : 0)
+            let watch = Watch(
+                simulation.chance(40) ? EtcdRange([0], end: [0]) : EtcdRange(prefix: requests.range().key),
+                filter: simulation.chance(25) ? Int64(requests.random.below(2)) : nil,
+                wantsPrevious: simulation.chance(50),
+                start: UInt64(start))
+            watches.append(watch)
+            simulation.etcd.watches.append(watch)
         }
-        let empty = WireMessage()
-        switch self {
-        case .operation(.transaction(let transaction), let isSerializable):
-            let name = ["Range", "Put", "DeleteRange", "Txn"][resultKind - 1]
-            let step = resultKind == 4 ? .nested(transaction) : transaction.success[0]
-            return (named("KV", name, "kv/" + name.lowercased()), WireMessage(step, isSerializable: isSerializable))
-        case .operation(.compact(let revision), _):
-            return (named("KV", "Compact", "kv/compaction"), empty.with(1, "revision", revision))
-        case .operation(.grant(let id, let seconds), _):
-            return (named("Lease", "LeaseGrant", "lease/grant"), empty.with(1, "TTL", seconds).with(2, "ID", id))
-        case .operation(.revoke(let id), _):
-            return (named("Lease", "LeaseRevoke", "kv/lease/revoke"), empty.with(1, "ID", id))
-        case .operation(.access, _), .operation(.importing, _), .operation(.alarm, _):
-            preconditionFailure("no simulated client sends this")
-        case .keepAlive(let id): return (named("Lease", "LeaseKeepAlive", "lease/keepalive"), empty.with(1, "ID", id))
-        case .timeToLive(let id):
-            return (named("Lease", "LeaseTimeToLive", "lease/timetolive"), empty.with(1, "ID", id))
-        case .lock(let lease):
-            return (("v3lockpb.Lock/Lock", "lock/lock"), empty.with(1, "name", Self.lockName).with(2, "lease", lease))
-        case .unlock(let key): return (("v3lockpb.Lock/Unlock", "lock/unlock"), empty.with(1, "key", key))
+        for watch in watches { watch.isCreated = false }
+        let progress = simulation.chance(60) ? [WireMessage().with(3, "progress_request", [WireMessage()])] : []
+        watchStream = connection.call(
+            ("etcdserverpb.Watch/Watch", "watch"), watches.map(\.creation) + progress,
+            metadata: simulation.chance(50) ? [("hasleader", "true")] : [])
+    }
+
+    func read(on link: WireLink) -> Bool {
+        guard let connection, connection.channel === link.channel, !link.channel.output.isEmpty else { return false }
+        let wasWaiting = call != nil
+        for (stream, event) in connection.read() {
+            link.conversation.trace?("gets \(event)")
+            switch event {
+            case .message(let response) where stream == watchStream:
+                if let wrong = take(watchResponse: response) { simulation.problem("\(link.seat.name): \(wrong)") }
+            case .end(let code, let message) where stream == watchStream:
+                if code != 14 {
+                    simulation.problem("a watch stream ends with code \(code), after which clients give up: \(message)")
+                }
+                watchStream = nil
+            case .message(let response): call?.response = response
+            case .end(let code, let message): finishCall(code: code, message)
+            }
         }
+        link.send(&connection.inFlight)
+        return wasWaiting && call == nil
+    }
+
+    private func finishCall(code: Int, _ message: String) {
+        guard var call = call.take() else { return }
+        (call.code, call.message, call.returnedAt) = (code, message, simulation.now)
+        simulation.etcd.calls.append(call)
+        guard code == 0, let response = call.response else { return }
+        requests.revision = max(requests.revision, response.revision)
+        if case .lock = call.request { heldLock = response.bytes(2, "key") }
+        if case .operation(.compact(let revision), _) = call.request {
+            simulation.etcd.compacted = max(simulation.etcd.compacted, revision)
+        }
+        if call.invokedAt >= simulation.mustServeSince ?? .max { finalRevision = response.revision }
     }
 }

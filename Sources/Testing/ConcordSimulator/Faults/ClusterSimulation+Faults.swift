@@ -261,7 +261,7 @@ extension ClusterSimulation {
         // Unless it has exited by then, the process is killed.
         let end = random.chance(percent: 70) ? now + random.below(400_000) : nil
         if let end { events.schedule(.perform(.stopping(member, process: member.process)), at: end) }
-        if plan.hasAPIClients, end ?? .max < plan.faultyMicroseconds {
+        if plan.kind.hasWireClients, end ?? .max < plan.faultyMicroseconds {
             beginShutdown(of: member)
         } else {
             step(member, random.chance(percent: 70) ? .stepDown : .resign)

@@ -14,11 +14,11 @@ struct SimulatedBuild {
     /// The operator's cap on the cluster's feature level.
     var featureLevelMax: UInt16?
 
-    static func drawn(_ random: inout SeededRandom) -> SimulatedBuild {
-        SimulatedBuild(
-            featureLevel: UInt16(1 + random.below(UInt64(ModelLimits.featureLevel))),
-            featureLevelMax: random.chance(percent: 20)
-                ? UInt16(1 + random.below(UInt64(ModelLimits.featureLevel))) : nil)
+    static func drawn(atLeast least: UInt16, _ random: inout SeededRandom) -> SimulatedBuild {
+        let levels = Array(least...ModelLimits.featureLevel)
+        return SimulatedBuild(
+            featureLevel: random.draw(from: levels),
+            featureLevelMax: random.chance(percent: 20) ? random.draw(from: levels) : nil)
     }
 
     mutating func supports(atLeast level: UInt16) {
@@ -36,7 +36,7 @@ struct Upgrades {
 
 extension ClusterSimulation {
     func drawBuilds(_ random: inout SeededRandom) {
-        for member in members { member.build = .drawn(&random) }
+        for member in members { member.build = .drawn(atLeast: plan.featureLevelMin, &random) }
         upgrades.relocatedMember = Int(random.below(UInt64(plan.members)))
     }
 
@@ -72,7 +72,7 @@ extension ClusterSimulation {
     func changeBuild(of member: SimulatedMember, _ random: inout SeededRandom) {
         coverage.count(.upgrades)
         let before = member.build.featureLevel
-        member.build = .drawn(&random)
+        member.build = .drawn(atLeast: plan.featureLevelMin, &random)
         // Prefer upgrades, so that the cluster's feature level rises.
         if random.chance(percent: 75) { member.build.supports(atLeast: before) }
         traceEvent("\(member.name) will restart with level \(member.build.featureLevel)")

@@ -95,7 +95,8 @@ extension ClusterSimulation {
         let heard = health.reports.filter { $0.instance == verdict.instance && $0.acknowledgedAt < verdict.time }
         let last = max(heard.map(\.sentAt).max() ?? 0, verdict.check.definedTime)
         let ttl = verdict.check.definition.ttlMilliseconds ?? .max / 100_000
-        return clocksAreRight && verdict.time < last + ttl * 100_000 / 99 ? "a TTL of \(last) µs expires early" : nil
+        return plan.hasTrueClocks && verdict.time < last + ttl * 100_000 / 99
+            ? "a TTL of \(last) µs expires early" : nil
     }
 
     // MARK: The end

@@ -8,15 +8,12 @@ import ConcordReference
 package import ConcordScripted
 package import ConcordZooKeeper
 
-// Wires the production front ends to a port as the server does.
+// Gives a port the front ends of one protocol, for scenarios and tests.
 
 extension MemoryPort {
     /// Serves the HTTP API, and etcd's protocol on the same connections.
     package func serveEtcd(budgets: EtcdBudgets = EtcdBudgets()) {
-        var settings = EtcdSettings { password, salt, _ in SHA256.digest((salt + password)[...]) }
-        settings.progressMilliseconds = 200
-        settings.budgets = budgets
-        let etcd = EtcdFrontEnd(settings: settings, gateway)
+        let etcd = EtcdFrontEnd(settings: .simulated(budgets), gateway)
         serveHTTP().guest = HTTPGuest(
             etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
         add(etcd)
@@ -44,6 +41,15 @@ extension MemoryPort {
 
     package func connect(toZooKeeper: Bool, from origin: Channel.Origin) -> Channel {
         connect(to: toZooKeeper ? frontEnds.first { $0 is ZooKeeperFrontEnd } : nil, from: origin)
+    }
+}
+
+extension EtcdSettings {
+    static func simulated(_ budgets: EtcdBudgets) -> EtcdSettings {
+        var settings = EtcdSettings { password, salt, _ in SHA256.digest((salt + password)[...]) }
+        settings.progressMilliseconds = 200
+        settings.budgets = budgets
+        return settings
     }
 }
 

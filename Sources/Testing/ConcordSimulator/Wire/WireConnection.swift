@@ -23,6 +23,8 @@ package final class WireConnection {
     package let channel: Channel
     /// What the client has sent and the member has not received.
     package var inFlight = ByteQueue()
+    /// Sent with every request.
+    var headers: [(String, String)] = []
     private let session: HTTP2Session?
     private var streams: [Int32: Stream] = [:]
     private var parser = HTTPResponseParser()
@@ -49,11 +51,13 @@ package final class WireConnection {
             ("content-type", "application/grpc"),
         ]
         defer { session.send(into: &inFlight) }
-        return session.request(headers: head + metadata, body: messages.flatMap(\.framed))
+        return session.request(headers: head + headers + metadata, body: messages.flatMap(\.framed))
     }
 
     package func send(_ method: String, _ target: String, body: String = "") {
-        let head = "\(method) \(target) HTTP/1.1\r\nHost: 10.0.0.2\r\nContent-Length: \(body.utf8.count)\r\n\r\n"
+        let fields = headers.map { "\($0): \($1)\r\n" }.joined()
+        let head =
+            "\(method) \(target) HTTP/1.1\r\nHost: 10.0.0.2\r\n\(fields)Content-Length: \(body.utf8.count)\r\n\r\n"
         inFlight.append(Array((head + body).utf8))
     }
 

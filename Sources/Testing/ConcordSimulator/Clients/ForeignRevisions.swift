@@ -1,7 +1,7 @@
 import ConcordChecker
 import ConcordModel
 
-/// The revisions created by lease holders. The tree model expects every revision to change a node in its tree, so the
+/// The revisions created by registrants. The tree model expects every revision to change a node in its tree, so the
 /// clients' history is renumbered to skip these.
 struct ForeignRevisions {
     /// Sorted in ascending order.

@@ -1,0 +1,60 @@
+import ConcordReference
+
+/// What a seed runs. Each kind has a billion seeds, in this order, so that a new kind changes no run of another.
+package enum SeedKind: String, CaseIterable, Sendable {
+    /// Tree clients and registrants, which talk to the replica, and the trials of components.
+    case tree
+    case tenants, etcd, consul, api
+    case etcdScenario = "etcd-scenario"
+    case consulScenario = "consul-scenario"
+    case httpScenario = "http-scenario"
+    case zooKeeperScenario = "zookeeper-scenario"
+    case stateScenario = "state-scenario"
+    case replicaScenario = "replica-scenario"
+    case dnsScenario = "dns-scenario"
+    /// Even seeds have the clients and faults of `tree`, and odd ones an `EndurancePlan`.
+    case badWorld = "bad-world"
+    case holders
+    /// All protocols on the same members, with tokens.
+    case mixed
+
+    package static let seedsCount: UInt64 = 1_000_000_000
+
+    package init(of seed: UInt64) { self = Self.allCases.first { $0.seeds.contains(seed) } ?? .tree }
+
+    package var seeds: Range<UInt64> {
+        let first = UInt64(Self.allCases.prefix { $0 != self }.count) * Self.seedsCount
+        return first..<first + Self.seedsCount
+    }
+
+    /// What the clients of the HTTP API ask, if there are any.
+    var profile: RequestGenerator.Profile? {
+        switch self {
+        case .api: .wholeAPI
+        case .tenants: .tenants
+        case .holders: .holders
+        case .mixed: .besideGuests
+        default: nil
+        }
+    }
+
+    /// Whether the clients speak to the front ends, in bytes.
+    var hasWireClients: Bool { profile != nil || self == .etcd || self == .consul }
+
+    /// The situations that a batch of these seeds must reach.
+    package var situations: [Sometimes] {
+        func all(from first: Sometimes, through last: Sometimes) -> [Sometimes] {
+            Sometimes.allCases.drop { $0 != first }.prefix { $0 != last } + [last]
+        }
+        return switch self {
+        case .tree: all(from: .crashWhileOpening, through: .instanceGone)
+        case .holders: all(from: .renewalDuringJob, through: .watcherCutOff)
+        case .tenants: all(from: .transactionRolledBack, through: .watchLostItsRight)
+        case .etcd: all(from: .etcdReadInJob, through: .etcdLockPassedOn)
+        case .consul: all(from: .consulQueryWoken, through: .consulTransactionFailed)
+        case .badWorld: all(from: .leaderKilledInBadWorld, through: .directoryRemoved)
+        case .mixed: [.leaseExpired, .tokenRevoked] + Self.etcd.situations + Self.consul.situations
+        default: []
+        }
+    }
+}

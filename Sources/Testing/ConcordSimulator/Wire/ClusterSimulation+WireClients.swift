@@ -1,0 +1,231 @@
+import ConcordBytes
+import ConcordGateway
+import ConcordModel
+import ConcordRaft
+import ConcordReference
+import ConcordReplica
+import ConcordScripted
+import ConcordState
+
+// Connects, stalls and disconnects the clients of every protocol.
+
+struct WireWorkload {
+    enum Event {
+        case beat(WireSeat)
+        /// The client's next bytes reach the member.
+        case arrival(WireLink)
+        case job(SimulatedMember, process: UInt64)
+    }
+
+    var random: SeededRandom
+    /// For the front ends' clocks, secrets and jobs.
+    var environment: SeededRandom
+    /// The share of looks at the clock after which a step's time is used up.
+    var hurryPercent: UInt64 = 0
+    var clients: [WireSeat] = []
+    /// The connections that neither side has closed.
+    var links: [WireLink] = []
+    var connectionsCount = 0
+    /// Whether the cluster has reached the feature level that the clients need.
+    var hasFeatures = false
+    /// A short history, which is still to be set.
+    var historyRevisions: UInt64?
+
+    init(seed: UInt64) {
+        random = SeededRandom(seed: seed ^ 0x4150_4920_434C)
+        environment = SeededRandom(seed: seed ^ 0x4554_4344)
+    }
+}
+
+extension ClusterSimulation {
+    func chance(_ percent: UInt64) -> Bool { wire.random.chance(percent: percent) }
+
+    func startWireClients() {
+        if let profile = plan.kind.profile {
+            startAPIClients(profile)
+        } else {
+            wire.hurryPercent = wire.random.draw(from: [0, 0, 0, 30, 80])
+            if chance(30) { wire.historyRevisions = wire.random.draw(from: [0, 3, 20]) }
+        }
+        if [.etcd, .mixed].contains(plan.kind) { startEtcdClients() }
+        if [.consul, .mixed].contains(plan.kind) { startConsulClients() }
+    }
+
+    func checkWireClients() {
+        checkClientsAreForgotten()
+        checkAPIClients()
+        if etcd.budgets != nil { checkEtcdClients() }
+        if consul.settings != nil { checkConsulClients() }
+    }
+
+    func start(_ client: any WireClient, at time: UInt64 = SimulationPlan.wireStartMicroseconds) {
+        let seat = WireSeat(client, name: "client \(wire.clients.count)")
+        wire.clients.append(seat)
+        wake(seat, at: time)
+    }
+
+    func run(_ event: WireWorkload.Event) {
+        switch event {
+        case .beat(let seat): if seat.wakeAt == now, !seat.isDone { run(seat) }
+        case .arrival(let link): if runnableMember(link.member, link.process, .wire(event)) != nil { deliver(on: link) }
+        case .job(let member, let process):
+            if runnableMember(member, process, .wire(event)) != nil { runJob(of: member) }
+        }
+    }
+
+    // MARK: A client
+
+    private func wake(_ seat: WireSeat, at time: UInt64) {
+        seat.wakeAt = time
+        events.schedule(.wire(.beat(seat)), at: time)
+    }
+
+    private func run(_ seat: WireSeat) {
+        if let link = seat.link { supervise(link) }
+        if seat.hasLeft || seat.client.hasFinished {
+            for link in wire.links where link.seat === seat { reset(link) }
+            seat.client.leave()
+            // The members get some time to come to rest.
+            seat.isDone = seat.hasLeft
+            seat.hasLeft = true
+            return wake(seat, at: now + 160_000)
+        }
+        // The clients share their beats, so that their requests meet.
+        let beat = mustServeSince != nil ? 60_000 : healing != nil ? 500_000 : max(plan.faultyMicroseconds / 50, 20_000)
+        wake(seat, at: (now / beat + 1) * beat + wire.random.below(2000))
+        guard seat.client.isReady else { return }
+        if seat.link == nil { connect(seat) }
+        guard let link = seat.link else { return }
+        seat.client.act(on: link)
+        if !link.conversation.output.isEmpty { transmit(on: link) }
+        if let revisions = wire.historyRevisions, chance(10) { shortenHistory(to: revisions, at: link.member) }
+    }
+
+    private func connect(_ seat: WireSeat) {
+        var random = SeededRandom(seed: wire.random.below(.max))
+        guard let member = drawMember(&random), !member.isPaused, member.running?.shutdown.isUnderWay == false,
+            let ingress = member.ingress
+        else { return }
+        openTurn(of: member)
+        wire.connectionsCount += 1
+        let address = "10.0.\(wire.connectionsCount / 256).\(wire.connectionsCount % 256)"
+        let (conversation, channel) = seat.client.connect(to: member, ingress, from: address)
+        conversation.address = address
+        if trace != nil {
+            conversation.trace = { [unowned self, name = seat.name] in traceEvent("\(name) at \(member.name) \($0)") }
+        }
+        let link = WireLink(seat, conversation, channel, to: member)
+        wire.links.append(link)
+        seat.link = link
+    }
+
+    /// Lets the client give up, stall or move.
+    private func supervise(_ link: WireLink) {
+        let (member, conversation) = (link.member, link.conversation)
+        let impatience = link.seat.client.impatience(on: link)
+        if member.process != link.process || !usableMembers.contains(where: { $0 === member }) || impatience == 100 {
+            reset(link)
+        } else if let impatience, chance(impatience) {
+            if chance(70) { reset(link) } else { endInput(of: link) }
+        } else if impatience != nil, chance(2) {
+            conversation.isHindered = true
+            link.stalledUntil = now + wire.random.below(600_000)
+            transmit(on: link, after: link.stalledUntil - now)
+        }
+        guard conversation.closed != nil || conversation.hasEndedOutput else { return }
+        link.seat.client.leave()
+        link.seat.link = nil
+    }
+
+    private func shortenHistory(to revisions: UInt64, at member: SimulatedMember) {
+        guard !member.isPaused, healing == nil else { return }
+        wire.historyRevisions = nil
+        lastRequest += 1
+        let change = Operation.changeSettings([SettingValue(.historyRevisionsMax, revisions)])
+        step(
+            member,
+            .request(ReplicaRequest(id: RequestID(lastRequest), timeoutMilliseconds: 500, body: .write(change, .none))))
+    }
+
+    // MARK: A connection
+
+    func moment(at member: SimulatedMember) -> Moment {
+        let clocks = members.compactMap { $0.running?.withReplica { $0.accessGate.clock } }
+        return Moment(
+            time: now, index: invariants.committedCount, localIndex: member.highestAppliedIndex,
+            clock: clocks.max() ?? 0)
+    }
+
+    private func transmit(on link: WireLink, after delay: UInt64 = 100) {
+        events.schedule(.wire(.arrival(link)), at: now + delay)
+    }
+
+    private func deliver(on link: WireLink) {
+        guard let port = link.member.ingress?.port, link.channel.stage != .closed else { return }
+        openTurn(of: link.member)
+        let (conversation, waiting) = (link.conversation, link.conversation.output.count)
+        if conversation.closed != nil {
+            port.gateway.close(link.channel)
+        } else if link.channel.wantsInput, link.channel.stage == .open {
+            let bytes = conversation.output.prefix(chance(15) ? Int(wire.random.below(UInt64(waiting) + 1)) : waiting)
+            conversation.output.removeFirst(bytes.count)
+            link.channel.hasInputEnded = conversation.hasEndedOutput && conversation.output.isEmpty
+            port.receive(Array(bytes), on: link.channel)
+        }
+        if !link.channel.output.isEmpty || link.channel.stage != .open { port.gateway.markDirty(link.channel) }
+        if !conversation.output.isEmpty { transmit(on: link, after: link.channel.wantsInput ? 200 : 2000) }
+    }
+
+    /// The client goes away at once.
+    private func reset(_ link: WireLink) {
+        link.conversation.close(at: moment(at: link.member), byMember: false)
+        wire.links.removeAll { $0 === link }
+        transmit(on: link)
+    }
+
+    /// The client shuts its side down, and still reads.
+    private func endInput(of link: WireLink) {
+        link.conversation.isHindered = true
+        link.conversation.hasEndedOutput = true
+        transmit(on: link)
+    }
+
+    func readOutput(of channel: Channel) {
+        guard let link = wire.links.first(where: { $0.channel === channel }), now >= link.stalledUntil else { return }
+        let wasSilent = link.conversation.output.isEmpty
+        if !channel.output.isEmpty {
+            channel.lastSent = link.member.clock.milliseconds(now)
+            mixIntoEventHash(UInt64(channel.output.count))
+        }
+        if link.seat.client.read(on: link), healing == nil, chance(40) {
+            wake(link.seat, at: now + 1 + wire.random.below(300))
+        }
+        channel.output.consume(channel.output.count)
+        if wasSilent, !link.conversation.output.isEmpty { transmit(on: link) }
+    }
+
+    // MARK: A member's turn
+
+    /// Call it before any client reads what the turn has produced.
+    func noteProgress(of member: SimulatedMember) {
+        guard let (applied, level) = member.running?.withReplica({ ($0.appliedIndex, $0.state.featureLevel) }) else {
+            return
+        }
+        member.highestAppliedIndex = max(member.highestAppliedIndex, Int(applied.rawValue))
+        if level >= plan.featureLevelMin { wire.hasFeatures = true }
+    }
+
+    func noteClosedLinks(of member: SimulatedMember) {
+        for link in wire.links
+        where link.member === member && link.process == member.process && link.channel.stage == .closed {
+            link.conversation.close(at: moment(at: member), byMember: true)
+            wire.links.removeAll { $0 === link }
+        }
+    }
+
+    func beginShutdown(of member: SimulatedMember) {
+        for link in wire.links where link.member === member { link.conversation.isHindered = true }
+        openTurn(of: member)
+        member.running?.beginShutdown()
+    }
+}

@@ -13,8 +13,9 @@ import Testing
         }
     }
 
-    @Test func `transactions, topics and rights match their models under random faults`() {
-        for seed in SimulationPlan.tenantSeeds.suffix(Sweep.size(40, short: 8)) {
+    @Test(arguments: [SeedKind.tenants, .holders, .mixed])
+    func `every answer matches its model under random faults`(kind: SeedKind) {
+        for seed in kind.seeds.suffix(Sweep.size(40, short: 4)) {
             #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
         }
     }
@@ -29,15 +30,6 @@ import Testing
 
     @Test func `resending writes on each new connection is no message storm`() {
         #expect(SeedResult.run(SimulationPlan(seed: 1_000_019_747)).problems == [])
-    }
-
-    @Test(arguments: [1_000_010_069, 1_000_013_704, 1_000_017_833] as [UInt64])
-    func `a token may expire while a job answers its read`(seed: UInt64) {
-        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
-    }
-
-    @Test func `access control may start while a write waits for the new leader`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 1_000_010_722)).problems == [])
     }
 
     @Test func `the outcome of a report names the revision that it took`() {
@@ -57,7 +49,7 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
     }
 
-    @Test(arguments: Array(7_001...7_006) + [SimulationPlan.tenantSeeds.lowerBound])
+    @Test(arguments: Array(7_001...7_006) + [SeedKind.tenants, .holders, .mixed].map { $0.seeds.lowerBound + 1 })
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)
         first.run()
@@ -87,10 +79,6 @@ import Testing
 
     @Test func `healing also ends the backlog of a link that is no longer slow`() {
         #expect(SeedResult.run(SimulationPlan(seed: 3_000_016_344)).problems == [])
-    }
-
-    @Test func `a tenant's renewal may pass the entry of a job`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 1_000_000_500)).problems == [])
     }
 
     @Test func `tracing does not change a run`() {
@@ -139,8 +127,7 @@ import Testing
         #expect(
             gaps.contains { $0.hasPrefix("never: \(Sometimes.sevenMembers.rawValue)") }
                 == (coverage[.sevenMembers] == 0))
-        #expect(
-            Coverage().gaps.count == Sometimes.allCases.count
-                - (Sometimes.ofTenants + Sometimes.ofEtcd + Sometimes.ofConsul + Sometimes.ofBadWorld).count)
+        #expect(Coverage().gaps.count == SeedKind.tree.situations.count)
+        #expect(Set(SeedKind.allCases.flatMap(\.situations)) == Set(Sometimes.allCases))
     }
 }

@@ -180,6 +180,13 @@ final class APIClient: WireClient {
         return isAnswered
     }
 
+    func awaitedRequest(on link: WireLink) -> UInt64? {
+        guard let conversation = link.conversation as? HTTPConversation, let call = conversation.current,
+            call === conversation.calls.last, call.request.isValid, simulation.api?.history.mayShed == false
+        else { return nil }
+        return UInt64(call.sent.time)
+    }
+
     func impatience(on link: WireLink) -> UInt64? {
         if let current = link.conversation as? ZooKeeperConversation, current.takesRequests { session = current }
         guard let call = (link.conversation as? HTTPConversation)?.current else {

@@ -177,6 +177,7 @@ extension ClusterSimulation {
 
     func finishShutdown(of member: SimulatedMember) {
         traceEvent("\(member.name) has shut down")
+        for link in wire.links where link.member === member && link.process == member.process { checkOwesNothing(link) }
         crash(member, cuttingPower: false)
     }
 

@@ -99,6 +99,8 @@ final class ConsulClient: WireClient {
         return simulation.healing != nil ? nil : call == nil ? 10 : 3
     }
 
+    func awaitedRequest(on link: WireLink) -> UInt64? { call?.invokedAt }
+
     func leave() {
         if let call = call.take() { simulation.consul.calls.append(call) }
         connection = nil

@@ -75,6 +75,8 @@ final class EtcdClient: WireClient {
         return simulation.healing != nil ? nil : call == nil ? 10 : 4
     }
 
+    func awaitedRequest(on link: WireLink) -> UInt64? { call?.invokedAt }
+
     func leave() {
         if let call = call.take() { simulation.etcd.calls.append(call) }
         watchStream = nil

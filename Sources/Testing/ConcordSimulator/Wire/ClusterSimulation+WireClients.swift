@@ -15,6 +15,7 @@ struct WireWorkload {
         /// The client's next bytes reach the member.
         case arrival(WireLink)
         case job(SimulatedMember, process: UInt64)
+        case holdBack
     }
 
     var random: SeededRandom
@@ -28,6 +29,8 @@ struct WireWorkload {
     var connectionsCount = 0
     /// Whether the cluster has reached the feature level that the clients need.
     var hasFeatures = false
+    /// A follower that hears everything late, and gets half of all new connections, so that reads overlap there.
+    var laggard: SimulatedMember?
     /// A short history, which is still to be set.
     var historyRevisions: UInt64?
 
@@ -49,6 +52,7 @@ extension ClusterSimulation {
         }
         if [.etcd, .mixed].contains(plan.kind) { startEtcdClients() }
         if [.consul, .mixed].contains(plan.kind) { startConsulClients() }
+        if !plan.classes.isEmpty, plan.seed % 11 == 5 { events.schedule(.wire(.holdBack), at: SimulationPlan.wireStartMicroseconds + 300_000) }
     }
 
     func checkWireClients() {
@@ -66,11 +70,20 @@ extension ClusterSimulation {
 
     func run(_ event: WireWorkload.Event) {
         switch event {
+        case .holdBack: if healing == nil { holdBackFollower() }
         case .beat(let seat): if seat.wakeAt == now, !seat.isDone { run(seat) }
         case .arrival(let link): if runnableMember(link.member, link.process, .wire(event)) != nil { deliver(on: link) }
         case .job(let member, let process):
             if runnableMember(member, process, .wire(event)) != nil { runJob(of: member) }
         }
+    }
+
+    /// The delay is too short to cause an election.
+    private func holdBackFollower() {
+        guard let laggard = members.first(where: { $0.isUp && !$0.isLeader }) else { return }
+        traceEvent("\(laggard.name) is held back")
+        for other in members where other !== laggard { network.slow(from: other.position, to: laggard.position, byMicroseconds: 170_000) }
+        wire.laggard = laggard
     }
 
     // MARK: A client
@@ -103,7 +116,8 @@ extension ClusterSimulation {
 
     private func connect(_ seat: WireSeat) {
         var random = SeededRandom(seed: wire.random.below(.max))
-        guard let member = drawMember(&random), !member.isPaused, member.running?.shutdown.isUnderWay == false,
+        let laggard = wire.laggard != nil && healing == nil && chance(50) ? wire.laggard : nil
+        guard let member = laggard ?? drawMember(&random), !member.isPaused, member.running?.shutdown.isUnderWay == false,
             let ingress = member.ingress
         else { return }
         openTurn(of: member)
@@ -129,6 +143,7 @@ extension ClusterSimulation {
             if chance(70) { reset(link) } else { endInput(of: link) }
         } else if impatience != nil, chance(2) {
             conversation.isHindered = true
+            link.owedRequest = nil
             link.stalledUntil = now + wire.random.below(600_000)
             transmit(on: link, after: link.stalledUntil - now)
         }
@@ -187,6 +202,7 @@ extension ClusterSimulation {
     private func endInput(of link: WireLink) {
         link.conversation.isHindered = true
         link.conversation.hasEndedOutput = true
+        link.owedRequest = nil
         transmit(on: link)
     }
 
@@ -218,13 +234,24 @@ extension ClusterSimulation {
     func noteClosedLinks(of member: SimulatedMember) {
         for link in wire.links
         where link.member === member && link.process == member.process && link.channel.stage == .closed {
+            checkOwesNothing(link)
             link.conversation.close(at: moment(at: member), byMember: true)
             wire.links.removeAll { $0 === link }
         }
     }
 
+    /// A member that stops as planned answers what it has received, if only with an error.
+    func checkOwesNothing(_ link: WireLink) {
+        guard plan.hasTrueClocks, let owed = link.owedRequest, owed == link.seat.client.awaitedRequest(on: link) else { return }
+        problem("\(link.member.name) stops without answering what \(link.seat.name) has asked at \(owed) µs")
+    }
+
     func beginShutdown(of member: SimulatedMember) {
-        for link in wire.links where link.member === member { link.conversation.isHindered = true }
+        for link in wire.links where link.member === member {
+            let hasArrived = link.process == member.process && link.conversation.output.isEmpty
+            if hasArrived, !link.conversation.isHindered { link.owedRequest = link.seat.client.awaitedRequest(on: link) }
+            link.conversation.isHindered = true
+        }
         openTurn(of: member)
         member.running?.beginShutdown()
     }

@@ -18,6 +18,8 @@ protocol WireClient: AnyObject {
     func read(on link: WireLink) -> Bool
     /// The chance that it leaves at this beat, or `nil` if it neither leaves nor stalls.
     func impatience(on link: WireLink) -> UInt64?
+    /// When the request was sent whose answer it waits for, unless its protocol has no answer for a stop.
+    func awaitedRequest(on link: WireLink) -> UInt64?
     /// The client will send nothing more on its link.
     func leave()
 }
@@ -45,6 +47,8 @@ final class WireLink {
     let member: SimulatedMember
     let process: UInt64
     var stalledUntil: UInt64 = 0
+    /// What the client awaited when the member began to stop.
+    var owedRequest: UInt64?
 
     init(_ seat: WireSeat, _ conversation: Conversation, _ channel: Channel, to member: SimulatedMember) {
         self.seat = seat

@@ -135,12 +135,12 @@ extension Replica {
     mutating func advanceAppliedIndex(to entry: Entry) {
         appliedIndex = entry.index
         let bytes = UInt64(entry.payload.count + Entry.overheadBytes)
-        snapshots.logBytes += bytes
+        snapshots.applied(bytes: bytes)
         heldLogBytes += bytes
     }
 
     mutating func finishFirstEntry(changes: Int) {
-        snapshots.changesCount += UInt64(changes)
+        snapshots.applied(changes: changes)
         backlog.removeFirst()
         if !isHalting { rememberHash() }
     }

@@ -82,7 +82,7 @@ extension Replica {
         guard let raft, raft.transferTarget == nil else { return }
         // Skip diverged members too, since they would transfer leadership straight back.
         let candidates = transferCandidates {
-            !space.isFull($0, now: now) && consistencyCheck.reports[$0]?.isStateDiverged != true
+            !space.isFull($0, now: now) && !comparison.isDiverged($0)
         }
         let pause = ReplicaLimits.fullDiskTransferMilliseconds
         guard let target = space.transferRotation.next(of: candidates, now: now, pause: pause) else { return }

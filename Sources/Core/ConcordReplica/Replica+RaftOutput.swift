@@ -13,7 +13,7 @@ extension Replica {
         raftMayHaveOutput = false
         raftPosition = position
         if hasOutput { handleRaftOutput() }
-        if hadPossibleLogLoss || position.mayHaveLogLoss { reportLogLossChange() }
+        if logLoss.isSuspected || position.mayHaveLogLoss { reportLogLossChange() }
     }
 
     /// Leaves `raftOutput` empty.
@@ -22,10 +22,10 @@ extension Replica {
         raftOutput.messages.reverseByMoving()
         while !raftOutput.messages.isEmpty {
             let outbound = raftOutput.messages.removeLast()
-            if outbound.after <= durable {
+            if outbound.after <= durability.durable {
                 send(.raft(outbound.message), to: outbound.message.to)
             } else {
-                holdUntilDurable(outbound)
+                durability.hold(outbound)
             }
         }
         // Entries are not applied to a diverged state, which a snapshot will replace.
@@ -43,14 +43,6 @@ extension Replica {
         if !raftOutput.hungFollowers.isEmpty {
             effects.notices.append(.followerDisksHang(exchange(&raftOutput.hungFollowers, with: [])))
         }
-    }
-
-    /// Queues a message until its log write is durable, keeping the queue sorted by write sequence.
-    mutating func holdUntilDurable(_ outbound: OutboundMessage) {
-        if messagesAwaitingDisk.isEmpty { return messagesAwaitingDisk.append(outbound) }
-        var position = messagesAwaitingDisk.count
-        while position > 0, messagesAwaitingDisk[position - 1].after > outbound.after { position -= 1 }
-        messagesAwaitingDisk.insert(outbound, at: position)
     }
 
     mutating func raftStatusChanged(to raftStatus: RaftStatus) {

@@ -39,7 +39,7 @@ extension Replica {
         status.appliedIndex = appliedIndex
         status.waitingRequests = waitingCount
         status.agreement = agreement
-        status.comparedIndex = consistencyCheck.comparedIndex
+        status.comparedIndex = comparison.comparedIndex
         if status.stateVersion != stateVersion { status.show(summary, version: stateVersion) }
     }
 

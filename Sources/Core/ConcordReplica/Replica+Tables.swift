@@ -16,7 +16,7 @@ extension Replica {
         var reads = reads
         var held: [RequestID] = reads.remove { _ in true }.map(\.request)
         held += writes.sequences.compactMap { writes[$0]?.request }
-        held += positionReads.values.map(\.read.request)
+        held += positionReads.requests
         held += transfers.pending.map(\.request)
         held += keepAlives.pending.values.map(\.request)
         held += lockWaits.heldRequests
@@ -30,7 +30,7 @@ extension Replica {
         _ = reads.remove { _ in true }
         var sizes = writes.leftovers
         sizes.append(("finished reads", reads.count))
-        sizes.append(("sent messages", messagesAwaitingDisk.count { $0.after <= durable }))
+        sizes.append(("sent messages", durability.overdueCount))
         sizes.append(("changed locks", state.takeChangedLocks().count))
         sizes.append(("settled lock claims", state.takeSettledClaims().count))
         if backlog.isEmpty { sizes.append(("bytes of applied entries", backlog.bytes)) }

@@ -79,7 +79,7 @@ extension Replica {
     /// Takes and sends snapshots. No entry is applied later in the turn, so a snapshot includes all of its changes.
     private mutating func exchangeSnapshots() {
         if mayNeedSnapshot { makeSnapshotIfDue() }
-        if raftPosition.hasLaggingPeers || !snapshotTransfers.isIdle || !consistencyCheck.requestedSnapshots.isEmpty {
+        if raftPosition.hasLaggingPeers || !snapshotTransfers.isIdle || !snapshotRequests.isEmpty {
             sendSnapshots()
         }
         if incoming.isSet { discardObsoleteSnapshot() }

@@ -37,9 +37,7 @@ package struct Replica: Sendable {
     var raftPosition = RaftPosition.none
     /// The same as `raft != nil`, which would copy it.
     package internal(set) var isFormed = false
-    var hadPossibleLogLoss = false
-    /// Whether the `logLossUnrecoverable` notice has been emitted.
-    var hasReportedLogLoss = false
+    var logLoss = LogLossReport()
     /// `nil` once the cluster is formed.
     var formation: Formation?
     /// The only cluster this member may belong to; `nil` allows any.
@@ -71,9 +69,7 @@ package struct Replica: Sendable {
     var reads: ReadTable
     /// When to retry after a rejected read barrier. No barrier starts while this is set.
     var nextBarrierAt: UInt64?
-    /// Cluster reads waiting for the leader's positions, keyed by `positionsRequest` id.
-    var positionReads: [UInt64: (askedAt: UInt64, read: PendingRead)] = [:]
-    var lastPositionsID: UInt64
+    var positionReads: PositionReads
     /// Whether this member has applied the index of a read barrier since it started. Local reads wait for this: before
     /// restarting, the member may have served entries that were durable only on other members.
     var hasCaughtUp = false
@@ -113,16 +109,16 @@ package struct Replica: Sendable {
     /// The applied index when the disk last failed to deliver an entry, until a snapshot covers it.
     var unreadableThrough: LogIndex?
 
-    // Messages that wait for the disk.
-    var messagesAwaitingDisk: [OutboundMessage] = []
-    var durable = WriteSequence.zero
-
+    var durability = DurabilityGate()
     var nextRequestCheck: UInt64 = 0
     /// The requests that `dropAbandoned` has yet to look for.
     var abandoned: Set<RequestID> = []
 
     // Divergence detection.
-    var consistencyCheck: StateConsistencyCheck
+    var comparison: HashComparison
+    var scrubs: ScrubSchedule
+    var divergence: Divergence
+    var snapshotRequests = SnapshotRequests()
 
     // Leader operations.
     /// The position of the last leader operation this member proposed.
@@ -149,15 +145,17 @@ package struct Replica: Sendable {
         self.state = state
         summary = state.summary
         appliedIndex = start.snapshot?.snapshot.identity.index ?? .zero
-        snapshots = SnapshotTracker(start.snapshot)
-        consistencyCheck = StateConsistencyCheck(start)
+        snapshots = SnapshotTracker(start.snapshot, now: start.now)
+        comparison = HashComparison(now: start.now)
+        scrubs = ScrubSchedule(start)
+        divergence = Divergence(upTo: start.stateDivergence)
         runs = RunDirectory(boot: start.record.boot, seed: start.seed, now: start.now)
         writes = WriteDispatcher(firstSequence: runs.firstSequence)
         reads = ReadTable(boot: start.record.boot)
         transfers = TransferTable(boot: start.record.boot)
         keepAlives = KeepAliveTable(boot: start.record.boot)
         probes = ProbeTable(boot: start.record.boot)
-        lastPositionsID = start.record.boot << 32
+        positionReads = PositionReads(boot: start.record.boot)
         raftStatus = RaftStatus(role: .follower, term: start.hardState.term, leader: nil)
         outage = Outage(since: start.now)
         if let configuration = start.record.initialConfiguration {
@@ -262,7 +260,7 @@ package struct Replica: Sendable {
         }
         let deadline = now + request.timeoutMilliseconds
         switch request.body {
-        case .write where consistencyCheck.isReadOnly: reply(request.id, .failed(.readOnly))
+        case .write where comparison.isReadOnly: reply(request.id, .failed(.readOnly))
         case .write(let operation, let retry, let tokens):
             admit(operation, retry, tokens, of: request, deadline: deadline, isCurrent: false)
         default: submit(other: request, deadline: deadline)
@@ -312,15 +310,8 @@ package struct Replica: Sendable {
     }
 
     private mutating func logDurable(_ sequence: WriteSequence) {
-        durable = max(durable, sequence)
         raft?.persisted(sequence)
-        var ready = 0
-        while ready < messagesAwaitingDisk.count, messagesAwaitingDisk[ready].after <= durable {
-            let receiver = messagesAwaitingDisk[ready].message.to
-            send(.raft(messagesAwaitingDisk[ready].message), to: receiver)
-            ready += 1
-        }
-        messagesAwaitingDisk.discardFirst(ready)
+        durability.open(through: sequence, into: &effects)
     }
 
     // MARK: Effects

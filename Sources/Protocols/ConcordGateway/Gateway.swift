@@ -116,7 +116,13 @@ package final class Gateway {
         if !areFrontEndsIdle { prepare(replica.state) }
         if !requests.isEmpty { intercept(&requests) }
         abandoned.drain { replica.step(.abandon($0)) }
-        requests.drain { replica.submit($0) }
+        for position in requests.indices { Self.submit(&requests[position], to: &replica) }
+        requests.discardFirst(requests.count)
+    }
+
+    /// - Parameter request: is not changed. Any other way of passing an array's element copies or moves it.
+    @inline(never) private static func submit(_ request: inout ReplicaRequest, to replica: inout Replica) {
+        replica.submit(request)
     }
 
     package func observe(_ replica: inout Replica, _ changes: ChangedSubjects?) {

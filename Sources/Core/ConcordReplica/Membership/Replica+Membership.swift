@@ -84,7 +84,7 @@ extension Replica {
     }
 
     private func hasTrustedQuorum(of configuration: Configuration) -> Bool {
-        configuration.hasQuorum { $0 == record.id || consistencyCheck.reports[$0]?.isStateDiverged != true }
+        configuration.hasQuorum { $0 == record.id || !comparison.isDiverged($0) }
     }
 
     /// Records the log position of the batch just proposed if it contains a membership command.

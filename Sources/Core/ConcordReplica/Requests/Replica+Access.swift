@@ -117,7 +117,7 @@ extension Replica {
             return admitAllowed(operation, retry, tokens, of: request, deadline: deadline, isCurrent: isCurrent)
         }
         enqueue(
-            operation, retry: retry, tokens: tokens, principal: request.principal, request: request.id,
+            operation, retry: retry, tokens: tokens, principal: request.principal.bytes, request: request.id,
             deadline: deadline)
     }
 
@@ -135,7 +135,7 @@ extension Replica {
         if isReport, takeRepeatedReport(request, deadline: deadline) { return }
         if isTooEarly(for: principal) { principal = .anonymous }
         enqueue(
-            isTooNew ? operation.essence : operation, retry: retry, tokens: tokens, principal: principal,
+            isTooNew ? operation.essence : operation, retry: retry, tokens: tokens, principal: principal.bytes,
             request: request.id, deadline: deadline)
     }
 

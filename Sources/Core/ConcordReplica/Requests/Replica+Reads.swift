@@ -66,17 +66,15 @@ extension Replica {
         if leader == record.id {
             reply(read.request, .cluster(clusterView(positions)))
         } else {
-            lastPositionsID += 1
-            positionReads[lastPositionsID] = (now, read)
-            send(.positionsRequest(id: lastPositionsID), to: leader)
+            let id = positionReads.add(read, now: now)
+            send(.positionsRequest(id: id), to: leader)
         }
     }
 
     /// Retries the position requests sent at or before `time`, after a leader change or a lost message.
     mutating func askPositionsAgain(askedUntil time: UInt64) {
-        for (id, asked) in positionReads.sorted(by: { $0.key < $1.key }) where asked.askedAt <= time {
-            positionReads[id] = nil
-            reads.append(asked.read)
+        for read in positionReads.remove(where: { askedAt, _ in askedAt <= time }) {
+            reads.append(read)
         }
     }
 
@@ -85,7 +83,7 @@ extension Replica {
     }
 
     mutating func answerCluster(id: UInt64, positions: [MemberPosition]) {
-        guard let (_, read) = positionReads.removeValue(forKey: id) else { return }
+        guard let read = positionReads.remove(id) else { return }
         reply(read.request, .cluster(clusterView(positions)))
     }
 

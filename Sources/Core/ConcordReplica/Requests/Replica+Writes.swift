@@ -11,7 +11,7 @@ import ConcordStorage
 
 extension Replica {
     @inline(__always) mutating func enqueue(
-        _ operation: Operation, retry: IdempotencyToken, tokens: [LockToken], principal: Principal,
+        _ operation: Operation, retry: IdempotencyToken, tokens: [LockToken], principal: [UInt8],
         request: RequestID,
         deadline: UInt64
     ) {
@@ -19,7 +19,7 @@ extension Replica {
         let command = EncodedCommand(
             Command(
                 operation: operation, origin: unsentOrigin,
-                retry: retry, principal: principal.bytes, featureLevel: state.featureLevel,
+                retry: retry, principal: principal, featureLevel: state.featureLevel,
                 wallMilliseconds: wallMilliseconds, tokens: tokens))
         // Once in the log, a command in a newer format would halt every member running an older build.
         guard command.formatFeatureLevel <= state.featureLevel else {
@@ -42,7 +42,7 @@ extension Replica {
 
     /// Proposes the unsent writes if this member is the leader, and forwards them otherwise.
     mutating func dispatchWrites() {
-        guard let leader = raftStatus.leader, !consistencyCheck.isReadOnly else { return refuseForwarded() }
+        guard let leader = raftStatus.leader, !comparison.isReadOnly else { return refuseForwarded() }
         if leader == record.id {
             // Hold writes during a transfer. They go to the new leader, or are proposed here if it fails.
             guard consensus?.isTransferring() != true else { return }
@@ -168,10 +168,7 @@ extension Replica {
         endOverdueLogBackups()
         for read in reads.remove(where: { $0.deadline <= now }) { fail(read, timeoutFailure) }
         for request in keepAlives.remove(where: { $0.deadline <= now }) { reply(request, .failed(timeoutFailure)) }
-        for (id, asked) in positionReads.sorted(by: { $0.key < $1.key }) where asked.read.deadline <= now {
-            positionReads[id] = nil
-            reply(asked.read.request, .failed(timeoutFailure))
-        }
+        for read in positionReads.remove(where: { [now] in $1.deadline <= now }) { fail(read, timeoutFailure) }
     }
 
     /// Fails all pending requests. Those that may still take effect get `outcomeUnknown` instead of `failure`.
@@ -188,10 +185,7 @@ extension Replica {
         for request in keepAlives.remove(where: { _ in true }) { reply(request, .failed(failure)) }
         for read in reads.remove(where: { _ in true }) + (logBackup?.reads ?? []) { fail(read, failure) }
         if let backup = logBackup.take() { release(backup) }
-        for (id, asked) in positionReads.sorted(by: { $0.key < $1.key }) {
-            positionReads[id] = nil
-            reply(asked.read.request, .failed(failure))
-        }
+        for read in positionReads.remove(where: { _, _ in true }) { fail(read, failure) }
     }
 
     /// Fails a read. A keep-alive is dropped silently, because its sender retries until its own deadline.

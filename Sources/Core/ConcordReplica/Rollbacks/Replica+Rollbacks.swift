@@ -76,9 +76,9 @@ extension Replica {
     mutating func askOwnPosition() {
         guard let leader = raftStatus.leader, leader != record.id else { return }
         if let asked = runs.positionRequest, now < asked.at + ReplicaLimits.resendMilliseconds { return }
-        lastPositionsID += 1
-        runs.positionRequest = (lastPositionsID, raftStatus.term, now)
-        send(.positionsRequest(id: lastPositionsID), to: leader)
+        let id = positionReads.nextID()
+        runs.positionRequest = (id, raftStatus.term, now)
+        send(.positionsRequest(id: id), to: leader)
     }
 
     /// A position counts only in the term of its request, because a later leader may shorten the log.
@@ -105,6 +105,6 @@ extension Replica {
     mutating func leaveConsensus() {
         raft?.retire()
         processRaftOutput()
-        messagesAwaitingDisk = []
+        durability.dropAll()
     }
 }

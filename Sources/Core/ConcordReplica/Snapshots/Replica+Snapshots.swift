@@ -14,29 +14,40 @@ struct SnapshotTracker: Sendable {
     /// the log now has too few copies on disk, or none.
     private(set) var needsReplacement = false
     /// Bytes of entries applied since the newest snapshot.
-    var logBytes: UInt64 = 0
+    private(set) var logBytes: UInt64 = 0
     /// The commands, or the nodes that they changed, since the newest snapshot was begun.
-    var changesCount: UInt64 = 0
+    private var changesCount: UInt64 = 0
     /// What the snapshot in progress covers, which is added back if it fails.
     private var taken: (bytes: UInt64, changes: UInt64) = (0, 0)
     /// The current backoff in milliseconds after running out of disk space.
     private var pause: UInt64 = 0
     private var notBefore: UInt64 = 0
 
-    init(_ restored: RestoredSnapshot?) {
+    /// When the newest snapshot became available.
+    private(set) var newestAt: UInt64
+
+    init(_ restored: RestoredSnapshot?, now: UInt64) {
+        newestAt = now
         guard let restored else { return }
         kept = [restored.snapshot] + (restored.older.map { [$0] } ?? [])
     }
 
     var newest: StoredSnapshot? { kept.first }
 
-    mutating func add(_ snapshot: StoredSnapshot) {
+    mutating func add(_ snapshot: StoredSnapshot, now: UInt64) {
+        newestAt = now
         needsReplacement = false
         kept.removeAll { $0.identity.index == snapshot.identity.index }
         kept.append(snapshot)
         kept.sort { $0.identity.index > $1.identity.index }
         if kept.count > StorageLimits.snapshotsKept { kept.removeLast(kept.count - StorageLimits.snapshotsKept) }
     }
+
+    mutating func applied(bytes: UInt64) { logBytes += bytes }
+    mutating func applied(changes: Int) { changesCount += UInt64(changes) }
+
+    /// No log lies between the state and a snapshot that was just installed.
+    mutating func stateReplaced() { (logBytes, changesCount) = (0, 0) }
 
     mutating func lost(_ identity: SnapshotIdentity) {
         guard kept.contains(where: { $0.identity == identity }) else { return }
@@ -114,7 +125,7 @@ extension Replica {
 
     @inline(__always) var mayNeedSnapshot: Bool {
         snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsReplacement || unreadableThrough != nil
-            || !consistencyCheck.requestedSnapshots.isEmpty || space.isFull
+            || !snapshotRequests.isEmpty || space.isFull
     }
 
     mutating func makeSnapshotIfDue() {
@@ -125,7 +136,7 @@ extension Replica {
             let base = raft?.base(at: appliedIndex), appliedIndex > snapshots.newest?.identity.index ?? .zero
         else { return }
         snapshots.begin()
-        consistencyCheck.comparedSinceSnapshot = .zero
+        comparison.snapshotChanged()
         effects.snapshotJobs.append(.write(SnapshotHeader(cluster: cluster, base: base), state))
     }
 
@@ -142,7 +153,7 @@ extension Replica {
         switch result {
         case .written(let snapshot):
             // Ignore a snapshot of a diverged state. Its file is deleted once a replacement is installed.
-            guard !isStateDiverged, consistencyCheck.pendingDivergenceMarks == 0 else { return }
+            guard !divergence.taintsSnapshots else { return }
             snapshots.made()
             retainSnapshot(snapshot)
         case .read(let identity, let offset, let bytes, let member):
@@ -169,7 +180,7 @@ extension Replica {
             guard !isStateDiverged else { return reinstall(snapshot, newState) }
             // The received snapshot becomes the newest even if it is not installed, so earlier comparisons do not cover
             // it.
-            consistencyCheck.comparedSinceSnapshot = .zero
+            comparison.snapshotChanged()
             retainSnapshot(snapshot)
             install(snapshot.header.base, newState)
         case .refused(let identity):
@@ -179,7 +190,7 @@ extension Replica {
             // A snapshot holds only committed state, so the cluster has reached this level.
             effects.halt = .buildTooOld(featureLevel: level ?? start.featureLevel + 1)
         case .noSpaceToWrite:
-            guard !isStateDiverged, consistencyCheck.pendingDivergenceMarks == 0 else { return }
+            guard !divergence.taintsSnapshots else { return }
             snapshots.creationFailed()
             postponeSnapshots()
         case .noSpaceToReceive(let identity):
@@ -187,10 +198,10 @@ extension Replica {
             postponeSnapshots()
         case .unsound:
             // Ignore the result if it concerns a state already marked as diverged.
-            guard !isStateDiverged, consistencyCheck.pendingDivergenceMarks == 0 else { return }
+            guard !divergence.taintsSnapshots else { return }
             snapshots.dropped()
             markStateDiverged(because: .memory)
-        case .stateDivergence: consistencyCheck.pendingDivergenceMarks -= 1
+        case .stateDivergence: divergence.markIsDurable()
         case .divergenceCleared: break
         }
     }
@@ -201,8 +212,7 @@ extension Replica {
 
     /// Records a newly durable snapshot and discards the snapshots and log entries it supersedes.
     private mutating func retainSnapshot(_ snapshot: StoredSnapshot) {
-        snapshots.add(snapshot)
-        consistencyCheck.newestSnapshotAt = now
+        snapshots.add(snapshot, now: now)
         pruneSnapshots()
         releaseLog()
     }
@@ -262,7 +272,7 @@ extension Replica {
         let members = wanting.filter { !silent.contains($0) }
         let needingSnapshot = progress.filter(\.needsSnapshot).map(\.id)
         let waiting = silent.intersection(wanting).union(needingSnapshot).subtracting(members)
-        let requestedSnapshots = consistencyCheck.requestedSnapshots
+        let requestedSnapshots = snapshotRequests
         var mayRelease = snapshotTransfers.end(below: raft.releasedIndex) { requestedSnapshots[$0] != nil }
         if snapshotTransfers.serve(members, waiting: waiting, with: snapshots.kept.map(\.identity)) {
             mayRelease = true
@@ -336,8 +346,7 @@ extension Replica {
         }
         replaceState(with: newState)
         appliedIndex = base.position.index
-        snapshots.logBytes = 0
-        snapshots.changesCount = 0
+        snapshots.stateReplaced()
         backlog = ApplyBacklog()
         leaderOperationApplied()
         effects.notices.append(.snapshotInstalled(base.position.index))

@@ -11,7 +11,7 @@ LIST = ".mutants.json"
 MODULES = [
     "Core/ConcordState", "Core/ConcordReplica", "Protocols/ConcordGateway", "Protocols/ConcordHTTP",
     "Protocols/ConcordEndpoints", "Protocols/ConcordZooKeeper", "Protocols/ConcordEtcd", "Protocols/ConcordConsul",
-    "Protocols/ConcordDNS",
+    "Protocols/ConcordDNS", "Core/ConcordRaft", "Core/ConcordStorage", "Core/ConcordModel", "Client/ConcordClient",
 ]
 # Only clients run this code.
 LEFT_OUT = {"HTTPResponseParser.swift"}

@@ -38,16 +38,25 @@ extension EtcdCall {
         var commands: [WatchCommand] = []
         for message in messages { if let command = try WatchCommand(message) { commands.append(command) } }
         afterBarrier(isOptional: true) { [self] state in
-            let stream = frontEnd.watches.stream(of: self)
-            for command in commands {
-                switch command {
-                case .create(let options, let id, let start): create(options, id: id, start: start, on: stream, state)
-                case .cancel(let id): frontEnd.watches.cancel(id, on: stream, at: state.etcdRevision)
-                case .progress: frontEnd.watches.requestProgress(on: stream, at: state.etcdRevision)
-                }
+            let isDenied = commands.contains { command in
+                guard case .create(let options, _, _) = command else { return false }
+                return denial(of: .reading(options.range), in: state) != nil
             }
-            resume()
+            // Clients never retry a refused watch, and a member that lags may not know their token yet.
+            if isDenied { afterBarrier { [self] in carryOut(commands, $0) } } else { carryOut(commands, state) }
         }
+    }
+
+    private func carryOut(_ commands: [WatchCommand], _ state: StateMachine) {
+        let stream = frontEnd.watches.stream(of: self)
+        for command in commands {
+            switch command {
+            case .create(let options, let id, let start): create(options, id: id, start: start, on: stream, state)
+            case .cancel(let id): frontEnd.watches.cancel(id, on: stream, at: state.etcdRevision)
+            case .progress: frontEnd.watches.requestProgress(on: stream, at: state.etcdRevision)
+            }
+        }
+        resume()
     }
 
     private func create(

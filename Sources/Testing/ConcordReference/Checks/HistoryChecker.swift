@@ -92,7 +92,10 @@ package struct HistoryChecker {
                 problems.append("entry \(versions.count) ends a wait early")
             }
             model.expire(waits)
-        case .expireNodes: model.removeNodes(dueAt: model.clock)
+        case .expireNodes:
+            model.removeNodes(dueAt: model.clock)
+            // Consul's lock delays end in the same revision.
+            if history.hasGuests, model.commits.isEmpty, model.command?.revision == model.nextRevision { model.commit() }
         case .expireMessages: model.expireMessages()
         case .expireTokens: model.expireTokens()
         case .removeInstances(let names):

@@ -49,6 +49,12 @@ extension RequestGenerator {
                 planRenewal(of: lease, ttl: ttl * 1000, since: call.ended.time)
             }
         }
+        // A replay must show what the transaction read, although the nodes have changed since.
+        if profile == .tenants, call.request.template == "/v1/txn", call.request.header("Idempotency-Key") != nil,
+            !call.request.isLocal, call.request.certificate == nil, chance(50)
+        {
+            plan(call.request, at: call.ended.time + below(500_000))
+        }
         // A token is used around its expiry, when only a member's own clock may show that.
         if profile == .tenants, let token = document["token"]?.string,
             let ttl = call.request.body["ttl"]?.string?.milliseconds, ttl <= 1000

@@ -45,7 +45,7 @@ extension RequestGenerator {
             ]
         case .tenants, .besideGuests:
             return [
-                family(4, needed) { $0.writeNode() }, family(5) { $0.readNode() }, family(14) { $0.transaction() },
+                family(4, needed) { $0.writeNode() }, family(5) { $0.readNode() }, family(14) { $0.transaction() }, family(3, needed) { $0.orderedWrite() },
                 family(3) { $0.watch() }, family(4, needed) { $0.leaseRequest() }, family(3) { $0.lockRequest() },
                 family(1) { $0.guardRequest() }, family(14) { $0.topicRequest() },
                 family(usesTokens ? 8 : 0, needed) { $0.accessRequest() },
@@ -54,14 +54,25 @@ extension RequestGenerator {
             return [
                 family(12, needed) { $0.holderWrite() }, family(3) { $0.readNode() }, family(3) { $0.watch() },
                 family(6, needed) { $0.leaseRequest() }, family(16, needed) { $0.lockRequest() },
-                family(3) { $0.guardRequest() }, family(6) { $0.instanceRequest() },
+                family(4, needed) { $0.guardRequest() }, family(6) { $0.instanceRequest() },
             ]
         }
     }
 
+    /// Compares values by their order, in a node whose name only begins like the prefix of a role.
+    private func orderedWrite() -> APIRequest {
+        var request = APIRequest("POST", "/v1/txn")
+        let operand: JSON = JSON(value: value(), prefersBase64: false) + ["path": "/a.b"]
+        let comparison: JSON = operand + ["op": pick(["<", ">"])]
+        let (put, get): (JSON, JSON) = (operand + ["op": "put"], ["op": "get", "path": "/a.b"])
+        request.document = ["if": [comparison], "then": [get], "else": [put, get]]
+        return request
+    }
+
     private func holderWrite() -> APIRequest {
-        var request = writeNode()
-        if request.header("Concord-Fencing-Token") == nil { addFencingTokens(30, to: &request) }
+        // This path is the one that is most often guarded.
+        var request = chance(25) ? APIRequest(pick(["PUT", "DELETE"]), "/v1/kv/{path}", "a/b") : writeNode()
+        if request.header("Concord-Fencing-Token") == nil { addFencingTokens(request.path == "/a/b" ? 70 : 20, to: &request) }
         return request
     }
 

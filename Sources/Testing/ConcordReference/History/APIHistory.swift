@@ -14,6 +14,8 @@ package struct APIHistory {
     package var hasTrueClocks = true
     /// Whether the members' limits are so low that they may refuse anything as overload.
     package var mayShed = false
+    /// Whether clients of etcd and Consul use the cluster too.
+    package var hasGuests = false
     package var containerDelayMilliseconds = 0
 
     /// What the members are started with.
@@ -119,6 +121,8 @@ package struct LoggedCommand {
     let floor: Int
     /// The token with the digest that the command stores, if a client has received it.
     package var issuedToken: String?
+    /// The feature level at which it is applied.
+    package var featureLevel = Int.max
     /// In a run with guests, all leases whose expiry by this command takes a revision.
     package var expiredLeases: [Int] = []
     /// The leader's wall clock, if the command starts a run.

@@ -11,7 +11,7 @@ struct Locks {
     struct Lock {
         var holder: Claim
         var token: Int
-        var grantedAt: Int
+        var grantedAt: Int?
         var queue: [Claim] = []
         var revision: Int
 
@@ -62,7 +62,7 @@ extension Model {
         try checkSize(of: path, claim.value)
         try checkAlive(lease)
         guard var lock = locks.held[path] else {
-            locks.held[path] = Locks.Lock(holder: claim, token: nextRevision, grantedAt: wallMilliseconds, revision: 0)
+            locks.held[path] = Locks.Lock(holder: claim, token: nextRevision, grantedAt: grantTime, revision: 0)
             touch(lease)
             noteChange(ofLock: path)
             commit()
@@ -121,7 +121,7 @@ extension Model {
             }
             lock.holder = lock.queue.remove(at: next)
             lock.token = nextRevision
-            lock.grantedAt = wallMilliseconds
+            lock.grantedAt = grantTime
             touch(lock.holder.lease)
         }
         locks.held[path] = lock
@@ -135,6 +135,8 @@ extension Model {
         }
         if !draft.locks.isEmpty { commit() }
     }
+
+    private var grantTime: Int? { command?.featureLevel == 3 ? nil : wallMilliseconds }
 
     private func holder(of lock: Locks.Lock) -> JSON {
         let members: JSON = ["lease": lock.holder.lease.leaseText, "token": lock.token, "since_ms": lock.grantedAt]

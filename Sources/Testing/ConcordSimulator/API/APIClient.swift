@@ -109,7 +109,7 @@ final class APIClient: WireClient {
         let conversation: Conversation =
             !speaksZooKeeper
             ? HTTPConversation(generator)
-            : simulation.chance(12)
+            : simulation.chance(12) && generator.profile == .wholeAPI
                 ? generator.command(at: simulation.moment(at: member))
                 : generator.connect(after: session, at: simulation.moment(at: member))
         if number > 0, generator.profile == .wholeAPI, simulation.chance(4) {

@@ -14,6 +14,7 @@ extension ClusterSimulation {
         checkBackups(among: api.history.calls)
         var history = api.history
         history.log = committedLog(api)
+        history.hasGuests = plan.kind == .mixed
         history.hasTrueClocks = plan.hasTrueClocks
         // The scripts that race with jobs hold some of them back.
         if plan.jobThreshold != nil { history.slack = 150_000 }
@@ -68,6 +69,7 @@ extension ClusterSimulation {
             var logged = LoggedCommand(
                 action, wallMilliseconds: command.wallMilliseconds, revision: state.revision.rawValue,
                 floor: state.historyFloor.rawValue)
+            logged.featureLevel = Int(state.featureLevel)
             if plan.kind == .mixed { logged.expiredLeases = committed.expired.map { Int($0.rawValue) } }
             if case .lock(.schedule(.start(let start))) = command.operation {
                 logged.leaderMilliseconds = Int(start.leaderTime)

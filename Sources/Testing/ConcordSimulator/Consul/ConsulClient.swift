@@ -50,6 +50,8 @@ extension ClusterSimulation {
         }
         consul.hasShortHistory = wire.historyRevisions != nil || api != nil
         consul.settings = settings
+        // With tokens, two spellings are two services.
+        if api != nil { consul.requests.registeredNames = ["Web", "db"] }
         for number in 0...plan.workload.clients + 1 { start(ConsulClient(self, number: number)) }
     }
 

@@ -73,6 +73,7 @@ package struct ConsulRequests {
     /// The sessions that clients have been given, and the last `ModifyIndex` that they saw of each key.
     package var sessions: [ConsulSessionID] = []
     package var indexes: [String: UInt64] = [:]
+    var registeredNames = ["web", "Web", "db"]
     private var serial: Int64 = 0
 
     private static let keys = ["a", "a/", "a/b", "ab", "lock"]
@@ -127,7 +128,7 @@ package struct ConsulRequests {
                 delayMilliseconds: random.draw(from: [0, 50, 700]))
         case ..<68: .renew(session())
         case ..<72: .destroy(session())
-        case ..<82: .register(id: id, name: random.draw(from: ["web", "Web", "db"]), port: serial)
+        case ..<82: .register(id: id, name: random.draw(from: registeredNames), port: serial)
         case ..<93: .report(id: id, isPassing: random.chance(percent: 75))
         case ..<97: .maintain(id: id, isOn: random.chance(percent: 40))
         default: .deregister(id: id)

@@ -75,7 +75,8 @@ final class EtcdClient: WireClient {
         return simulation.healing != nil ? nil : call == nil ? 10 : 4
     }
 
-    func awaitedRequest(on link: WireLink) -> UInt64? { call?.invokedAt }
+    /// gRPC's libraries send no call before the server's settings.
+    func awaitedRequest(on link: WireLink) -> UInt64? { speaksJSON || link.channel.sentBytes > 0 ? call?.invokedAt : nil }
 
     func leave() {
         if let call = call.take() { simulation.etcd.calls.append(call) }

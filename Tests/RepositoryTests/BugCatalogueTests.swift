@@ -1,6 +1,6 @@
 import Testing
 
-/// Checks that the tests, faults and planted bugs named in docs/internals/bug-catalogue.md exist.
+/// Checks that the tests, episodes, faults and planted bugs named in docs/internals/bug-catalogue.md exist.
 @Suite struct BugCatalogueTests {
     static let rows = 1...96
 
@@ -56,7 +56,7 @@ import Testing
         return findings
     }
 
-    /// The names of all functions, types, enum cases and planted bugs.
+    /// The names of all functions, types, enum cases, episodes and planted bugs.
     static let names: Set<String> = {
         var names: Set<String> = []
         let keywords = ["func", "struct", "class", "enum", "case"]
@@ -69,6 +69,13 @@ import Testing
                 for (word, next) in zip(words, words.dropFirst()) where keywords.contains(String(word)) {
                     names.insert(String(next))
                 }
+            }
+        }
+        for path in Repository.paths where path.hasPrefix("Sources/Testing/ConcordScenarios/") {
+            let parts = Repository.text(of: path).utf8.split(separator: UInt8(ascii: "\"")).map(Substring.init)
+            for (before, text) in zip(parts, parts.dropFirst()) {
+                let last = before.suffix(40).split(whereSeparator: \.isWhitespace).last ?? ""
+                if last.hasSuffix("Episode(") || last.hasSuffix("also:") { names.insert(String(text)) }
             }
         }
         for path in Repository.paths where path.hasSuffix(".bugs") {

@@ -6,19 +6,35 @@ package import ConcordSimulator
 /// The clients of a cluster simulation race with each other and with faults, so they can judge only what the log
 /// explains. In a scenario everything comes to rest after each step, so it is known what must have arrived, and that
 /// nothing else may.
-protocol Scenario: AnyObject {
+protocol Scenario: Forking {
     init(seed: UInt64)
 
     /// Called with a description of each step.
     var trace: ((String) -> Void)? { get set }
     /// The steps that have begun.
     var stepsCount: Int { get }
+    /// What the tests run by name.
+    var episodes: [Episode] { get }
 
     /// Throws at the first violation.
     func run() throws
+    /// Runs one episode in place of `run`.
+    func runAlone(_ episode: Episode) throws
 }
 
 extension Scenario {
+    func runAlone(_ episode: Episode) throws { try episode.run() }
+
+    /// Puts an episode's claim in the trace, and in any violation that `body` throws.
+    func naming(_ episode: Episode, _ body: () throws -> Void) throws {
+        trace?(episode.claim)
+        do {
+            try body()
+        } catch {
+            throw Violation("`\(episode.claim)`: \(error)")
+        }
+    }
+
     func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
         if !condition { throw Violation(wrong()) }
     }

@@ -21,6 +21,7 @@ final class ConsulScenario: Scenario {
     let fillsCache: Bool
     let clock = Clock()
     var random: SeededRandom
+    var paths: Paths?
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
 
@@ -94,9 +95,11 @@ final class ConsulScenario: Scenario {
         self.random = random
     }
 
+    var episodes: [Episode] { [Episode("drawn calls get the answers, audit lines and metrics of Consul's model", run)] }
+
     func run() throws {
         try cluster.form()
-        gateway.isAuditing = chance(85)
+        gateway.isAuditing = includes(85)
         model.index = cluster.state.revision.rawValue + 1
         model.catalog.datacenter = settings.datacenter
         model.catalog.members = (0..<cluster.membersCount).map { "m\($0)" }

@@ -14,6 +14,7 @@ final class DNSScenario: Scenario {
     let answersStale: Bool
     var model: ZoneModel
     var random: SeededRandom
+    var paths: Paths?
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
     private var codes: [Code] = []
@@ -32,18 +33,51 @@ final class DNSScenario: Scenario {
         self.random = random
     }
 
+    var episodes: [Episode] { rareEpisodes + commonEpisodes }
+
+    private var rareEpisodes: [Episode] {
+        [
+            Episode("queries share only a read that began after them", shareReads),
+            Episode("at most 512 queries wait", exceedWaitingQueries),
+            Episode("without a leader, a member never says that a name is gone", loseLeader),
+            Episode("a response has as many records as fit", growService),
+            Episode("a query has the rights of the port's token", requireTokens),
+        ]
+    }
+
+    private var commonEpisodes: [Episode] {
+        [
+            Episode("a malformed query gets an error, or ends its connection", sendMalformed),
+            Episode("a connection's queries are answered one at a time", times: 2, pipeline),
+            Episode("only a complete query keeps a connection open", idle),
+            Episode("the answers follow the registered instances", times: 12, change),
+        ]
+    }
+
     func run() throws {
         try cluster.form()
-        let rare = [shareReads, exceedWaitingQueries, loseLeader, growService, requireTokens].filter { _ in chance(40) }
-        let common = [sendMalformed, pipeline, pipeline, idle] + repeatElement(change, count: 12)
-        for step in (rare + common).shuffled(using: &random) {
-            stepsCount += 1
-            try step()
-            for _ in 0..<8 { try ask(drawQuestion()) }
-            for link in exchange(&cluster.links, with: []) { cluster.port.gateway.close(link.channel) }
-            try pass(100)
-            try require(cluster.port.nextDeadline == .max, "without queries, the member still asks for a turn")
-        }
+        let steps = Episode.steps(rareEpisodes).filter { _ in chance(40) } + Episode.steps(commonEpisodes)
+        for episode in steps.shuffled(using: &random).joined() { try naming(episode) { try play(episode) } }
+        try checkMetrics()
+    }
+
+    func runAlone(_ episode: Episode) throws {
+        try cluster.form()
+        try register(ZoneModel.Instance(host: ZoneModel.hosts[0]), as: 1, of: "web")
+        for episode in Episode.steps([episode]).joined() { try play(episode) }
+        try checkMetrics()
+    }
+
+    private func play(_ episode: Episode) throws {
+        stepsCount += 1
+        try episode.run()
+        for _ in 0..<8 { try ask(drawQuestion()) }
+        for link in exchange(&cluster.links, with: []) { cluster.port.gateway.close(link.channel) }
+        try pass(100)
+        try require(cluster.port.nextDeadline == .max, "without queries, the member still asks for a turn")
+    }
+
+    private func checkMetrics() throws {
         let names = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "BADVERS"]
         let metrics = cluster.port.metrics
         let lines = zip(Code.allCases, names).map { code, name in

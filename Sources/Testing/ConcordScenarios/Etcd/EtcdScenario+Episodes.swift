@@ -30,32 +30,44 @@ extension EtcdScenario {
         return budgets
     }
 
-    func runEpisode(seed: UInt64) throws {
-        let episodes: KeyValuePairs<String, (EtcdScenario) -> () throws -> Void> = [
-            "withdrawal": EtcdScenario.withdrawEarly, "latency": EtcdScenario.answerPromptly,
-            "calls": EtcdScenario.paceCalls, "watches": EtcdScenario.paceWatches, "scans": EtcdScenario.paceScans,
-            "short history": EtcdScenario.outrunHistory, "renewals": EtcdScenario.batchRenewals,
-            "many calls": EtcdScenario.meetCallLimit, "many watches": EtcdScenario.meetWatchLimit,
-            "large requests": EtcdScenario.meetRequestLimits, "many items": EtcdScenario.meetItemLimits,
-            "admission": EtcdScenario.waitForAdmission, "deaf client": EtcdScenario.leaveUnread,
-            "full stream": EtcdScenario.fillStream, "stream input": EtcdScenario.feedStreams,
-            "gateway": EtcdScenario.loadGateway, "snapshots": EtcdScenario.readSnapshotsSlowly,
-            "start and stop": EtcdScenario.startAndStop,
+    var limitEpisodes: [Episode] {
+        [
+            Episode("a claim that is given up early is withdrawn", onNewMember(Self.withdrawEarly, inlineSteps: 0)),
+            Episode("no call waits for a turn without need", onNewMember(Self.answerPromptly)),
+            Episode("a turn begins only the calls for which it has time", onNewMember(Self.paceCalls)),
+            Episode("a turn serves only the watches for which it has time", onNewMember(Self.paceWatches)),
+            Episode("a turn scans only the events for which it has time", onNewMember(Self.paceScans)),
+            Episode(
+                "a watch that falls behind needs only the history of its own events", onNewMember(Self.outrunHistory)),
+            Episode("the keep-alives of a turn share their requests", onNewMember(Self.batchRenewals)),
+            Episode("a connection has at most 10,000 calls", onNewMember(Self.meetCallLimit)),
+            Episode("watches count towards their limit by the size of their ranges", onNewMember(Self.meetWatchLimit)),
+            Episode("a request is accepted up to its limits of depth and size", onNewMember(Self.meetRequestLimits)),
+            Episode("the worker builds and frees a response with many items", onNewMember(Self.meetItemLimits)),
+            Episode("a write waits one second for admission", onNewMember(Self.waitForAdmission)),
+            Episode("the member frees what a client leaves unread or unfinished", onNewMember(Self.leaveUnread)),
+            Episode("a full stream collects no events, and takes bounded input", onNewMember(Self.fillStream)),
+            Episode("each message of a stream has its own time and memory", onNewMember(Self.feedStreams)),
+            Episode("the worker translates large JSON documents", onNewMember(Self.loadGateway)),
+            Episode("a download must keep up a minimum rate", onNewMember(Self.readSnapshotsSlowly)),
+            Episode(
+                "a member refuses calls before its first token, and streams as it stops", onNewMember(Self.startAndStop)
+            ),
         ]
-        // The rest of each 30 seeds have no episode, because some are costly.
-        let number = Int(seed % 30)
-        guard number < episodes.count else { return }
-        var budgets = EtcdScenario.episodeBudgets
-        if episodes[number].key == "withdrawal" { budgets.inlineSteps = 0 }
-        let scenario = EtcdScenario(seed: seed, SeededRandom(seed: seed), budgets, membersCount: 1, hurryPercent: 0)
-        do {
+    }
+
+    private func onNewMember(_ script: @escaping (EtcdScenario) -> () throws -> Void, inlineSteps: Int? = nil) -> ()
+        throws -> Void
+    {
+        { [seed] in
+            var budgets = EtcdScenario.episodeBudgets
+            budgets.inlineSteps = inlineSteps ?? budgets.inlineSteps
+            let scenario = EtcdScenario(seed: seed, SeededRandom(seed: seed), budgets, membersCount: 1, hurryPercent: 0)
             try scenario.cluster.form()
-            try episodes[number].value(scenario)()
+            try script(scenario)()
             for link in scenario.cluster.links { scenario.gateway.close(link.channel) }
             try scenario.expectGauge("calls", 0)
             try scenario.expectGauge("watches", 0)
-        } catch {
-            throw Violation("episode \"\(episodes[number].key)\": \(error)")
         }
     }
 

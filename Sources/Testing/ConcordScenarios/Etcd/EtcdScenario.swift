@@ -16,8 +16,9 @@ final class EtcdScenario: Scenario {
     let cluster: EtcdCluster
     let clock = WorkClock()
     let budgets: EtcdBudgets
-    private let seed: UInt64
+    let seed: UInt64
     var random: SeededRandom
+    var paths: Paths?
     var requests: EtcdRequests
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
@@ -83,8 +84,17 @@ final class EtcdScenario: Scenario {
         self.random = random
     }
 
+    var episodes: [Episode] {
+        limitEpisodes + [Episode("drawn calls get the answers, audit lines and metrics of etcd's model", runSteps)]
+    }
+
     func run() throws {
-        try runEpisode(seed: seed)
+        // The rest of each 30 seeds have no episode, because some are costly.
+        if let episode = limitEpisodes.dropFirst(Int(seed % 30)).first { try naming(episode, episode.run) }
+        try runSteps()
+    }
+
+    private func runSteps() throws {
         try begin()
         while stepsCount < EtcdScenario.stepsMax {
             stepsCount += 1
@@ -97,13 +107,13 @@ final class EtcdScenario: Scenario {
 
     private func begin() throws {
         try cluster.form()
-        gateway.isAuditing = chance(85)
+        gateway.isAuditing = includes(85)
         model.advance(to: cluster.state.etcdRevision)
         if chance(60) { try set(.etcdRequestBytesMax, 1024) }
         if chance(40) { try set(.etcdStepsMax, random.draw(from: [3, 5, 6])) }
         if chance(25) { try set(.historyRevisionsMax, random.draw(from: [0, 2, 10])) }
         if chance(40) { try importKeys() }
-        if chance(50) { try setUpUsers() }
+        if fork(50) { try setUpUsers() }
     }
 
     private func step() throws {

@@ -19,7 +19,7 @@ extension HTTPScenario {
         let links = try (0..<capacity + 3).map { _ in try connect() }
         let requests = links.map { _ in Request("PUT /v1/kv\(freshPath())?timeout=\(timeout)ms", "1") }
         let size = links[0].size(of: requests[0])
-        if chance(50) {
+        if fork(50) {
             gateway.limits.admittedRequestsMax = capacity
         } else {
             gateway.limits.admittedBytesMax = pick(size * capacity, size * (capacity - 1) + 1)
@@ -38,7 +38,7 @@ extension HTTPScenario {
         try leave(links[capacity])
         audit(requests[capacity], on: links[capacity], "unknown")
 
-        let waited = min(patience, pick(0, 499, 500, 1000))
+        let waited = min(patience, fork(among: [0, 499, 500, 1000]))
         try pass(waited)
         try send(.live, .version, .version, on: shared())
         for reply in [Reply.alive, waited < 500 ? .version : .refused("queue"), .version] {
@@ -51,7 +51,7 @@ extension HTTPScenario {
         else { throw Violation("after \(waited) ms, the queue admits \(next)") }
 
         // Without a leader, the refusal sends the client to another member.
-        cluster.isDiverged = chance(30)
+        cluster.isDiverged = fork(30)
         try turn()
         let noLeader = Reply.problem(503, "no_leader", "nothing happened", retryAfter: 200).setting(\.isSubmitted, true)
         let refusal = cluster.isDiverged ? noLeader : .refused("queue")
@@ -323,7 +323,7 @@ extension HTTPScenario {
             try pass(UInt64(pause))
             credit = min(1000 * rate, credit + pause * rate)
         }
-        guard chance(30) else { return }
+        guard includes(30) else { return }
         for _ in 0..<100 { try ask(Self.renewal, .problem(404, "lease_not_found", "no such lease"), on: link) }
         try ask(Self.renewal, refusal(10), on: link)
     }

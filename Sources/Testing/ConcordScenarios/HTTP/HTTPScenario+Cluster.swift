@@ -44,7 +44,7 @@ extension HTTPScenario {
         check.host = nil
         try ask(check, .json(#"{"status":"ready"}"#))
         var status = cluster.status
-        let reason = pick("not formed yet", "no leader is known", "not applied here yet")
+        let reason = fork(among: ["not formed yet", "no leader is known", "not applied here yet"])
         switch reason {
         case "not formed yet": status.clusterID = nil
         case "no leader is known":
@@ -69,7 +69,7 @@ extension HTTPScenario {
             ]
             return Reply(body: .containing(text), headers: headers, isUnrouted: true)
         }
-        let (method, root) = (pick("GET", "GET", "HEAD"), pick("/", "http://10.0.0.2"))
+        let (method, root) = (fork(among: ["GET", "GET", "HEAD"]), pick("/", "http://10.0.0.2"))
         try ask(Request("\(method) \(root)"), file("text/plain; charset=utf-8", "curl http://10.0.0.2/v1/kv/hello"))
         let page = Request("\(method) \(root)").with("Accept: a/b").with("Accept: text/html;q=1")
         let policy = try ask(page, file("text/html; charset=utf-8", "main.js")).headers["Content-Security-Policy"]

@@ -34,12 +34,12 @@ extension HTTPScenario {
         }
         let request = Request("\(pick("HEAD", "HEAD", "PUT")) /v1/kv/a", filler(40_000))
         var left: UInt64 = 60_000
-        if chance(80) {
+        if fork(80) {
             try pass(random.below(60_000))
             try send(request, on: link, upTo: 5)
             try pass(3000)
             // More of the head buys no time, but each 16 KiB of the body buy a second.
-            let isInBody = chance(50)
+            let isInBody = fork(50)
             try resume(link, for: link.head(of: request).utf8.count - (isInBody ? 5 : pick(6, 7, 30)))
             let bodyBytes = isInBody ? random.below(40_000) : 0
             try resume(link, for: Int(bodyBytes))
@@ -79,7 +79,7 @@ extension HTTPScenario {
 
     /// One turn answers at most 32 requests of a connection.
     func pipeline() throws {
-        let (link, count) = (try connect(), pick(32, 33, 34))
+        let (link, count) = (try connect(), fork(among: [32, 33, 34]))
         for _ in 0..<count { link.append(.live, at: cluster.frontEndTime) }
         link.release(.max)
         _ = link.transmit(to: cluster.port)
@@ -97,7 +97,7 @@ extension HTTPScenario {
     func leaveEarly() throws {
         let (link, request) = (try connect(), Request("PUT /v1/kv/a", "1"))
         let held = try hold(request, on: link)
-        if chance(50) {
+        if fork(50) {
             // A client that only stops sending still gets its response.
             link.channel.hasInputEnded = true
             try read(link)
@@ -142,7 +142,7 @@ extension HTTPScenario {
 
     /// With more than 512 connections, each gives up a large buffer as soon as it is empty.
     func freeBuffers() throws {
-        let (node, count) = (try store(20_000), pick(512, 513, 1200))
+        let (node, count) = (try store(20_000), fork(among: [512, 513, 1200]))
         let channels = (1..<count).map { _ in cluster.port.connect() }
         try ask(node.get, node.found)
         let capacities = [try shared().channel.output.storage.capacity, try shared().channel.input.storage.capacity]

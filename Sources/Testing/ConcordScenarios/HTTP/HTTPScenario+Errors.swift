@@ -4,14 +4,14 @@ import ConcordReference
 import ConcordReplica
 import ConcordScripted
 
-// The errors for invalid requests, and for the failures and refusals of the replica. A run checks a sample of them.
+// The errors for invalid requests, and for the failures and refusals of the replica. A seed checks a sample of them.
 extension HTTPScenario {
     private static let put = Request("PUT /v1/kv/a", "1")
     private static let claim = Request("POST /v1/locks/a", #"{"lease":"0000000000000001"}"#)
     private static let change = Request("DELETE /v1/cluster/change")
 
     private func sample(_ request: Request, _ result: ReplicaReply.Result, _ reply: Reply) throws {
-        if chance(35) { try ask(request, answering: result, reply) }
+        if includes(35) { try ask(request, answering: result, reply) }
     }
 
     private func sample(_ request: Request, _ refusal: Refusal, _ reply: Reply) throws {
@@ -52,7 +52,10 @@ extension HTTPScenario {
             (move, .transferRefused(.noCandidate), conflict("no other member")),
             (move, .transferRefused(.unknownMember), .problem(404, "not_found", "id or name")),
             (move, .transferRefused(.unresponsive), .problem(408, "timeout", "has not heard")),
-            (move, .transferRefused(pick(.notLeader, .abandoned)), .problem(408, "timeout", "did not take over")),
+            (
+                move, .transferRefused(fork(among: [.notLeader, .abandoned])),
+                .problem(408, "timeout", "did not take over")
+            ),
         ]
         for (request, failure, reply) in failures { try sample(request, .failed(failure), reply) }
         try sample(list, .answer(.tooMuchWork), limit("page by page", "/a"))
@@ -150,8 +153,8 @@ extension HTTPScenario {
     func probe(_ valid: [String], _ invalid: [String], _ refusal: Reply, _ request: (String) -> Request) throws {
         let wasAuditing = exchange(&gateway.isAuditing, with: false)
         defer { gateway.isAuditing = wasAuditing }
-        for text in valid where chance(35) { try ask(request(text), answering: .failed(.timeout), .timedOut) }
-        for text in invalid where chance(35) { try ask(request(text), refusal) }
+        for text in valid where includes(35) { try ask(request(text), answering: .failed(.timeout), .timedOut) }
+        for text in invalid where includes(35) { try ask(request(text), refusal) }
     }
 
     private func probe(_ start: String, _ valid: [String], _ invalid: [String], _ phrase: String) throws {
@@ -217,7 +220,7 @@ extension HTTPScenario {
         }
         func list(_ count: Int, _ item: (Int) -> String) -> [String] { [(0..<count).map(item).joined(separator: ",")] }
         func probe(_ line: String, _ body: String, upTo count: Int, _ item: (Int) -> String) throws {
-            if chance(30) { try probe(line, body, list(count, item), list(count + 1, item), "\(count) ") }
+            if includes(30) { try probe(line, body, list(count, item), list(count + 1, item), "\(count) ") }
         }
         let (lock, instance, token) = ("POST /v1/locks/a", "PUT /v1/services/s/i", "PUT /v1/auth/tokens/t")
         try probe("PATCH /v1/kv/a", #"{"increment":-$}"#, greatest.0, greatest.1 + ["9007199254740992.0"], "2^53")

@@ -23,11 +23,11 @@ extension HTTPScenario {
         let (hog, link, taken) = (try connect(), try connect(), pick(100, 9000))
         try send(Request("PUT /v1/kv/a", filler(10_000)), on: hog, upTo: taken)
         try require(gateway.buffered.requests == taken, "\(taken) bytes count as \(gateway.buffered.requests)")
-        let (size, isUrgent, isOver) = (pick(4096, 4097, 4097, 6000), chance(40), chance(60))
+        let (size, isUrgent, isOver) = (fork(among: [4096, 4097, 4097, 6000]), fork(40), fork(60))
         let enough = isUrgent ? ((taken + size) * 2 + 2) / 3 : taken + size
         gateway.limits.requestBytesMax = enough - (isOver ? 1 : 0)
         let (line, isRefused) = (pick("GET ", "HEAD ") + (isUrgent ? "/livez" : "/v1/version"), isOver && size > 4096)
-        if chance(50) {
+        if fork(50) {
             let served: Reply = isUrgent ? .alive : .version
             try ask(link.padded(Request(line), to: size), isRefused ? .refused("request_bytes") : served, on: link)
         } else {
@@ -113,7 +113,7 @@ extension HTTPScenario {
 
     /// Each item of a list counts 256 bytes more. The first two fill a turn exactly.
     func readLargeList() throws {
-        let (count, at) = (pick(2, 3), Revision(3))
+        let (count, at) = (fork(among: [2, 3]), Revision(3))
         let nodes = [1000, 512 << 10 - 1000 - 2 * (256 + 6), 0].prefix(count).map {
             Stored(path: freshPath(), value: filler($0), revision: 3)
         }
@@ -278,7 +278,7 @@ extension HTTPScenario {
     func download() throws {
         _ = try store(400_000)
         // None of these keeps one of the two places.
-        let (request, gone) = (Request("GET /v1/snapshot", isHTTP10: chance(30)), try connect())
+        let (request, gone) = (Request("GET /v1/snapshot", isHTTP10: fork(30)), try connect())
         try ask(Request("HEAD /v1/snapshot"), backup)
         try ask(request, answering: .failed(.timeout), .timedOut)
         try leave(gone, abandoning: hold(request, on: gone))

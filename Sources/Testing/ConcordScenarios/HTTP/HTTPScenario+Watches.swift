@@ -89,7 +89,9 @@ extension HTTPScenario {
 
     /// A listing, a history and a topic are each read only as fast as the client reads them.
     func streamSlowly() throws {
-        let (parent, link, kind) = (try store(0), try connect(isDeaf: true), pick("initial", "after", "follow"))
+        let (parent, link, kind) = (
+            try store(0), try connect(isDeaf: true), fork(among: ["initial", "after", "follow"])
+        )
         var lines: [String] = []
         for offset in 1...4 {
             guard kind == "follow" else {

@@ -24,6 +24,7 @@ final class HTTPScenario: Scenario {
     let cluster: ScenarioCluster<Link>
     let stopwatch = Stopwatch()
     var random: SeededRandom
+    var paths: Paths?
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
 
@@ -46,38 +47,36 @@ final class HTTPScenario: Scenario {
     }
 
     func run() throws {
-        try cluster.form()
-        gateway.isAuditing = chance(85)
-        let cheap = [
-            sendWithoutTLS, timeOut, timeOut, timeOut, exceedConnections, pipeline, leaveEarly, limitBodies,
-            limitRequestBytes, limitRequestBytes, limitRequestBytes, discardPipelined, fillQueue, fillQueue,
-            adaptAdmission, lagBehindInput, delayBarrier, limitWaits, logSlowRequests, reportProgress, failRequests,
-            refuseWrites, refuseSteps, checkParameters, checkHeaders, checkDocuments,
-            suggestNames, changeMembers, moveLeadership, showHealth, serveConsole, exportServices, limitResponseBytes,
-            writeAsClient, parseMalformed, readVariants, followCursors, tagServices, replayCompacted,
-            confirmBarriers, startWatches, dropBeforeRefusing,
-        ]
-        let stubbed: [(Stub) throws -> Void] = [
-            skipIdleFrontEnds, closeChannels, queueBursts, retryBarriers, queueJobs, lendChannel,
-            shareEvents, shareMessages, serveInTurns, encodeStates, { try self.reportOutage($0) },
-        ]
-        let onStubs = stubbed.map { body in { try self.withStub(body) } }
-        let costly = [
-            readLargeValue, readLargeList, readSlowly, parseOnWorker, refuseEncodedRead, freeBuffers,
-            download, splitRevision, deleteManyNodes, streamSlowly, fallBehindHistory, useTokens, useTokens,
-            fillOutput,
-        ]
-        let steps = cheap.filter { _ in chance(70) } + (costly + onStubs).filter { _ in chance(30) }
-        for step in steps.shuffled(using: &random) {
-            stepsCount += 1
+        try begin()
+        let steps =
+            Episode.steps(cheapEpisodes).filter { _ in chance(70) }
+            + Episode.steps(costlyEpisodes + gatewayEpisodes).filter { _ in chance(30) }
+        for episode in steps.shuffled(using: &random).joined() {
             try pass(random.below(200_000_000_000))
-            try step()
-            try cleanUp()
+            try play(episode)
         }
-        stepsCount += 1
-        try shutDown()
-        try checkNotices()
+        try play(lastEpisode)
         try checkMetrics()
+    }
+
+    func runAlone(_ episode: Episode) throws {
+        try begin()
+        try pass(random.below(200_000_000_000))
+        try play(episode)
+        try checkMetrics()
+    }
+
+    private func begin() throws {
+        try cluster.form()
+        gateway.isAuditing = includes(85)
+    }
+
+    private func play(_ episode: Episode) throws {
+        stepsCount += 1
+        try naming(episode) {
+            try episode.run()
+            if isStopping { try checkNotices() } else { try cleanUp() }
+        }
     }
 
     private func cleanUp() throws {

@@ -6,7 +6,12 @@ import ConcordScripted
 // How members check callers while they lag, wait or are cut off.
 
 extension ReplicaScenario {
-    var accessEpisodes: [Episode] { [("rights", checkRights), ("token expiry", expireToken)] }
+    var accessEpisodes: [Episode] {
+        [
+            Episode("a caller's rights are current when its request is answered", checkRights),
+            Episode("a token expires on time, even on a member that is cut off", expireToken),
+        ]
+    }
 
     private func formWithAccess() throws -> (ScriptedMember, [ScriptedMember]) {
         let (leader, followers) = try form()

@@ -12,9 +12,13 @@ import ConcordStorage
 extension ReplicaScenario {
     var divergenceEpisodes: [Episode] {
         [
-            ("state reports", reportStates), ("diverged member", diverge), ("divided voters", divide),
-            ("undecided voters", leaveUndecided), ("corrupt single member", corruptSingleMember),
-            ("damage during a job", divergeDuringJob), ("request for a snapshot", requestSnapshot),
+            Episode("members with identical states report agreement", reportStates),
+            Episode("a diverged member serves no requests until it receives the majority's state", diverge),
+            Episode("the cluster is read-only while no state has a majority", divide),
+            Episode("disagreeing members wait for a tie-breaker before becoming read-only", leaveUndecided),
+            Episode("a sole voter with corrupt memory halts, and publishes no snapshot", corruptSingleMember),
+            Episode("no job, entry, hash or snapshot of a diverged state survives", divergeDuringJob),
+            Episode("a requested snapshot is sent once it is confirmed, and only while it is wanted", requestSnapshot),
         ]
     }
 
@@ -52,7 +56,7 @@ extension ReplicaScenario {
 
     private func diverge() throws {
         let (leader, followers) = try form { $0.stateChecks = Self.quickChecks }
-        let (member, isConsistent) = (random.draw(from: [leader, followers[0]]), random.chance(percent: 50))
+        let (member, isConsistent) = (fork(among: [leader, followers[0]]), fork(50))
         let (holder, waiter) = (try grant(at: leader), try grant(at: leader))
         try write(at: leader)
         try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
@@ -158,7 +162,6 @@ extension ReplicaScenario {
         try expect(member.disk.names.filter { $0.hasPrefix("snapshot") }, [], "the snapshots of a corrupt state")
     }
 
-    /// Nothing of the diverged state survives: no job, entry, hash, comparison or snapshot.
     private func divergeDuringJob() throws {
         let (leader, followers) = try form {
             ($0.stateChecks, $0.snapshots, $0.jobThreshold) = (Self.quickChecks, SnapshotSettings(logBytes: 3000), 30)

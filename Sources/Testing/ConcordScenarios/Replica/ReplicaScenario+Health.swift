@@ -10,7 +10,12 @@ extension ReplicaScenario {
     private typealias Source = CheckDefinition.Source
 
     var healthEpisodes: [Episode] {
-        [("probes", probe), ("streaks", countStreaks), ("silent voter", skipSilentVoter), ("reports", reportChecks)]
+        [
+            Episode("voters confirm a failed probe in rotation, and a stalled or lost probe is void", probe),
+            Episode("a status changes after enough rounds in a row, and flapping doubles them", countStreaks),
+            Episode("a silent voter is skipped in the next rounds", skipSilentVoter),
+            Episode("a reported check fails after its TTL, and its instance is removed on time", reportChecks),
+        ]
     }
 
     private static func probe(timeout: UInt64) -> Probe {

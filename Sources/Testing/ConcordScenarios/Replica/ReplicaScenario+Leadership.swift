@@ -9,18 +9,29 @@ import ConcordSimulator
 extension ReplicaScenario {
     var leadershipEpisodes: [Episode] {
         [
-            ("transfer", transfer), ("failed transfer", failTransfer), ("shutdown", stepDown),
-            ("full disks", fillDisks),
-            ("hung disk", hangDisk), ("paused leader", pauseLeader), ("second transfer", transferAgain),
-            ("lost entries", loseEntries),
+            Episode("a transfer in a single-member cluster is refused", transferAlone),
+            Episode(also: "any member moves leadership to a responsive voter, by name or id", transfer),
+            Episode("writes wait during a transfer and are applied once it is abandoned", failTransfer),
+            Episode("a leader that shuts down transfers leadership, or else resigns", stepDown),
+            Episode(
+                also: "the end of the leader's connection starts an election without the usual wait", loseConnection),
+            Episode("a leader with a full disk makes way, and writes need a quorum with space", fillDisks),
+            Episode(also: "a leader with a full disk tries another member when a transfer fails", tryCandidates),
+            Episode("a leader whose disk hangs steps down", hangDisk),
+            Episode("the pause of a former leader does not count against a lock's wait", pauseLeader),
+            Episode("nothing of a transfer outlives the term in which it began", transferAgain),
+            Episode("a member gets its lost entries back, unless a majority has lost some", loseEntries),
         ]
     }
 
-    private func transfer() throws {
+    private func transferAlone() throws {
         let (alone, _) = try form(1)
         try expect(cluster.send(.transferLeadership(to: nil), to: alone), "noCandidate")
+    }
+
+    private func transfer() throws {
         let (leader, followers) = try form()
-        let (asked, target) = (random.draw(from: cluster.members), followers[0])
+        let (asked, target) = (fork(among: cluster.members), followers[0])
         for name in ["m9", String(repeating: "m", count: 70_000)] {
             try expect(cluster.send(.transferLeadership(to: name), to: asked), "unknownMember")
         }
@@ -28,7 +39,7 @@ extension ReplicaScenario {
         try cluster.turn(followers[1])
         try expect(longest.kind, "none", "the follower's own answer about a name that a member may have")
         try expect(cluster.send(.transferLeadership(to: leader.name), to: asked), leads(leader))
-        let calls = [.transferLeadership(to: random.draw(from: [target.name, "\(target.id)"])), put()].map {
+        let calls = [.transferLeadership(to: fork(among: [target.name, "\(target.id)"])), put()].map {
             cluster.send($0, to: asked)
         }
         try expect(calls[0], leads(target))
@@ -48,7 +59,7 @@ extension ReplicaScenario {
         let calls = cluster.members.map { cluster.send(body, to: $0) }
         let impatient = cluster.send(body, to: followers[1], timeout: 100)
         try cluster.settle()
-        let write = cluster.send(put(), to: random.draw(from: cluster.members))
+        let write = cluster.send(put(), to: fork(among: cluster.members))
         try expect(cluster.send(.transferLeadership(to: followers[1].name), to: leader), "busy")
         try expect(impatient, "outcomeUnknown", after: 100...150)
         for call in calls { try expect(call, "abandoned", after: 250...250) }
@@ -71,7 +82,9 @@ extension ReplicaScenario {
         let last = try awaitLeader()
         last.inputs.append(.resign)
         try expect("the resignation", in: 0...0) { !last.replica.isLeader }
-        // The end of a connection starts an election without the usual wait.
+    }
+
+    private func loseConnection() throws {
         let (lost, _) = try form()
         cluster.cutOff = [lost]
         for member in cluster.members where member !== lost { member.inputs.append(.peerLost(lost.id)) }
@@ -105,7 +118,10 @@ extension ReplicaScenario {
         try expect(cluster.send(put(), to: free), "noSpace")
         try cluster.pass(1)
         try write(at: free)
-        // A new leader first waits for the reports. Then each candidate gets its turn, a second apart.
+    }
+
+    /// A new leader first waits for the reports. Then each candidate gets its turn, a second apart.
+    private func tryCandidates() throws {
         let next = try form(4).followers[0]
         next.inputs.append(.diskSpace(isFull: true))
         try makeLeader(next)
@@ -117,7 +133,6 @@ extension ReplicaScenario {
         try require(Set(notices.prefix(3)).count == 3 && notices[3] != notices[4], "the candidates do not take turns")
     }
 
-    /// Nothing of a transfer outlives the term in which it began.
     private func transferAgain() throws {
         let (leader, followers) = try form()
         try makeLeader(followers[0])

@@ -10,8 +10,11 @@ import ConcordState
 extension ReplicaScenario {
     var leaseEpisodes: [Episode] {
         [
-            ("leases", expireLease), ("many leases", expireManyLeases), ("TTLs", expireInOrder), ("renewal", renewLate),
-            ("paused lease", pauseLease),
+            Episode("a lease expires 3% after its TTL and no earlier", expireLease),
+            Episode("many leases that expire together take several entries", expireManyLeases),
+            Episode("leases and nodes expire in the order of their deadlines", expireInOrder),
+            Episode("a renewal holds an expiry back, or waits for one that is proposed", renewLate),
+            Episode("a stalled leader does not count the stall against leases", pauseLease),
         ]
     }
 

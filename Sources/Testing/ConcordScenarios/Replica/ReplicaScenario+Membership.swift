@@ -12,9 +12,16 @@ import ConcordStorage
 extension ReplicaScenario {
     var membershipEpisodes: [Episode] {
         [
-            ("formation", formSlowly), ("different lists", listOtherMembers), ("new member", addMember),
-            ("removed member", removeMember), ("moved member", moveMember), ("late cancellation", cancelLate),
-            ("member info", recordInfo), ("strangers", meetStrangers),
+            Episode("a cluster forms once all have met, and refuses a member with a wiped volume", formSlowly),
+            Episode("members with different lists announce once, and form no cluster", listOtherMembers),
+            Episode(also: "an announcement counts until its sender is replaced", judgeAnnouncement),
+            Episode("a new member votes once it has caught up, and can be cancelled until then", addMember),
+            Episode("a removed member halts, and fails its pending requests", removeMember),
+            Episode("the leader learns a moved member's address from a follower", moveMember),
+            Episode("a cancellation in the log holds the joint configuration back", cancelLate),
+            Episode("an address in a handshake counts at once", learnAddress),
+            Episode(also: "the leader logs a new address once, and again if that entry is lost", recordInfo),
+            Episode("a member dials a bounded number of strangers, for a limited time", meetStrangers),
         ]
     }
 
@@ -59,7 +66,10 @@ extension ReplicaScenario {
             try expectNotices([.listDiffers(peer: other.id)], of: member)
             try expect(times(of: "announce", from: member, since: 0).count, 1, "the announcements")
         }
-        // An announcement is judged once all members are known, and no longer counts once its sender is replaced.
+    }
+
+    /// An announcement is judged once all members are known.
+    private func judgeAnnouncement() throws {
         try start(3) { if $0.record.name == "m1" { $0.listed[0].peerAddress = "other:2" } }
         let members = cluster.members
         cluster.connect(members[1])
@@ -79,7 +89,7 @@ extension ReplicaScenario {
 
     private func addMember() throws {
         let (leader, followers) = try form()
-        let joiner = add(random.draw(from: ["m3", followers[0].name]))
+        let joiner = add(fork(among: ["m3", followers[0].name]))
         let isReplacement = joiner.name != "m3"
         try joiner.restart(now: cluster.now) { $0.peerAddress = "new:2" }
         try expect(cluster.send(put(), to: joiner), "recovering")
@@ -114,7 +124,7 @@ extension ReplicaScenario {
 
     private func removeMember() throws {
         let (leader, followers) = try form()
-        let (member, isAway) = (random.draw(from: [leader, followers[0]]), rotate(false, true, true))
+        let (member, isAway) = (fork(among: [leader, followers[0]]), rotate(false, true, true))
         let waiting = cluster.send(poll(wait: 60_000), to: member, timeout: 60_000)
         try cluster.settle()
         if isAway { try isolate(member) }
@@ -188,13 +198,15 @@ extension ReplicaScenario {
         try expect(leader.replica.votersCount, cancels ? 3 : 4, "the voters")
     }
 
-    /// A handshake counts at once. The leader logs it in one entry, and again if that entry is lost.
-    private func recordInfo() throws {
+    private func learnAddress() throws {
         let (leader, followers) = try form()
         followers[0].inputs.append(.peerConnected(leader.movedIdentity))
         try cluster.turn(followers[0])
         try expect(followers[0].status.leaderClientURL, "http://moved:1", "the leader's URL")
         try require(followers[0].targets.contains("moved:2"), "the new address is not dialled")
+    }
+
+    private func recordInfo() throws {
         let (next, others) = try form()
         let last = next.status.lastNumber
         cluster.cutOff = [next]

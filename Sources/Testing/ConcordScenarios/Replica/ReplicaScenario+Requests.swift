@@ -10,14 +10,22 @@ import ConcordStorage
 // How requests time out, are sent again, are refused and are dropped.
 
 extension ReplicaScenario {
-    typealias Episode = (name: String, run: () throws -> Void)
-
     var requestEpisodes: [Episode] {
         [
-            ("no leader", waitWithoutLeader), ("lost request", loseRequests), ("refused write", refuseWrites),
-            ("overload", overload), ("waits", endWaits), ("positions", showPositions), ("feature level", holdLevel),
-            ("backup of the log", backUpLog), ("local read", readAfterRestart), ("forwarded writes", forwardTooMany),
-            ("delays", delayRetries),
+            Episode("a request waits for a leader until its timeout", waitWithoutLeader),
+            Episode("a lost request is sent again after a second, or at once to a new leader", loseRequests),
+            Episode("a refused request is repeated with a growing delay, unless for overload", refuseWrites),
+            Episode(also: "a refusal addressed to an earlier boot is ignored", ignoreStaleRefusal),
+            Episode("requests beyond the pending limits are refused, but renewals are not", overload),
+            Episode("a wait ends on time, with its client, or at a shutdown", endWaits),
+            Episode("every member shows the position of each", showPositions),
+            Episode("the feature level waits for the oldest build, and a build below it halts", holdLevel),
+            Episode("a cluster that has never had a leader gives no backup", refuseEarlyBackup),
+            Episode(also: "without a leader, a local backup includes the whole log", backUpLog),
+            Episode("a restarted member serves no local reads until it has caught up", readAfterRestart),
+            Episode("a leader holds a bounded amount of forwarded writes", forwardTooMany),
+            Episode("writes refused at different times are all retried", delayRetries),
+            Episode(also: "a refused or lost read barrier is asked for again", repeatBarriers),
         ]
     }
 
@@ -136,24 +144,32 @@ extension ReplicaScenario {
     }
 
     /// Answers in the leader's place.
+    private func refuseForwards(_ refusal: @escaping (Origin) -> PeerMessage) {
+        cluster.filter = { sent in
+            guard case .forward(let command) = sent.message, let origin = command.origin else { return true }
+            sent.from.receive(refusal(origin), from: sent.to)
+            return false
+        }
+    }
+
+    /// Sequences restart on each boot, so an old refusal could match an unrelated write.
+    private func ignoreStaleRefusal() throws {
+        let member = try form().followers[0]
+        for boot: UInt64 in [0, 2] {
+            refuseForwards { .forwardRefused(boot: boot, sequence: $0.sequence, overloaded: true) }
+            try expect(cluster.send(put(), to: member, timeout: 100), "outcomeUnknown", after: 100...150)
+        }
+    }
+
     private func refuseWrites() throws {
         let (leader, followers) = try form()
         let member = followers[0]
-        func refuse(_ refusal: @escaping (Origin) -> PeerMessage) {
-            cluster.filter = { sent in
-                guard case .forward(let command) = sent.message, let origin = command.origin else { return true }
-                member.inputs.append(.peerMessage(from: leader.id, refusal(origin)))
-                return false
-            }
-        }
-        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: false) }
+        refuseForwards { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: false) }
         let call = cluster.send(put(), to: member, timeout: 500)
         try expect(call, "timeout", after: 500...550)
         try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 140, 300, 460], "the attempts")
-        refuse { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: true) }
+        refuseForwards { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: true) }
         try expect(cluster.send(put(), to: member), "overloaded")
-        refuse { .forwardRefused(boot: $0.boot + 1, sequence: $0.sequence, overloaded: true) }
-        try expect(cluster.send(put(), to: member, timeout: 100), "outcomeUnknown", after: 100...150)
         cluster.filter = { sent in
             guard case .transferRequest(let id, _) = sent.message else { return true }
             member.inputs.append(.peerMessage(from: leader.id, .transferResponse(id: id, .refused(.notLeader))))
@@ -196,7 +212,12 @@ extension ReplicaScenario {
         cluster.connect(member, leader)
         try expect(call, "outcomeUnknown", after: 1150...1200)
         try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 80, 100, 1100], "the attempts")
-        // At most two barriers are in flight, and a refused one is repeated after 20 ms.
+    }
+
+    /// At most two barriers are in flight, and a refused one is repeated after 20 ms.
+    private func repeatBarriers() throws {
+        let (leader, followers) = try form()
+        let member = followers[0]
         var barriers: [UInt64] = []
         cluster.filter = { sent in
             guard case .raft(let one) = sent.message, case .barrierRequest(let asked) = one.body else { return true }
@@ -261,7 +282,7 @@ extension ReplicaScenario {
         cluster.cutOff = [followers[0]]
         try write(Int(count), at: leader)
         try cluster.pass(100)
-        let view = try view(at: random.draw(from: [leader, followers[1]]))
+        let view = try view(at: fork(among: [leader, followers[1]]))
         try expect(view.leader, leader.id, "the leader")
         for (shown, member) in zip(view.members.sorted { $0.name < $1.name }, cluster.members) {
             let isBehind = member === followers[0]
@@ -295,13 +316,16 @@ extension ReplicaScenario {
         try expect("the halt", in: 0...2500) { old.halt == .buildTooOld(featureLevel: ModelLimits.featureLevel) }
     }
 
-    /// The member has entries that it does not know to be committed.
-    private func backUpLog() throws {
+    private func refuseEarlyBackup() throws {
         try start(2)
         cluster.lose("raft")
         cluster.connect(cluster.members[0])
         try cluster.settle()
         try expect(cluster.send(Self.localBackup, to: cluster.members[0]), "recovering", after: 750...800)
+    }
+
+    /// The member has entries that it does not know to be committed.
+    private func backUpLog() throws {
         let isEvicting = rotate(true, false)
         let (leader, _) = try form { $0.appliedCommandsPerTurn = 2 }
         let learner = MemberAddition(id: 9, name: "m9", peerAddress: "m9:2")
@@ -332,5 +356,4 @@ extension ReplicaScenario {
         }
         try expect(calls[2], "noLeader", after: wait)
     }
-
 }

@@ -11,11 +11,18 @@ import ConcordStorage
 extension ReplicaScenario {
     var snapshotEpisodes: [Episode] {
         [
-            ("snapshot schedule", takeSnapshots), ("snapshot without space", postponeSnapshots),
-            ("snapshot transfer", sendSnapshot), ("damaged snapshot", damageSnapshot),
-            ("slow receiver", retainLog), ("unreadable log", loseLog), ("interrupted transfer", resumeTransfer),
-            ("other snapshot", offerOtherSnapshot), ("installation", install), ("files", handleSnapshotFiles),
-            ("abandoned branch", replaceBranch),
+            Episode(
+                "snapshots are taken as the log grows, and the log is compacted up to the older one", takeSnapshots),
+            Episode("a snapshot without space leaves no file, and is retried with backoff", postponeSnapshots),
+            Episode("a snapshot travels one window at a time, and only lost chunks travel twice", sendSnapshot),
+            Episode("a snapshot that is damaged or finds no space is rejected and sent again", damageSnapshot),
+            Episode("a transfer pins its snapshot and log, unless the receiver is silent or too slow", retainLog),
+            Episode("a snapshot replaces unreadable entries, and a member that needs them halts", loseLog),
+            Episode("an interrupted transfer resumes", resumeTransfer),
+            Episode("a receiver keeps a whole snapshot, and drops an obsolete part", offerOtherSnapshot),
+            Episode("an installed snapshot ends pending work, and wakes waiters and watchers", install),
+            Episode("overlapping and failed snapshot jobs leave no stray files", handleSnapshotFiles),
+            Episode("a snapshot replaces a longer log that was never committed", replaceBranch),
         ]
     }
 

@@ -6,7 +6,11 @@ import ConcordScripted
 
 extension ReplicaScenario {
     var watchEpisodes: [Episode] {
-        [("long polls", wakePolls), ("watches", watch), ("changes of a job", watchJobs)]
+        [
+            Episode("a long poll gets its change, even during its last barrier", wakePolls),
+            Episode("watchers get a listing, and then read before the history is evicted", watch),
+            Episode("an entry from a job wakes the waiters and polls of its locks", watchJobs),
+        ]
     }
 
     private func wakePolls() throws {

@@ -9,8 +9,12 @@ import ConcordSimulator
 extension ReplicaScenario {
     var workEpisodes: [Episode] {
         [
-            ("budget of entries", applyInTurns), ("budget of reads", answerInTurns), ("jobs", runJobs),
-            ("costly entries", applyCostlyEntries), ("costly reads", answerCostlyReads), ("long job", passLongJob),
+            Episode("a turn applies a bounded number of commands and bytes", applyInTurns),
+            Episode("a turn answers a bounded number of reads, in order", answerInTurns),
+            Episode("long reads and entries take jobs, and only what depends on them waits", runJobs),
+            Episode("the values that a transaction reads count towards its turn", applyCostlyEntries),
+            Episode("renewals, inspections and polls count towards their turn", answerCostlyReads),
+            Episode("renewals pass the entries that wait for a job", passLongJob),
         ]
     }
 
@@ -51,7 +55,7 @@ extension ReplicaScenario {
     }
 
     private func applyInTurns() throws {
-        let (isLarge, hasJobs) = (rotate(true, false, false), random.chance(percent: 50))
+        let (isLarge, hasJobs) = (rotate(true, false, false), fork(50))
         let perTurn = 2 + Int(random.below(3))
         let (leader, followers) = try form {
             if !isLarge { $0.appliedCommandsPerTurn = perTurn }

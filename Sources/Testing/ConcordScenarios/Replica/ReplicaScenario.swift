@@ -18,7 +18,7 @@ final class ReplicaScenario: Scenario {
     typealias Times = ClosedRange<UInt64>
     typealias Body = ReplicaRequest.Body
 
-    private static let episodesPerSeed = 7
+    private static let stepsPerSeed = 7
     /// Overdue requests are looked for this often.
     static let slack: UInt64 = 50
     static let localBackup = Body.backup(.local, minimum: .zero)
@@ -26,9 +26,10 @@ final class ReplicaScenario: Scenario {
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
     var random: SeededRandom
+    var paths: Paths?
     private let seed: UInt64
-    /// How often the seeds before this one have run the current episode.
-    private var round = 0
+    /// How often the seeds before this one have run the current episode. In a test, the first `rotate` forks.
+    private var round: Int?
     private(set) var cluster: ScriptedCluster
     private var configure: (inout ReplicaStart) -> Void = { _ in }
 
@@ -38,28 +39,33 @@ final class ReplicaScenario: Scenario {
         cluster = ScriptedCluster(now: 0)
     }
 
-    func run() throws {
-        let all =
-            requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
+    var episodes: [Episode] {
+        requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
             + workEpisodes + leaseEpisodes + healthEpisodes + watchEpisodes + accessEpisodes
-        for offset in 0..<ReplicaScenario.episodesPerSeed {
-            let number = Int(seed % 1_000_000_000) * ReplicaScenario.episodesPerSeed + offset
-            let (name, episode) = all[number % all.count]
-            round = number / all.count
+    }
+
+    func run() throws {
+        let steps = Episode.steps(episodes)
+        for offset in 0..<ReplicaScenario.stepsPerSeed {
+            let number = Int(seed % 1_000_000_000) * ReplicaScenario.stepsPerSeed + offset
+            round = number / steps.count
             stepsCount += 1
-            trace?(name)
-            defer { (cluster.filter, cluster.afterTurn) = ({ _ in true }, { _, _ in }) }
-            do {
-                try episode()
-                try checkRest()
-            } catch {
-                throw Violation("\(name): \(error)")
-            }
+            for episode in steps[number % steps.count] { try naming(episode) { try runAlone(episode) } }
         }
     }
 
+    func runAlone(_ episode: Episode) throws {
+        defer { (cluster.filter, cluster.afterTurn) = ({ _ in true }, { _, _ in }) }
+        try episode.run()
+        try checkRest()
+    }
+
     /// Returns the options in turn, so that any 30 consecutive seeds take each of up to three.
-    func rotate<Option>(_ options: Option...) -> Option { options[round % options.count] }
+    func rotate<Option>(_ options: Option...) -> Option {
+        let round = round ?? fork(among: Array(options.indices))
+        self.round = round
+        return options[round % options.count]
+    }
 
     private func checkRest() throws {
         try cluster.settle()

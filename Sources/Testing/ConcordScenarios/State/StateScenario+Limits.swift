@@ -49,47 +49,63 @@ extension StateScenario {
     }
 
     /// Each of these takes long, so a seed has at most one.
-    func checkLargeLimit() throws {
-        switch seed % 30 {
-        case 0: try checkManyNodes()
-        case 2: try checkLongScans()
-        case 3: try checkIndex(keysCount: 70_000, isDescending: true)
-        case 4: try fill(100_000) { _ in .lease(.grant(ttlMilliseconds: 1000)) }
-        case 6: try checkOwnedLimit()
-        case 7: try checkTopicLimits()
-        case 8: try checkTopicBytes()
-        case 10: try checkBatchedExpiry()
-        case 11: try checkAccessLimits()
-        case 12: try checkMemberLimits()
-        case 14: try fill(10_000) { .pathGuard(.set(path("/\($0)"), lock: path("/l"))) }
-        case 15:
-            try must(acquire("/l", try grant()))
-            try fill(10_000) { _ in acquire("/l", try grant()) }
-            let view = state.lockView(path("/l"))
-            try expect([view.queue.count, Int(view.waitersCount)], [100, 10_000], "the waiters shown and counted")
-        case 16:
-            try fill(20_000) { register(instance("s", "\($0)")) }
-            try must(register(instance("s", "0"), [healthCheck("r", isProbed: false)]))
-        case 18, 19:
-            let isProbed = seed % 30 == 18
-            let checks = (0..<8).map { healthCheck("c\($0)", isProbed: isProbed) }
-            for id in 0..<(isProbed ? 1250 : 2500) { try must(register(instance("s", "\(id)"), checks)) }
-            try refuses(register(instance("t"), [checks[0]]), .serviceRule, isProbed ? 5 : 6)
-            try must(register(instance("s", "0"), checks.reversed()))
-        case 20:
-            let operation = Operation.raiseFeatureLevel(4)
-            for sequence in 1...UInt64(1 << 17 + 1) {
-                let outcome = apply(operation, origin: Origin(member: 1, boot: 1, sequence: sequence, done: 0))
-                try require((refusal(outcome) == nil) == (sequence <= 1 << 17), "\(outcome) for write \(sequence)")
-            }
-        case 21: try checkTransactionWork()
-        case 22: try checkEtcdBudgets()
-        case 23: try checkEtcdLeaseLimit()
-        case 24: try checkEstimatedScans()
-        case 25: try checkEstimatedSizes()
-        case 26: try checkScrubOfNewNodes()
-        case 27...29: try checkLeaves()
-        default: break
+    var limitEpisodes: [Episode] {
+        let turn = seed % 30
+        return [
+            Episode("a listing of many nodes ends with its budget", if: turn == 0, checkManyNodes),
+            Episode("a scan for a watcher ends after 2,000 events", if: turn == 2, checkLongScans),
+            Episode("an index of 70,000 keys keeps its order", if: turn == 3, checkDeepIndex),
+            Episode("there are at most 100,000 leases", if: turn == 4, fillLeases),
+            Episode("a lease owns a bounded number of things", if: turn == 6, checkOwnedLimit),
+            Episode("topics stop at their limits", if: turn == 7, checkTopicLimits),
+            Episode("the largest topics give way, but never the new message", if: turn == 8, checkTopicBytes),
+            Episode("messages and nodes expire 500 at a time", if: turn == 10, checkBatchedExpiry),
+            Episode("tokens and roles stop at their limits", if: turn == 11, checkAccessLimits),
+            Episode("the members stop at their limits", if: turn == 12, checkMemberLimits),
+            Episode("there are at most 10,000 guards", if: turn == 14, fillGuards),
+            Episode("a lock has at most 10,000 waiters", if: turn == 15, fillLock),
+            Episode("there are at most 20,000 instances", if: turn == 16, fillInstances),
+            Episode("there are at most 10,000 probed checks", if: turn == 18) { try self.fillChecks(isProbed: true) },
+            Episode("there are at most 20,000 checks", if: turn == 19) { try self.fillChecks(isProbed: false) },
+            Episode("a member has at most 131,072 open writes", if: turn == 20, fillOrigin),
+            Episode("a transaction pays for its tokens, guards and names", if: turn == 21, checkTransactionWork),
+            Episode("etcd's comparisons and reads each have a budget", if: turn == 22, checkEtcdBudgets),
+            Episode("etcd's leases have a limit of their own", if: turn == 23, checkEtcdLeaseLimit),
+            Episode("a scan that stops early does not seem to fit", if: turn == 24, checkEstimatedScans),
+            Episode("an estimate counts the sizes of replaced records", if: turn == 25, checkEstimatedSizes),
+            Episode("a scrub covers the last node from before its start", if: turn == 26, checkScrubOfNewNodes),
+            Episode("removals keep the leaves of an index a quarter full", if: turn >= 27, checkLeaves),
+        ]
+    }
+
+    private func checkDeepIndex() throws { try checkIndex(keysCount: 70_000, isDescending: true) }
+    private func fillLeases() throws { try fill(100_000) { _ in .lease(.grant(ttlMilliseconds: 1000)) } }
+    private func fillGuards() throws { try fill(10_000) { .pathGuard(.set(path("/\($0)"), lock: path("/l"))) } }
+
+    private func fillLock() throws {
+        try must(acquire("/l", try grant()))
+        try fill(10_000) { _ in acquire("/l", try grant()) }
+        let view = state.lockView(path("/l"))
+        try expect([view.queue.count, Int(view.waitersCount)], [100, 10_000], "the waiters shown and counted")
+    }
+
+    private func fillInstances() throws {
+        try fill(20_000) { register(instance("s", "\($0)")) }
+        try must(register(instance("s", "0"), [healthCheck("r", isProbed: false)]))
+    }
+
+    private func fillChecks(isProbed: Bool) throws {
+        let checks = (0..<8).map { healthCheck("c\($0)", isProbed: isProbed) }
+        for id in 0..<(isProbed ? 1250 : 2500) { try must(register(instance("s", "\(id)"), checks)) }
+        try refuses(register(instance("t"), [checks[0]]), .serviceRule, isProbed ? 5 : 6)
+        try must(register(instance("s", "0"), checks.reversed()))
+    }
+
+    private func fillOrigin() throws {
+        let operation = Operation.raiseFeatureLevel(4)
+        for sequence in 1...UInt64(1 << 17 + 1) {
+            let outcome = apply(operation, origin: Origin(member: 1, boot: 1, sequence: sequence, done: 0))
+            try require((refusal(outcome) == nil) == (sequence <= 1 << 17), "\(outcome) for write \(sequence)")
         }
     }
 

@@ -11,6 +11,7 @@ import ConcordState
 final class StateScenario: Scenario {
     let seed: UInt64
     var random: SeededRandom
+    var paths: Paths?
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
 
@@ -29,47 +30,61 @@ final class StateScenario: Scenario {
         random = SeededRandom(seed: seed ^ 0x53_5441_5445)
     }
 
-    func run() throws {
-        try step("small limits", checkSettings)
-        try step("services", checkServices)
-        try step("grace", checkGrace)
-        try step("access rules", checkAccessRules)
-        try step("etcd's users", checkEtcdUsers)
-        try step("a session's token", checkSessionToken)
-        try step("rights on parents", checkRightsOnParents)
-        try step("rights on a lease", checkRightsOnLease)
-        try step("a listing of deleted nodes", checkListingOfDeleted)
-        try step("uncounted nodes", checkUncountedNodes)
-        try step("containers", checkContainers)
-        try step("numbers", checkNumbers)
-        try step("the ends of the history", checkEndsOfHistory)
-        try step("locks", checkLocks)
-        try step("topics", checkTopics)
-        try step("etcd's rules", checkEtcdRules)
-        try step("Consul's rules", checkConsulRules)
-        try step("ZooKeeper's rules", checkZooKeeperRules)
-        if seed % 4 == 3 {
-            try step("forged globals", checkForgedGlobals)
-            try step("forged nodes", checkForgedNodes)
-            try step("forged origins", checkForgedOrigins)
-        }
-        try step("expiry of retries", checkRetryExpiry)
-        try step("origins", checkOrigins)
-        try step("estimated evictions", checkEstimatedEvictions)
-        try step("pages", checkPages)
-        try step("index") { try checkIndex(keysCount: seed % 4 == 1 ? 4000 + below(6000) : 100 + below(400)) }
-        if seed % 4 == 2 { try step("estimates", checkEstimates) }
-        try step("a large limit", checkLargeLimit)
-        try step("drawn commands", runDrawnCommands)
+    var episodes: [Episode] {
+        ruleEpisodes + limitEpisodes + [
+            Episode("drawn commands leave a state that agrees with its image", runDrawnCommands)
+        ]
     }
 
-    /// Runs a part of the scenario on an empty state of the highest feature level.
-    private func step(_ name: String, _ body: () throws -> Void) throws {
-        begin(name)
+    private var ruleEpisodes: [Episode] {
+        [
+            Episode("each setting admits its bound, and refuses one more", checkSettings),
+            Episode("an unreachable instance outlasts its grace, fails and is removed", checkServices),
+            Episode("a grace lasts for as long as some check is unreachable", checkGrace),
+            Episode("a change of tokens or roles that breaks a rule is refused with that rule", checkAccessRules),
+            Episode("a rotated token loses its etcd password", checkEtcdUsers),
+            Episode("a ZooKeeper session ends with the token that last wrote in it", checkSessionToken),
+            Episode("a write needs the right on each parent that it creates", checkRightsOnParents),
+            Episode("revoking a lease needs the right on all that it owns", checkRightsOnLease),
+            Episode("a past listing shows the nodes that have gone since", checkListingOfDeleted),
+            Episode("a node that no parent counts keeps its hash in a loaded state", checkUncountedNodes),
+            Episode("a command removes as many emptied containers as a revision may change", checkContainers),
+            Episode("counters and sequences stop at the ends of their range", checkNumbers),
+            Episode("the oldest retained revision serves every reader", checkEndsOfHistory),
+            Episode("waits end at their deadlines, and a lease shows all that it owns", checkLocks),
+            Episode("a topic keeps the limits on its name, messages and pages", checkTopics),
+            Episode("each step of an etcd transaction sees the values before it", checkEtcdRules),
+            Episode("Consul's writes take the longest key, and spare a leased instance", checkConsulRules),
+            Episode("ZooKeeper's writes continue imported sequences, and respect guards", checkZooKeeperRules),
+            Episode("an image with impossible globals is refused", if: seed % 4 == 3, checkForgedGlobals),
+            Episode("an image with impossible nodes is refused", if: seed % 4 == 3, checkForgedNodes),
+            Episode("an image may have a member without an outcome", if: seed % 4 == 3, checkForgedOrigins),
+            Episode("a retry record stays for its time, and then makes room", checkRetryExpiry),
+            Episode("a member's commands take effect once, in whichever order they arrive", checkOrigins),
+            Episode("the estimate of a write includes its evictions", checkEstimatedEvictions),
+            Episode("paged queues and arrays keep their elements, and reuse their slots", checkPages),
+            Episode("an index keeps its order through insertions and removals", checkDrawnIndex),
+            Episode("the estimate of each operation is its work", if: seed % 4 == 2, checkEstimates),
+        ]
+    }
+
+    func run() throws {
+        for episode in Episode.steps(episodes).joined() {
+            stepsCount += 1
+            try naming(episode) { try runAlone(episode) }
+        }
+    }
+
+    private func checkDrawnIndex() throws {
+        try checkIndex(keysCount: seed % 4 == 1 ? 4000 + below(6000) : 100 + below(400))
+    }
+
+    /// Each episode starts with an empty state of feature level 4.
+    func runAlone(_ episode: Episode) throws {
         state = StateMachine()
         pasts = []
         try must(.raiseFeatureLevel(4))
-        try body()
+        try episode.run()
     }
 
     func begin(_ description: @autoclosure () -> String) {

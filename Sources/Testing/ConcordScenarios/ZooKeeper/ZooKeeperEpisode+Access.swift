@@ -35,7 +35,7 @@ extension ZooKeeperEpisode {
         let (length, digest) = random.draw(from: Self.digests)
         authenticate("ann:" + String(repeating: "p", count: length), on: holder)
         authenticate("ann:q", on: stranger)
-        let (scheme, id) = random.draw(from: [
+        let (scheme, id) = fork(among: [
             ("digest", "ann:" + digest), ("digest", "ann:" + digest), ("x509", "CN=app"), ("ip", "10.0.0.0/16"),
         ])
         let granted = Int(random.below(32))
@@ -87,7 +87,7 @@ extension ZooKeeperEpisode {
         write(own, on: link, identities.isEmpty ? .invalidACL : .ok)
         read(.getACL, "/a", on: link, identities.isEmpty ? .noNode : .ok)
         if !identities.isEmpty { authenticate("", scheme: "x509", on: link) }
-        let isFull = chance(50)
+        let isFull = fork(50)
         for number in 0..<(isFull ? 31 - identities.count : 2) {
             authenticate("u\(number):p", on: link)
             identities.append(("digest", "u\(number)"))
@@ -139,7 +139,7 @@ extension ZooKeeperEpisode {
         let asking = accept()
         audit("envi", "", "noAuth", on: asking)
         try ask("envi", on: asking, expecting: "envi is not executed because it needs the right cluster:read.\n")
-        let certificate = random.draw(from: ["port:zookeeper", "client"])
+        let certificate = fork(among: ["port:zookeeper", "client"])
         try createToken("door", [Right(.leases, .write), Right(.cluster, .read)], certificate: certificate)
         try createToken("app", ["/a/b", "/x/y"].map { Right(.kv, .write, Key(text: $0)) })
         func enter() -> Link {
@@ -166,7 +166,7 @@ extension ZooKeeperEpisode {
         refuse([Write(.delete, "/c")], on: link)
         write(Write(.setData, "/a/b"), on: link)
         read(.getData, "/a/b", watches: true, on: link)
-        if chance(30) {
+        if fork(30) {
             try setRole("app", [])
             expectDrop(of: link, because: "the client has lost the right to read what it watches")
             return write(Write(.setData, "/a/b"), on: boss)
@@ -175,7 +175,7 @@ extension ZooKeeperEpisode {
         link.tokenID = ""
         audit("auth", "", "authFailed", on: link)
         expectDrop(of: link, because: "the client's token is no longer valid")
-        if chance(50) { send(.ping, on: link) } else { try advance(by: 100) }
+        if fork(50) { send(.ping, on: link) } else { try advance(by: 100) }
         try check()
         try failToResume(link, on: enter())
         boss.tokenID = ""

@@ -6,7 +6,7 @@ import ConcordSimulator
 extension ZooKeeperEpisode {
     /// Up to 16 watches go at once with their connection, and more in a later step.
     func abandonWatches() throws {
-        let (link, count) = (try connect(), random.draw(from: [16, 17]))
+        let (link, count) = (try connect(), fork(among: [16, 17]))
         for number in 0..<count { addWatch("/\(number)", on: link) }
         try check()
         disconnect(link)

@@ -63,7 +63,7 @@ extension ZooKeeperEpisode {
         deaf.isDeaf = true
         read(.getData, "/a", watches: true, on: deaf)
         try check()
-        switch random.below(5) {
+        switch fork(among: Array(0..<5)) {
         case 0:
             ping(on: deaf)
             ping(on: link)

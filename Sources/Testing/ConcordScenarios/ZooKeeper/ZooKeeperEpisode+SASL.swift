@@ -44,10 +44,11 @@ extension ZooKeeperEpisode {
         guard !settings.saslUsers.passwords.isEmpty else {
             return failLogin(with: "", on: try connect(), because: "SASL needs --zookeeper-sasl-file")
         }
-        for _ in 0..<4 { try logIn(on: connect()) }
+        // A seed draws four flaws, and a test tries each.
+        for number in 0..<(paths == nil ? 4 : 12) { try logIn(on: connect(), flaw: paths == nil ? nil : number) }
     }
 
-    private func logIn(on link: Link) throws {
+    private func logIn(on link: Link, flaw: Int?) throws {
         send(.sasl, Jute.buffer(chance(50) ? nil : []), on: link)
         try cluster.settle()
         let nonce = Self.hexadecimal(surroundings.lastRandomBytes)
@@ -57,7 +58,7 @@ extension ZooKeeperEpisode {
             ("kafka", "se\"cret"), ("zoë", "pässword"), ("app", Self.token("app")),
         ])
         var (authorized, fields) = (chance(30) ? user : nil, ["nonce=\"\(nonce)\"", "nc=00000001", "qop=auth"])
-        let flaw = random.below(18)
+        let flaw = flaw ?? Int(random.below(18))
         switch flaw {
         case 0: password += "x"
         case 1: (user, password, authorized) = (chance(50) ? "other" : "old", "p", nil)
@@ -93,7 +94,7 @@ extension ZooKeeperEpisode {
             read(.getData, path, on: link, owner == user ? .ok : .noAuth)
         }
         // A challenge serves only once.
-        if chance(30) { failLogin(with: response, on: link, because: "the only SASL mechanism is DIGEST-MD5") }
+        if includes(30) { failLogin(with: response, on: link, because: "the only SASL mechanism is DIGEST-MD5") }
         try check()
     }
 

@@ -156,7 +156,7 @@ extension ZooKeeperEpisode {
         let (idle, link) = (try connect(), try connect())
         if chance(50) { addWatch("/w", on: idle) }
         try check()
-        guard chance(40) else { return try suffer(outageFor: [idle, link]) }
+        guard fork(40) else { return try suffer(outageFor: [idle, link]) }
         gateway.stop(.draining)
         try advance(by: 100)
         send([Write(.create, "/a")], on: link)
@@ -170,7 +170,7 @@ extension ZooKeeperEpisode {
         try advance(by: 50)
         idle.mustBeClosed = true
         try check()
-        if chance(50) {
+        if fork(50) {
             expectSuccess(of: [Write(.create, "/a")], on: link)
             link.mustBeClosed = true
         } else {

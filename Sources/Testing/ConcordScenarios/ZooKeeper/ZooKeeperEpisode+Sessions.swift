@@ -44,12 +44,12 @@ extension ZooKeeperEpisode {
         send(.reconfig, on: padded)
         expect(.reconfig, .reconfigDisabled, on: padded)
         try check()
-        if chance(30) {
+        if fork(30) {
             send(.other, on: padded)
             expect(.other, .unimplemented, zxid: -1, on: padded)
             return expectDrop(of: padded, because: "a request has an unknown type")
         }
-        let (bytes, reason) = random.draw(from: [
+        let (bytes, reason) = fork(among: [
             (Jute.int(101 + 256 << 10), tooLarge), (Jute.text("seven.."), tooShort),
         ])
         padded.unsent += bytes
@@ -59,7 +59,7 @@ extension ZooKeeperEpisode {
     /// A session keeps its first timeout, and serves only its latest connection.
     func resumeSession() throws {
         let (low, high) = (Int(settings.sessionMilliseconds.lowerBound), Int(settings.sessionMilliseconds.upperBound))
-        let (wanted, floor) = (random.draw(from: [-1, low - 1, low + 1, high - 1, high + 1]), chance(25) ? 7000 : 1000)
+        let (wanted, floor) = (fork(among: [-1, low - 1, low + 1, high - 1, high + 1]), chance(25) ? 7000 : 1000)
         try set(.leaseTTLMillisecondsMin, UInt64(floor))
         let (first, timeout) = (accept(), max(min(max(wanted, low), high), floor))
         greet(on: first, timeout: wanted)
@@ -84,7 +84,7 @@ extension ZooKeeperEpisode {
         try advance(by: 100)
         let third = try resume(second)
         read(.exists, "/e", on: third)
-        if chance(30) {
+        if fork(30) {
             try administer(.lease(.evict(LeaseID(UInt64(third.session.id)))))
             send(.ping, on: third)
         } else {
@@ -148,7 +148,7 @@ extension ZooKeeperEpisode {
         try wait(3000, expecting: [])
         try wait(0, pings: true, expecting: ["renew 1"])
         try wait(6900, pings: true, expecting: ["renew 1"])
-        if chance(25) {
+        if fork(25) {
             // The last packets of a connection count too.
             disconnect(link)
             answerHeld(with: renewed)
@@ -160,7 +160,7 @@ extension ZooKeeperEpisode {
         answerHeld(with: .failed(.timeout))
         try hold(expecting: [])
         try wait(100, expecting: ["renew 1"])
-        switch random.below(4) {
+        switch fork(among: Array(0..<4)) {
         case 0:
             answerHeld(with: answer(chance(50) ? .expired : .notFound, to: link))
             link.mustBeClosed = true
@@ -186,7 +186,7 @@ extension ZooKeeperEpisode {
 
     /// Ephemeral, container and TTL nodes stay for their time, and go soon after it.
     func letExpire() throws {
-        let kind = random.below(3)
+        let kind = fork(among: [0, 1, 2])
         let (watcher, owner) = (try connect(), try connect(timeout: kind == 0 ? 4000 : 30_000))
         var (doomed, time) = (["/a"], Int(settings.containerDelayMilliseconds))
         if kind == 0 {
@@ -235,7 +235,7 @@ extension ZooKeeperEpisode {
             try advance(by: 100)
             try hold(expecting: ["write 2"])
         }
-        if chance(30) {
+        if fork(30) {
             fail(.failed(.noSpace), as: "refused")
             expect(.setData, .quotaExceeded, on: link)
             return expectSuccess(of: [writes[1]], on: link)
@@ -246,7 +246,7 @@ extension ZooKeeperEpisode {
             (.failed(.denied(.unauthenticated)), "noAuth"), (outcome(.applied([written])), "unknown"),
             (outcome(.refused(Refusal(.sessionMoved))), "refused"),
         ]
-        let (result, name) = random.draw(from: failures)
+        let (result, name) = fork(among: failures)
         fail(result, as: name)
         expectDrop(of: link, because: name == "noAuth" ? "the client's token is no longer valid" : Self.unknownOutcome)
     }
@@ -267,14 +267,14 @@ extension ZooKeeperEpisode {
         try advance(by: 800)
         try hold(expecting: ["read"])
         try check()
-        if chance(30) {
+        if fork(30) {
             expectDrop(of: link, because: "this member cannot reach a leader")
             return try advance(by: 100)
         }
         answerHeld(with: .answer(.access(.barrier)))
         try hold(expecting: ["session"])
         try advance(by: 1000)
-        if chance(30) {
+        if fork(30) {
             // The time of a new session counts from its request.
             expectNewSession(on: link)
             ping(on: link)
@@ -287,7 +287,7 @@ extension ZooKeeperEpisode {
             (.failed(.noSpace), "the disks are full"), (.failed(.timeout), Self.unknownOutcome),
             (outcome(.refused(Refusal(.limitExceeded))), "the cluster refused the session: limitExceeded"),
         ]
-        let (result, reason) = random.draw(from: failures)
+        let (result, reason) = fork(among: failures)
         answerHeld(with: result)
         audit("openSession", "", "refused", on: link)
         expectDrop(of: link, because: reason)
@@ -295,7 +295,7 @@ extension ZooKeeperEpisode {
 
     /// Once a session is resumed, no request of an earlier connection takes effect.
     func overtakeWrite() throws {
-        let (old, isClosing) = (try connect(), chance(40))
+        let (old, isClosing) = (try connect(), fork(40))
         if isClosing { send(.closeSession, on: old) } else { send([Write(.create, "/a")], on: old) }
         try hold(expecting: [isClosing ? "session" : "write 1"])
         let late = cluster.heldRequests.removeLast()

@@ -9,7 +9,7 @@ import ConcordSimulator
 import ConcordZooKeeper
 
 /// A new cluster, and the predictions for its first member. An episode sends and predicts, and `check` then compares.
-final class ZooKeeperEpisode {
+final class ZooKeeperEpisode: Forking {
     /// The front end's fine clock and its randomness.
     final class Surroundings {
         var nanoseconds: UInt64 = 0
@@ -31,17 +31,20 @@ final class ZooKeeperEpisode {
     let surroundings = Surroundings()
     let trace: ((String) -> Void)?
     var random: SeededRandom
+    var paths: Paths?
     var nodes = ZooKeeperNode.initialTree()
     var revision = 0
     var counts = Counts()
 
-    init(seed: UInt64, isHeavy: Bool, trace: ((String) -> Void)?) throws {
+    init(seed: UInt64, isHeavy: Bool, paths: Paths?, trace: ((String) -> Void)?) throws {
         var (random, settings) = (SeededRandom(seed: seed), ZooKeeperSettings())
         settings.sessionMilliseconds = random.draw(from: [4000...40_000, 600...30_000, 3000...90_000])
         settings.containerDelayMilliseconds = random.draw(from: [600, 1000, 5000])
         settings.build = "1.2+x"
         settings.port = 2181
-        if random.chance(percent: 92) { settings.saslUsers = try SASLUsers(jaas: Array(Self.jaasFile.utf8)) }
+        if random.chance(percent: 92) || paths != nil {
+            settings.saslUsers = try SASLUsers(jaas: Array(Self.jaasFile.utf8))
+        }
         cluster = ScenarioCluster(
             membersCount: isHeavy ? 1 : random.draw(from: [1, 3]), hurryPercent: 0, seed: random.next()
         ) { [surroundings] environment in
@@ -60,10 +63,11 @@ final class ZooKeeperEpisode {
         cluster.port.serveZooKeeper(settings)
         self.settings = settings
         self.random = random
+        self.paths = paths
         self.trace = trace
         try cluster.form()
         revision = Int(cluster.status.revision.rawValue)
-        gateway.isAuditing = !isHeavy && chance(85)
+        gateway.isAuditing = !isHeavy && includes(85)
     }
 
     var gateway: Gateway { cluster.port.gateway }

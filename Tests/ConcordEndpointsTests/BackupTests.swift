@@ -39,43 +39,4 @@ import Testing
         #expect(api.answer("GET /v1/snapshots")?.status == 404)
         #expect(api.answer("POST /v1/snapshot")?.header("allow") == "GET, HEAD")
     }
-
-    @Test func `a member at its backup limit responds with 429 immediately`() throws {
-        var busy = api
-        busy.localMember.isAtBackupLimit = true
-        let answer = try #require(busy.answer("GET /v1/snapshot"))
-        #expect(answer.status == 429 && answer.problem?.code == .overloaded && answer.keepAlive)
-        #expect(answer.problem?.retryable == true && answer.problem?.retryAfterMilliseconds == 2000)
-        #expect(busy.ask("GET /v1/kv/a") != nil)
-        busy.localMember.refresh(status: EndpointFixture.status(), readiness: .ready)
-        #expect(busy.localMember.isAtBackupLimit, "refresh preserves the flag")
-    }
-
-    @Test func `a backup response has descriptive headers and a chunked body`() throws {
-        for method in ["GET", "HEAD"] {
-            let question = try #require(api.ask("\(method) /v1/snapshot"))
-            #expect(question.pending.isHead == (method == "HEAD"))
-            let reply = ReplicaReply(
-                id: RequestID(1), result: .backup(source), revision: Revision(71), epoch: Epoch(5))
-            var output = ByteQueue()
-            api.endpoints.write(reply, for: question.pending, localMember: api.localMember, into: &output)
-            if method == "GET" {
-                output.write { $0.writeChunk([1, 2, 3]) }
-                output.write { $0.endChunkedBody() }
-            }
-            let answer = try #require(EndpointFixture.read(output, isResponseToHead: method == "HEAD"))
-            #expect(answer.status == 200 && answer.body == (method == "GET" ? [1, 2, 3] : []))
-            #expect(answer.header("content-type") == "application/octet-stream")
-            #expect(answer.header("concord-cluster") == "000000000000000000000000000000cd")
-            #expect(answer.headers.count("concord-cluster") == 1, "URLSession joins repeated headers")
-            #expect(answer.header("concord-index") == "91" && answer.header("concord-revision") == "71")
-            #expect(answer.header("content-disposition") == "attachment; filename=\"concord-71.snapshot\"")
-            #expect(answer.header("transfer-encoding") == "chunked")
-        }
-    }
-
-    @Test func `a failed backup returns an error status`() {
-        #expect(api.answer("GET /v1/snapshot", when: .failed(.recovering))?.status == 503)
-        #expect(api.answer("GET /v1/snapshot", when: .failed(.timeout))?.status == 408)
-    }
 }

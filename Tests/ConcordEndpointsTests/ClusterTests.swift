@@ -52,26 +52,6 @@ import Testing
         #expect(JSONDocument.decodeReply(StatusDocument.self, from: answer.body)?.role == "leader")
     }
 
-    @Test func `the version, liveness and readiness endpoints return their documents`() {
-        #expect(
-            api.answer("GET /v1/version")?.text
-                == #"{"api":["v1"],"build":"test","cluster_feature_level":1,"feature_level":5,"version":"0.1.0"}"#)
-        #expect(api.answer("GET /livez")?.text == #"{"status":"alive"}"#)
-        #expect(api.answer("GET /readyz")?.text == #"{"status":"ready"}"#)
-    }
-
-    @Test func `a member that is not ready reports the reason`() throws {
-        var api = api
-        api.localMember = EndpointFixture.localMember(readiness: .notReady("the log is being replayed"))
-        let ready = try #require(api.answer("GET /readyz"))
-        #expect(ready.status == 503)
-        #expect(ready.problem?.code == .recovering)
-        #expect(ready.problem?.detail == "the log is being replayed")
-        #expect(api.answer("GET /livez")?.status == 200, "liveness does not depend on readiness")
-        let status = try #require(api.answer("GET /v1/status"))
-        #expect(status.text.contains(#""ready":false,"reason":"the log is being replayed""#))
-    }
-
     @Test func `settings can be read`() throws {
         let question = try #require(api.ask("GET /v1/cluster/settings?consistency=local"))
         guard case .read(.settings, .local, .zero) = question.body else {

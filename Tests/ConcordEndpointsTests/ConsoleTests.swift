@@ -20,11 +20,6 @@ import Testing
         #expect(ConsoleFile.all.map(\.content.utf8CodeUnitCount).reduce(0, +) <= 200_000)
     }
 
-    @Test func `a client that does not ask for HTML gets commands for the address it used`() {
-        let answer = api.answer("GET /", ["Accept: */*"], host: "concord.example:81")
-        #expect(answer?.text.contains("curl http://concord.example:81/v1/cluster") == true)
-    }
-
     @Test func `other methods, hosts, origins and paths are refused`() {
         let answers = [
             api.answer("HEAD /"), api.answer("PUT /"), api.answer("GET /", host: "other.example"),

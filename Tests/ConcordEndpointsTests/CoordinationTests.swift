@@ -147,27 +147,6 @@ extension EndpointFixture {
                 + "\"queue\":[\"0000000000000009\"],\"revision\":1002,\"waiting\":1}")
     }
 
-    @Test func `services are exported in the Prometheus and Traefik formats`() throws {
-        let registry = ReplicaReply.Result.answer(.coordination(EndpointFixture.answer(to: .registry)))
-        let prometheus = try #require(api.answer("GET /v1/services?format=prometheus", when: registry))
-        #expect(prometheus.header("content-type") == "application/json")
-        #expect(
-            prometheus.text
-                == #"[{"labels":{"__meta_concord_instance":"a","__meta_concord_metadata_git_sha":"f00","#
-                + #""__meta_concord_service":"web","__meta_concord_tags":",x,"},"targets":["10.0.0.1:80"]},"#
-                + #"{"labels":{"__meta_concord_instance":"b","__meta_concord_service":"web"},"targets":["[fd00::7]:80"]}]"#
-        )
-        let traefik = try #require(api.answer("GET /v1/services?format=traefik", when: registry))
-        #expect(
-            traefik.text
-                == #"{"http":{"services":{"web":{"loadBalancer":{"servers":[{"url":"http://10.0.0.1:80"},"#
-                + #"{"url":"http://[fd00::7]:80"}]}}}}}"#)
-        let none = ReplicaReply.Result.answer(.coordination(.registry([])))
-        #expect(try #require(api.answer("GET /v1/services?format=prometheus", when: none)).text == "[]")
-        #expect(try #require(api.answer("GET /v1/services?format=traefik", when: none)).text == "{}")
-        #expect(api.answer("GET /v1/services?format=consul")?.status == 400)
-    }
-
     @Test func `a read with wait becomes a long poll on the same subject`() throws {
         func poll(_ line: String) throws -> (WatchSubject, Revision?) {
             guard case .poll(_, let subject, let after, _, let wait) = try #require(api.ask(line), "\(line)").body,
@@ -183,18 +162,6 @@ extension EndpointFixture {
     }
 
     private struct PollError: Error {}
-
-    @Test func `of the metadata keys that share a Prometheus label, the last in byte order wins`() throws {
-        let pairs = (0..<10).map { #""a-\#($0)":"loses","a_\#($0)":"wins","a.\#($0)":"loses""# }
-        let document = #"{"address":"h","port":80,"metadata":{\#(pairs.joined(separator: ","))}}"#
-        let instance = ServiceInstanceView(
-            id: Array("a".utf8), document: Array(document.utf8), isDraining: false, lease: LeaseID(9),
-            revision: Revision(3))
-        let registry = CoordinationAnswer.registry([RegisteredInstance(service: Array("web".utf8), instance: instance)])
-        let answer = try #require(
-            api.answer("GET /v1/services?format=prometheus", when: .answer(.coordination(registry))))
-        #expect(answer.text.contains("wins") && !answer.text.contains("loses"))
-    }
 
     @Test func `an encoded slash separates the components of a path, but is refused in a name`() throws {
         for prefix in ["GET /v1/kv", "GET /v1/locks", "GET /v1/guards"] {

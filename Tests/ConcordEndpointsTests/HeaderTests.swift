@@ -19,32 +19,6 @@ import Testing
         #expect(answer?.header("cache-control") == "no-store")
     }
 
-    @Test func `every local response carries the common headers`() {
-        let api = EndpointFixture()
-        for line in [
-            "GET /livez", "GET /v1/status", "GET /nowhere", "PUT /livez", "GET /v1/kv/a?x", "GET /v1/kv//",
-            "HEAD /readyz",
-        ] {
-            check(api.answer(line))
-        }
-        check(api.answer("GET /livez", host: "evil.example"))
-    }
-
-    @Test func `a response from the replica carries the revision of its reply`() {
-        let api = EndpointFixture()
-        let results: [ReplicaReply.Result] = [
-            .answer(.node(EndpointFixture.node())), .answer(.notFound),
-            .answer(.compacted(firstAvailable: Revision(5))),
-            .answer(.futureRevision(current: Revision(71))), .answer(.tooMuchWork), .failed(.timeout),
-            .failed(.outcomeUnknown), .failed(.noLeader(retryAfterMilliseconds: 20)), .failed(.overloaded),
-            .failed(.recovering), .failed(.diverged), .failed(.readOnly),
-        ]
-        for result in results {
-            check(api.answer("GET /v1/kv/a", when: result), revision: "71", epoch: "5")
-            check(api.answer("HEAD /v1/kv/a", when: result), revision: "71", epoch: "5")
-        }
-    }
-
     @Test func `a write carries the revision of its outcome`() {
         let api = EndpointFixture()
         check(
@@ -67,35 +41,6 @@ import Testing
             #expect(answer?.problem?.status == failure.status)
             #expect(answer?.header("content-type") == "application/problem+json")
         }
-    }
-
-    @Test func `an error raised by the server is a complete response`() {
-        let api = EndpointFixture()
-        var output = ByteQueue()
-        api.endpoints.write(
-            Problem(.overloaded, "too many connections"), isHead: false, localMember: api.localMember, into: &output
-        )
-        let answer = EndpointFixture.read(output)
-        check(answer)
-        #expect(answer?.status == 429)
-        #expect(answer?.keepAlive == false)
-    }
-
-    @Test func `the leader header is omitted when no leader is known`() {
-        var api = EndpointFixture()
-        api.localMember = EndpointFixture.localMember(leader: nil)
-        check(api.answer("GET /livez"), leader: nil)
-    }
-
-    @Test func `responses reflect the refreshed member status`() {
-        var api = EndpointFixture()
-        var status = EndpointFixture.status(leader: "http://127.0.0.1:7410")
-        status.revision = Revision(99)
-        api.localMember.refresh(status: status, readiness: .ready)
-        check(api.answer("GET /livez"), revision: "99", leader: "http://127.0.0.1:7410")
-        api.localMember.refresh(status: EndpointFixture.status(leader: nil), readiness: .notReady("no leader"))
-        check(api.answer("GET /livez"), leader: nil)
-        #expect(api.answer("GET /readyz")?.status == 503)
     }
 
     @Test func `a member name cannot inject a header`() {
@@ -130,14 +75,5 @@ import Testing
     @Test func `a request for etcd's gateway is told which flag is missing`() {
         let body = EndpointFixture().answer("POST /v3/kv/range")?.body ?? []
         #expect(String(decoding: body, as: UTF8.self).contains("start concordd with --etcd"))
-    }
-
-    @Test func `a JSON body ends with a newline and a raw value does not`() {
-        let api = EndpointFixture()
-        let node = ReplicaReply.Result.answer(.node(EndpointFixture.node()))
-        for answer in [api.answer("GET /livez"), api.answer("GET /nowhere"), api.answer("GET /v1/kv/a", when: node)] {
-            #expect(answer?.body.last == UInt8(ascii: "\n"))
-        }
-        #expect(api.answer("GET /v1/kv/a?raw", when: node)?.body.count == 1)
     }
 }

@@ -50,28 +50,4 @@ import Testing
         let other = try #require(api.answer("POST /v1/cluster/leader", when: .leader(unmet)))
         #expect(JSONDocument.decodeReply(LeaderDocument.self, from: other.body)?.leader.clientURL == nil)
     }
-
-    @Test(arguments: TransferRefusal.allCases)
-    func `each transfer refusal maps to a status and an error code`(refusal: TransferRefusal) throws {
-        let answer = try #require(
-            api.answer("POST /v1/cluster/leader", body: #"{"to":"b"}"#, when: .failed(.transferRefused(refusal))))
-        let expected: (Int, ErrorCode) =
-            switch refusal {
-            case .busy, .ambiguousName, .notVoter, .noCandidate: (409, .conflict)
-            case .unknownMember: (404, .notFound)
-            case .unresponsive, .notLeader, .abandoned: (408, .timeout)
-            }
-        #expect(answer.status == expected.0 && answer.problem?.code == expected.1)
-        #expect(answer.problem?.retryable == (expected.0 == 408))
-        #expect(answer.problem?.outcomeUnknown != true)
-    }
-
-    @Test func `a transfer that may still complete reports an unknown outcome`() throws {
-        let answer = try #require(api.answer("POST /v1/cluster/leader", when: .failed(.outcomeUnknown)))
-        #expect(answer.status == 504 && answer.problem?.outcomeUnknown == true)
-        #expect(answer.problem?.detail.contains("write") == false)
-        #expect(api.answer("POST /v1/cluster/leader", when: .failed(.timeout))?.status == 408)
-        let leaderless = RequestFailure.noLeader(retryAfterMilliseconds: 25)
-        #expect(api.answer("POST /v1/cluster/leader", when: .failed(leaderless))?.problem?.code == .noLeader)
-    }
 }

@@ -110,20 +110,6 @@ import Testing
         #expect(query("GET /v1/kv/a?children&limit=5&next=\(cursor)")?.nodesMax == 5)
     }
 
-    @Test func `a cursor from a different listing is refused`() throws {
-        let cursor = try next("GET /v1/kv/a?children", after: "/a/b")
-        for line in [
-            "GET /v1/kv/b?children", "GET /v1/kv/a/b?children", "GET /v1/kv?children",
-            "GET /v1/kv/a?children&recursive",
-            "GET /v1/kv/a?children&values",
-        ] {
-            let answer = api.answer("\(line)&next=\(cursor)")
-            #expect(answer?.problem?.code == .invalidRequest, "\(line)")
-        }
-        #expect(api.answer("GET /v1/kv/a?children&revision=60&next=\(cursor)")?.status == 400)
-        #expect(api.answer("GET /v1/kv/a?children&count&next=\(cursor)")?.status == 400)
-    }
-
     @Test func `a modified cursor is refused`() throws {
         let cursor = try next("GET /v1/kv/a?children", after: "/a/b")
         let bytes = try #require(Base64URL.decode([UInt8](cursor.utf8)[...]))

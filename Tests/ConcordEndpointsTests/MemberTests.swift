@@ -9,35 +9,6 @@ import Testing
     private let api = EndpointFixture()
     private let id = "000000000000000000000000000000a4"
 
-    @Test func `a membership change is a write that returns its change number`() throws {
-        let body =
-            #"{"add":[{"id":"\#(id)","name":"d","peer":"10.0.0.4:7401"}],"remove":["0000000000000000000000000000000B"]}"#
-        let question = try #require(api.ask("POST /v1/cluster/change?timeout=2s", body: body))
-        guard case .write(.changeMembers(let change), .none, _) = question.body else {
-            Issue.record("unexpected replica request")
-            return
-        }
-        #expect(change.add == [MemberAddition(id: 0xA4, name: "d", peerAddress: "10.0.0.4:7401")])
-        #expect(change.remove == [11] && question.timeoutMilliseconds == 2000)
-        let answer = try #require(
-            api.answer(
-                "POST /v1/cluster/change", body: body, when: EndpointFixture.applied(.memberChangeBegun, nil, number: 7)
-            ))
-        #expect(answer.status == 200 && answer.text == #"{"change":7}"#)
-    }
-
-    @Test func `cancelling a membership change is a write that returns its change number`() throws {
-        let question = try #require(api.ask("DELETE /v1/cluster/change"))
-        guard case .write(.cancelMemberChange, .none, _) = question.body else {
-            Issue.record("unexpected replica request")
-            return
-        }
-        let answer = try #require(
-            api.answer(
-                "DELETE /v1/cluster/change", when: EndpointFixture.applied(.memberChangeCancelled, nil, number: 7)))
-        #expect(answer.status == 200 && answer.text == #"{"change":7}"#)
-    }
-
     @Test(arguments: [
         #"{}"#, #"{"add":[]}"#, #"{"add":[],"remove":[]}"#, #"{"remove":["b"]}"#, #"{"remove":[11]}"#,
         #"{"remove":["00000000000000000000000000000000"]}"#,
@@ -59,13 +30,6 @@ import Testing
         #expect(answer.status == 400)
         #expect(answer.problem?.code == .invalidRequest)
         #expect(answer.problem?.detail.isEmpty == false)
-    }
-
-    @Test func `a peer address may use a host name, IPv4 or IPv6`() {
-        for peer in ["h:1", "10.0.0.4:65535", "[::1]:7401", "db-1.example_x:7401"] {
-            let body = #"{"add":[{"id":"\#(id)","name":"d","peer":"\#(peer)"}]}"#
-            #expect(api.ask("POST /v1/cluster/change", body: body) != nil, "\(peer)")
-        }
     }
 
     @Test func `the cluster document shows a pending change and what it is waiting for`() throws {

@@ -110,11 +110,6 @@ import Testing
         #expect(api.answer("GET /v1/kv/a", ["If-None-Match: \"17\""], when: .answer(.notFound))?.status == 404)
     }
 
-    @Test func `a read with If-Match is refused`() {
-        #expect(api.answer("GET /v1/kv/a", ["If-Match: \"1\""])?.problem?.code == .invalidRequest)
-        #expect(api.answer("GET /v1/kv/a?children", ["If-Match: *"])?.problem?.code == .invalidRequest)
-    }
-
     @Test func `a missing node, a compacted revision and a future revision get distinct errors`() throws {
         let missing = try #require(api.answer("GET /v1/kv/a", when: .answer(.notFound)))
         #expect(missing.status == 404)
@@ -129,16 +124,6 @@ import Testing
             api.answer("GET /v1/kv/a?revision=300", when: .answer(.futureRevision(current: Revision(71)))))
         #expect(future.status == 400)
         #expect(future.problem?.revision == 71)
-    }
-
-    @Test func `a read that is too expensive gets a non-retryable error`() throws {
-        for target in ["/v1/kv/a?revision=3", "/v1/kv/a?children&revision=3", "/v1/kv/a?children&recursive&count"] {
-            let answer = try #require(api.answer("GET \(target)", when: .answer(.tooMuchWork)))
-            #expect(answer.status == 429, "\(target)")
-            #expect(answer.problem?.code == .limitExceeded && answer.problem?.retryable == false, "\(target)")
-            #expect(answer.problem?.path == "/a", "\(target)")
-            #expect(answer.problem?.detail.contains("newer revision") == true, "\(target)")
-        }
     }
 
     @Test func `an invalid path is refused before it reaches the replica`() {

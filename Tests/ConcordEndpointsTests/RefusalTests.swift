@@ -67,27 +67,6 @@ import Testing
         }
     }
 
-    @Test func `each failure maps to a status and an error code`() throws {
-        let failures: [(RequestFailure, Int, ErrorCode, UInt64?)] = [
-            (.timeout, 408, .timeout, nil), (.outcomeUnknown, 504, .timeout, nil),
-            (.noLeader(retryAfterMilliseconds: 25), 503, .noLeader, 25), (.overloaded, 429, .overloaded, 100),
-            (.noSpace, 507, .noSpace, 1000),
-            (.recovering, 503, .recovering, 100), (.diverged, 503, .recovering, 1000),
-            (.readOnly, 503, .readOnly, nil), (.lockTimeout, 409, .lockTimeout, nil),
-        ]
-        for (failure, status, code, retryAfter) in failures {
-            for (line, body) in writes + reads.map({ ($0, "") }) {
-                let answer = try #require(api.answer(line, body: body, when: .failed(failure)))
-                let problem = try #require(answer.problem, "\(failure) at \(line)")
-                #expect(answer.status == status, "\(failure) at \(line)")
-                #expect(problem.code == code)
-                #expect(problem.retryAfterMilliseconds == retryAfter)
-                #expect(problem.outcomeUnknown == (failure == .outcomeUnknown))
-                #expect(problem.retryable == (![.outcomeUnknown, .readOnly, .lockTimeout].contains(failure)))
-            }
-        }
-    }
-
     @Test func `a failed precondition returns the current node`() throws {
         for code in [RefusalCode.revisionMismatch, .alreadyExists] {
             let refusal = Refusal(code, key: key("/a"), node: EndpointFixture.node(value: nil, revision: 33))
@@ -110,21 +89,6 @@ import Testing
         #expect(!missing.text.contains("\"node\""))
     }
 
-    @Test func `a limit error names the setting that was exceeded`() throws {
-        let refusal = Refusal(.limitExceeded, key: key("/a"), number: 10_000, setting: .nodesChangedMax)
-        let answer = try #require(api.answer("DELETE /v1/kv/a?recursive", when: EndpointFixture.refused(refusal)))
-        #expect(answer.problem?.detail.contains("nodes_changed_max (10000)") == true)
-        #expect(answer.problem?.detail.contains("batch") == true)
-        let large = Refusal(.tooLarge, key: key("/a"), number: 1 << 20, setting: .valueBytesMax)
-        #expect(
-            api.answer("PUT /v1/kv/a", body: "v", when: EndpointFixture.refused(large))?.problem?.detail.contains(
-                "value_bytes_max") == true)
-        let full = Refusal(.noSpace, setting: .stateBytesMax)
-        #expect(
-            api.answer("PUT /v1/kv/a", body: "v", when: EndpointFixture.refused(full))?.problem?.detail.contains(
-                "state_bytes_max") == true)
-    }
-
     @Test func `a replayed refusal is marked as replayed`() {
         let outcome = Outcome(
             revision: Revision(12), verdict: .refused(Refusal(.notEmpty, key: key("/a"))), replayed: true)
@@ -132,17 +96,6 @@ import Testing
         #expect(answer?.status == 409)
         #expect(answer?.header("idempotency-replayed") == "true")
         #expect(answer?.header("concord-revision") == "12")
-    }
-
-    @Test func `a replayed precondition failure omits the node after compaction`() {
-        let refusal = Refusal(.revisionMismatch, key: key("/a"))
-        let outcome = Outcome(
-            revision: Revision(12), verdict: .refused(refusal), replayed: true, valuesOmitted: true)
-        let answer = api.answer("DELETE /v1/kv/a", ["If-Match: \"3\""], when: .outcome(outcome))
-        #expect(answer?.status == 412)
-        #expect(answer?.problem?.valuesOmitted == true)
-        let plain = api.answer("DELETE /v1/kv/a", when: EndpointFixture.refused(Refusal(.notFound)))
-        #expect(plain?.text.contains("values_omitted") == false)
     }
 
     @Test func `only a replayed increment has a value after compaction`() {

@@ -60,18 +60,4 @@ import Testing
         #expect(api.answer("DELETE /v1/kv/a", twice)?.status == 400)
         #expect(api.answer("DELETE /v1/kv/a", ["Idempotency-Key: a", twice[0]])?.status == 400)
     }
-
-    @Test func `an unknown outcome is retryable only with an idempotency token`() throws {
-        let without = try #require(api.answer("DELETE /v1/kv/a", when: .failed(.outcomeUnknown)))
-        #expect(without.status == 504)
-        #expect(without.problem?.code == .timeout)
-        #expect(without.problem?.retryable == false)
-        #expect(without.problem?.outcomeUnknown == true)
-        for header in ["Idempotency-Key: k", "Concord-Client: \(client); seq=1; done=0"] {
-            let with = try #require(api.answer("DELETE /v1/kv/a", [header], when: .failed(.outcomeUnknown)))
-            #expect(with.status == 504)
-            #expect(with.problem?.retryable == true)
-            #expect(with.problem?.outcomeUnknown == true)
-        }
-    }
 }

@@ -65,13 +65,4 @@ import Testing
             #expect(list.instances.allSatisfy { $0.address == "h" && $0.port == 80 && $0.weight == 1 })
         }
     }
-
-    @Test func `Traefik gets one load balancer for each service`() throws {
-        let view = try stored(.init(lease: lease, address: "h", port: 80))
-        let registry = ["a", "b", "b"].map { RegisteredInstance(service: Array($0.utf8), instance: view) }
-        typealias Services = [String: [String: [String: [[String: String]]]]]
-        let document: [String: [String: Services]] = try read("?format=traefik", .registry(registry))
-        let counts = document["http"]?["services"]?.mapValues { $0["loadBalancer"]?["servers"]?.count ?? 0 }
-        #expect(counts == ["a": 1, "b": 2])
-    }
 }

@@ -60,21 +60,6 @@ import Testing
         }
     }
 
-    @Test func `only a transaction may have a body of 4 MiB`() {
-        for (path, bytes, isAccepted) in [
-            ("txn", 4 << 20, true), ("txn", 4 << 20 + 1, false), ("txn2", 2 << 20, false),
-        ] {
-            for framing in [
-                "Content-Length: \(bytes)\r\n", "Transfer-Encoding: chunked\r\n\r\n" + String(bytes, radix: 16),
-            ] {
-                var (parser, input) = (HTTPRequestParser(largeBody: EndpointLimits.largeBody), ByteQueue())
-                input.append([UInt8]("POST /v1/\(path)?timeout=1s HTTP/1.1\r\nHost: h\r\n\(framing)\r\n".utf8))
-                _ = parser.parse(&input)
-                #expect((parser.phase == .readingBody) == isAccepted, "\(path) \(framing)")
-            }
-        }
-    }
-
     @Test func `the largest transaction fits in a command`() throws {
         let (head, tail) = (Array(#"{"then":[{"op":"put","path":"/a","value":""#.utf8), Array(#""}]}"#.utf8))
         let value = [UInt8](repeating: 0x61, count: ParsedTransaction.bytesMax - head.count - tail.count)
@@ -84,12 +69,6 @@ import Testing
             EncodedCommand(command).decoded == command, (try? ParsedTransaction(body + [32])) == nil
         )
         #expect(fits && isRefused)
-    }
-
-    @Test(arguments: ["topics?", "topics/t?", "kv/a?history&"])
-    func `a page has at most 1,000 elements`(target: String) {
-        let line = "GET /v1/\(target)limit="
-        #expect(api.ask(line + "1000") != nil && api.answer(line + "1001")?.status == 400)
     }
 
     @Test func `parameters that contradict each other are refused`() {

@@ -63,12 +63,6 @@ import Testing
         }
     }
 
-    @Test func `a condition names at most 64 revisions`() {
-        func list(_ count: Int) -> String { (1...count).map { "\"\($0)\"" }.joined(separator: ",") }
-        #expect(api.ask("DELETE /v1/kv/a", ["If-Match: \(list(64))"]) != nil)
-        #expect(api.answer("DELETE /v1/kv/a", ["If-Match: \(list(65))"])?.status == 400)
-    }
-
     @Test func `POST creates a sequential node and returns its location`() throws {
         let question = try #require(api.ask("POST /v1/kv/jobs?sequential=job-&parents", body: "v"))
         let expected = CreateSequentialOperation(

@@ -134,27 +134,4 @@ import Testing
         #expect(harness.reply(to: 5)?.isApplied == true)
         #expect(harness.replicas[behind].appliedIndex == harness.replicas[leader].appliedIndex)
     }
-
-    /// Otherwise the leader would resend the snapshot for three seconds, until the request expired.
-    @Test func `a recovered member is sent no more snapshot chunks`() {
-        var (harness, leader) = cluster(reportMilliseconds: 1000)
-        let wrong = (leader + 1) % 3
-        let isDamaged = harness.replicas[wrong].damageState { $0.damageHistory(at: 3, isConsistent: true) }
-        #expect(isDamaged)
-        write(1, to: &harness, at: leader)
-        for isStateDiverged in [true, false] {
-            for _ in 0..<10_000 where harness.replicas[wrong].isStateDiverged != isStateDiverged {
-                harness.pass(milliseconds: 1)
-            }
-        }
-        #expect(!harness.replicas[wrong].isStateDiverged)
-        harness.pass(milliseconds: 1050)
-        var chunks = 0
-        harness.intercept = {
-            if case .snapshotChunk = $2 { chunks += 1 }
-            return $2
-        }
-        harness.pass(milliseconds: 2000)
-        #expect(chunks == 0)
-    }
 }

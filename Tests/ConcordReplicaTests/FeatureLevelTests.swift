@@ -20,20 +20,6 @@ import Testing
         return harness
     }
 
-    @Test func `the feature level rises only once every member supports a higher one`() {
-        var harness = connected([1: 3, 2: 2])
-        _ = harness.elect()
-        harness.pass(milliseconds: 500)
-        #expect(levels(harness) == [1, 1, 1], "one of them supports no more than 1")
-        harness.levels[3] = 4
-        harness.restart(2)
-        harness.connect()
-        _ = harness.elect()
-        harness.pass(milliseconds: 500)
-        #expect(levels(harness) == [2, 2, 2])
-        #expect(Set(harness.replicas.map(\.state.stateHash)).count == 1)
-    }
-
     @Test func `the feature level does not rise until every member has advertised its own`() {
         var harness = MemberHarness(members: 3, levels: [1: 2, 2: 2, 3: 2])
         let leader = harness.elect()
@@ -92,23 +78,6 @@ import Testing
         _ = harness.elect()
         harness.pass(milliseconds: 500)
         #expect(levels(harness).max() == 1)
-    }
-
-    @Test func `a build below the cluster's feature level halts and reports that level`() {
-        var harness = connected([1: 3, 2: 3, 3: 3])
-        _ = harness.elect()
-        harness.pass(milliseconds: 500)
-        #expect(levels(harness) == [3, 3, 3])
-        harness.levels[2] = 2
-        harness.restart(1)
-        harness.connect()
-        harness.pass(milliseconds: 1000)
-        #expect(harness.halts[1] == .buildTooOld(featureLevel: 3))
-        #expect(harness.halts.count == 1)
-        let rest = harness.elect()
-        harness.request(1, at: rest, harness.put("/a", "1"))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 1)?.isApplied == true)
     }
 
     @Test func `a build below the cluster's feature level halts instead of installing a snapshot`() {
@@ -184,27 +153,6 @@ import Testing
         harness.pass(milliseconds: 1000)
         #expect(
             harness.replicas[0].lastIndex.rawValue - last.rawValue <= 2, "unchanged info is not rewritten")
-    }
-
-    @Test func `a moved member's new address spreads by handshake and then through the log`() {
-        var harness = connected([1: 2, 2: 2, 3: 2])
-        _ = harness.elect()
-        harness.pass(milliseconds: 300)
-        harness.addresses[1] = "moved:1"
-        harness.restart(1)
-        let moved = harness.identity(of: 1)
-        harness.replicas[0].step(.peerConnected(moved))
-        harness.settle()
-        #expect(harness.replicas[0].targets == ["m3:1", "moved:1"], "learned from the handshake")
-        harness.connect()
-        _ = harness.elect()
-        harness.pass(milliseconds: 500)
-        for replica in harness.replicas {
-            #expect(replica.state.members.members[1].address == "moved:1")
-        }
-        harness.restart(2)
-        harness.pass(milliseconds: 500)
-        #expect(harness.replicas[2].targets == ["m1:1", "moved:1"], "learned from the log")
     }
 
     @Test func `member info is not replicated at feature level 1`() {

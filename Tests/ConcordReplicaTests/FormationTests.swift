@@ -34,24 +34,6 @@ import Testing
         #expect(formation.announcement != nil)
     }
 
-    @Test func `a cluster forms only when all members have announced the same hash`() {
-        var formation = formationOfA()
-        formation.met(identity(2, "b"))
-        formation.met(identity(3, "c"))
-        let cluster = formation.announcement ?? ClusterID(0)
-        formation.received(announce: cluster, from: MemberID(2))
-        #expect(formation.outcome == .waiting)
-        formation.received(announce: ClusterID(99), from: MemberID(3))
-        #expect(formation.outcome == .waiting)
-        #expect(formation.peersThatDiffer == [MemberID(3)])
-        formation.received(announce: cluster, from: MemberID(3))
-        guard case .formed(let formed, _) = formation.outcome else {
-            Issue.record("did not form")
-            return
-        }
-        #expect(formed == cluster)
-    }
-
     @Test func `a peer that returns with a new id must announce again`() {
         var formation = formationOfA()
         formation.met(identity(2, "b"))
@@ -62,16 +44,6 @@ import Testing
         formation.met(identity(4, "c"))
         #expect(formation.announcement != cluster)
         #expect(formation.outcome == .waiting)
-    }
-
-    @Test func `a late handshake from a replaced id is ignored`() {
-        var formation = formationOfA()
-        formation.met(identity(2, "b"))
-        formation.met(identity(3, "c"))
-        formation.met(identity(4, "c"))
-        let cluster = formation.announcement
-        formation.met(identity(3, "c"))
-        #expect(formation.announcement == cluster)
     }
 
     /// Simulator seed 604517: while persisting its configuration, the member met the replacement of a wiped peer and
@@ -163,21 +135,6 @@ import Testing
         member.step(.peerMessage(from: MemberID(3), .formed(Formation.clusterID(new), new)))
         effects = member.takeEffects()
         #expect(effects.memberRecord?.initialConfiguration == new)
-    }
-
-    @Test func `a member with a wiped volume is refused by its former cluster`() {
-        var member = replica(MemberRecord(id: MemberID(7), name: "a", boot: 1))
-        let old = Configuration(
-            members: listed.enumerated().map {
-                .init(id: MemberID(UInt128($0.offset + 1)), name: $0.element.name, peerAddress: $0.element.peerAddress)
-            })
-        let cluster = Formation.clusterID(old)
-        let peer = identity(2, "b")
-        member.step(.peerConnected(peer))
-        member.step(.peerMessage(from: MemberID(2), .formed(cluster, old)))
-        let effects = member.takeEffects()
-        #expect(effects.halt == .notAMember(peer: peer, hasFoundersName: true))
-        #expect(effects.memberRecord == nil)
     }
 
     @Test func `a member adopts a formed peer's configuration that contains its id`() {

@@ -63,21 +63,4 @@ import Testing
         #expect(cluster.outcome(eviction) != nil)
         #expect(cluster.refusal(eviction) == (level == 4 ? nil : .featureLevelTooLow))
     }
-
-    @Test(arguments: 0..<3)
-    func `a lease is granted as the first request to a new cluster`(member: Int) {
-        var members = MemberHarness(members: 3, levels: [1: 4, 2: 4, 3: 4])
-        members.request(1, at: member, timeout: 10_000, .write(.lease(.grant(ttlMilliseconds: 1000)), .none))
-        members.request(2, at: member, timeout: 10_000, .keepAlive(KeepAlive(leases: [LeaseID(9)], renews: true)))
-        members.settle()
-        members.connect()
-        _ = members.elect()
-        members.settle()
-        guard case .outcome(let outcome)? = members.reply(to: 1)?.result, case .applied = outcome.verdict,
-            case .leases? = members.reply(to: 2)?.result
-        else {
-            Issue.record("\(String(describing: (members.reply(to: 1), members.reply(to: 2))))")
-            return
-        }
-    }
 }

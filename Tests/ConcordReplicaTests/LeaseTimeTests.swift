@@ -12,15 +12,6 @@ import Testing
     /// How late an expiry may be, to allow for the heartbeat rounds of an idle cluster.
     private let slack: UInt64 = 150
 
-    @Test func `a lease expires 3% after its TTL and no earlier`() {
-        var cluster = LeaseHarness()
-        let lease = cluster.grant()
-        cluster.pass(until: cluster.grantedAt + patience - 1)
-        #expect(cluster.isAlive(lease))
-        cluster.pass(slack)
-        #expect(!cluster.isAlive(lease))
-    }
-
     @Test func `a keep-alive at any member restores the full TTL without a log entry`() {
         var cluster = LeaseHarness()
         let lease = cluster.grant()
@@ -40,37 +31,6 @@ import Testing
         let late = cluster.keepAlive(lease, at: 0)
         cluster.pass(2)
         #expect(cluster.renewal(late)?.status == .expired)
-    }
-
-    @Test func `inspecting a lease does not renew it`() {
-        var cluster = LeaseHarness()
-        let lease = cluster.grant()
-        cluster.pass(900)
-        let question = cluster.keepAlive(lease, renews: false, at: (cluster.leader + 1) % 3)
-        cluster.pass(2)
-        guard case .answer(.coordination(.lease(let view)))? = cluster.members.reply(to: question)?.result else {
-            Issue.record("the lease was not described")
-            return
-        }
-        let left = view.remainingMilliseconds ?? 0
-        #expect((1...130).contains(left), "\(left)")
-        cluster.pass(130 + slack)
-        #expect(!cluster.isAlive(lease))
-    }
-
-    @Test func `inspecting a lease at the leader does not wait for a heartbeat`() {
-        var cluster = LeaseHarness(members: 1)
-        let lease = cluster.grant()
-        for _ in 0..<5 {
-            cluster.pass(7)
-            let question = cluster.keepAlive(lease, renews: false, at: 0)
-            // Like the server's loop, this runs a further turn only if the member asks for one.
-            var effects = cluster.members.replicas[0].takeEffects()
-            for _ in 0..<3 where effects.replies.isEmpty && effects.nextDeadline <= cluster.members.now {
-                effects = cluster.members.replicas[0].takeEffects()
-            }
-            #expect(effects.replies.map(\.id) == [RequestID(question)])
-        }
     }
 
     @Test func `a new leader gives every lease its full TTL`() {
@@ -146,21 +106,6 @@ import Testing
         #expect(!cluster.isAlive(lease))
     }
 
-    @Test func `a keep-alive waits for the result of a proposed expiry`() {
-        var cluster = LeaseHarness()
-        let lease = cluster.grant()
-        cluster.pass(until: cluster.grantedAt + patience - 20)
-        cluster.members.unreachable = cluster.followers
-        // The leader proposes the expiry, but no follower can acknowledge it.
-        cluster.pass(60)
-        let request = cluster.keepAlive(lease, at: cluster.leader)
-        cluster.pass(20)
-        #expect(cluster.renewal(request) == nil)
-        cluster.members.unreachable = []
-        cluster.pass(200)
-        #expect(cluster.renewal(request)?.status == .expired)
-    }
-
     @Test func `a waiting keep-alive succeeds if the proposed expiry is never committed`() {
         var cluster = LeaseHarness()
         let lease = cluster.grant()
@@ -195,21 +140,6 @@ import Testing
         cluster.pass(300)
         for request in requests { #expect(cluster.renewal(request)?.status.isRenewed == true) }
     }
-
-    @Test func `over a thousand leases that expire together take several entries and one revision each`() {
-        var cluster = LeaseHarness(members: 1)
-        let first = cluster.grant()
-        let others = (0..<1100).map { _ in cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000)), .none), at: 0)
-        }
-        cluster.pass(20)
-        #expect(others.allSatisfy { cluster.outcome($0)?.revision != nil })
-        let revision = cluster.state.revision.rawValue
-        let lastIndex = cluster.members[0].log.lastIndex.rawValue
-        cluster.pass(patience + slack)
-        #expect(!cluster.isAlive(first))
-        #expect(cluster.state.revision.rawValue == revision + 1101)
-        #expect((3...20).contains(cluster.members[0].log.lastIndex.rawValue - lastIndex))
-    }
 }
 
 /// Lock waits, which time out on the cluster clock.
@@ -242,39 +172,6 @@ import Testing
         cluster.pass(1300)
         for request in requests { #expect(cluster.refusal(request) == .leaseExpired) }
         #expect(cluster.state.lockView(Key(text: "/l")).holder?.lease == holder)
-    }
-
-    @Test func `a disconnected client gets no reply, while the other waiters do`() {
-        var cluster = LeaseHarness()
-        let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant(ttl: 60_000))
-        _ = cluster.acquire("/l", holder, wait: 0, at: 0)
-        cluster.pass(2)
-        let node = Key(text: "/a")
-        let poll = ReplicaRequest.Body.poll(
-            .node(NodeQuery(key: node)), .node(node), after: nil, minimum: .zero, waitMilliseconds: 5000)
-        let polls = (0..<3).map { _ in cluster.request(poll, at: 1) }
-        let claims = (0..<3).map { _ in cluster.acquire("/l", waiter, wait: 60_000, at: 1) }
-        cluster.pass(100)
-        for gone in [polls[1], claims[1]] { cluster.members.replicas[1].step(.abandon(RequestID(gone))) }
-        _ = cluster.request(cluster.members.put("/a", ""), at: 0)
-        _ = cluster.request(.write(.lock(.release(Key(text: "/l"), holder, token: nil)), .none), at: 0)
-        cluster.pass(100)
-        for requests in [polls, claims] {
-            #expect(requests.map { cluster.members.reply(to: $0) != nil } == [true, false, true])
-        }
-        #expect(cluster.members.replicas[1].status.waitingRequests == 0)
-    }
-
-    @Test func `a member that is shutting down accepts no new lock waiters`() {
-        var cluster = LeaseHarness()
-        let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant(ttl: 60_000))
-        _ = cluster.acquire("/l", holder, wait: 0, at: 0)
-        cluster.pass(2)
-        cluster.members.replicas[1].step(.endWaits)
-        let request = cluster.acquire("/l", waiter, wait: 60_000, at: 1)
-        cluster.pass(100)
-        #expect(cluster.members.reply(to: request)?.failure == .outcomeUnknown)
-        #expect(cluster.state.lockView(Key(text: "/l")).queue == [waiter], "the place in the queue is kept")
     }
 
     @Test func `waiters on every member are notified of the grant`() {

@@ -26,66 +26,6 @@ import Testing
         return false
     }
 
-    @Test func `a joining member receives the state and becomes a voter`() {
-        var harness = MemberHarness(members: 1)
-        #expect(harness.elect() == 0)
-        harness.request(1, at: 0, harness.put("/a", "1"))
-        harness.settle()
-        harness.addJoiner()
-        harness.addJoiner()
-        harness.request(2, at: 0, change(add: [2, 3]))
-        #expect(finish(&harness, at: 0))
-        harness.pass(milliseconds: 200)
-        for member in 0..<3 {
-            #expect(voters(harness, at: member) == [1, 2, 3])
-            #expect(harness.replicas[member].state.stateHash == harness.replicas[0].state.stateHash)
-        }
-        harness.unreachable = [0]
-        let next = harness.elect()
-        #expect(next == 1 || next == 2)
-        harness.request(3, at: next, harness.get("/a"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 3)?.value == "1")
-    }
-
-    @Test func `a removed leader transfers leadership and halts`() {
-        var harness = MemberHarness(members: 3)
-        let leader = harness.elect()
-        harness.request(1, at: (leader + 1) % 3, change(remove: [leader + 1]))
-        harness.pass(milliseconds: 60)
-        guard case .removed = harness.halts[leader] else {
-            Issue.record("the leader did not halt: \(harness.halts)")
-            return
-        }
-        let rest = (0..<3).filter { $0 != leader }
-        #expect(rest.contains { harness.replicas[$0].status.raftStatus.role == .leader }, "in less than a timeout")
-        harness.request(2, at: rest[0], harness.put("/b", "2"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 2)?.isApplied == true)
-        #expect(voters(harness, at: rest[0]) == rest.map { $0 + 1 })
-        #expect(harness.halts.count == 1)
-    }
-
-    @Test func `a removed member fails its pending requests`() {
-        var harness = MemberHarness(members: 3)
-        let leader = harness.elect()
-        let follower = (leader + 1) % 3
-        harness.unreachable = [follower]
-        harness.request(1, at: leader, change(remove: [follower + 1]))
-        harness.pass(milliseconds: 50)
-        harness.request(2, at: follower, timeout: 60_000, harness.get("/a"))
-        harness.request(3, at: follower, timeout: 60_000, harness.put("/a", "1"))
-        harness.pass(milliseconds: 600)
-        #expect(harness.reply(to: 2) == nil && harness.reply(to: 3) == nil)
-        let teller = harness.replicas[leader].record.id
-        let index = harness.replicas[leader].appliedIndex
-        harness.replicas[follower].step(.peerMessage(from: teller, .removed(index)))
-        harness.settle()
-        #expect(harness.halts[follower] == .removed(index))
-        #expect(harness.reply(to: 2)?.failure == .noLeader(retryAfterMilliseconds: 200))
-        #expect(harness.reply(to: 3)?.failure != nil)
-    }
-
     @Test func `any member tells a former member that campaigns that it was removed`() {
         var harness = MemberHarness(members: 3)
         let leader = harness.elect()
@@ -127,24 +67,6 @@ import Testing
         harness.request(3, at: 4, harness.get("/a"))
         harness.pass(milliseconds: 500)
         #expect(harness.reply(to: 3)?.value == "1")
-    }
-
-    @Test func `a change waits for unreachable learners and can be cancelled while it waits`() {
-        var harness = MemberHarness(members: 3)
-        let leader = harness.elect()
-        harness.addJoiner()
-        harness.unreachable = [3]
-        harness.request(1, at: leader, change(add: [4]))
-        harness.pass(milliseconds: 2000)
-        let state = harness.replicas[leader].state.members
-        #expect(state.members.last?.role == .learner && state.change?.isCancelled == false)
-        harness.request(2, at: leader, change(remove: [1]))
-        harness.request(3, at: leader, .write(.cancelMemberChange, .none))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 2)?.isApplied == false && harness.reply(to: 3)?.isApplied == true)
-        #expect(harness.replicas[leader].state.members.change == nil)
-        #expect(voters(harness, at: leader) == [1, 2, 3])
-        #expect(harness.replicas[leader].state.members.former == [4])
     }
 
     @Test func `a learner that missed its removal finds out by asking`() {
@@ -267,21 +189,6 @@ import Testing
         harness.replicas[gone].step(.snapshot(.installed(stored, state)))
         harness.settle()
         #expect(harness.halts[gone] == .removed(stored.identity.index))
-    }
-
-    @Test func `added members are dialled, and removed members only for a limited time`() {
-        var harness = MemberHarness(members: 3)
-        let leader = harness.elect()
-        let gone = (leader + 1) % 3
-        harness.addJoiner()
-        harness.request(1, at: leader, change(add: [4], remove: [gone + 1]))
-        #expect(finish(&harness, at: leader))
-        #expect(harness.replicas[leader].targets.contains("m4:1"))
-        #expect(harness.replicas[leader].targets.contains("m\(gone + 1):1"))
-        #expect(harness.replicas[3].targets.count >= 2, "the new member dials its peers")
-        harness.pass(milliseconds: 10_100)
-        #expect(!harness.replicas[leader].targets.contains("m\(gone + 1):1"))
-        #expect(harness.replicas[leader].targets.count == 2)
     }
 
     @Test func `a member that restarts while joining still becomes a voter`() {

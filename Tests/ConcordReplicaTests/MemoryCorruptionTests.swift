@@ -53,30 +53,6 @@ import Testing
         #expect(harness.reply(to: 5)?.value == "value")
     }
 
-    @Test func `a leader with corrupt memory transfers leadership and recovers`() {
-        var (harness, leader) = cluster(3)
-        damage(.value, of: leader, in: &harness)
-        harness.pass(milliseconds: 2000)
-        #expect(!harness.replicas[leader].isLeader && !harness.replicas[leader].isStateDiverged)
-        #expect(harness.replicas[leader].state.recomputedHash() == harness.replicas[leader].state.stateHash)
-    }
-
-    @Test func `a sole voter with corrupt memory halts and recovers from disk on restart`() {
-        var (harness, _) = cluster(1)
-        damage(.value, of: 0, in: &harness)
-        harness.request(5, at: 0, timeout: 60_000, harness.get("/k7", minimum: 10_000))
-        harness.pass(milliseconds: 500)
-        #expect(harness.halts[0] == .corruptState)
-        #expect(harness.reply(to: 5)?.failure == .diverged)
-        harness.unreachable = []
-        harness.restart(0)
-        _ = harness.elect()
-        harness.request(6, at: 0, harness.get("/k7"))
-        harness.pass(milliseconds: 500)
-        #expect(harness.reply(to: 6)?.value == "value")
-        #expect(harness.halts.isEmpty)
-    }
-
     /// Such a snapshot could not be restored on any member.
     @Test func `a snapshot of corrupt memory is never published`() {
         var (harness, leader) = cluster(3)

@@ -34,24 +34,6 @@ import Testing
         #expect(member.takeEffects().targets == ["elsewhere:1", "new2:1"])
     }
 
-    @Test func `the leader learns a moved member's address from a follower`() {
-        var harness = MemberHarness(members: 3, levels: [1: 3, 2: 3, 3: 3])
-        let leader = harness.elect()
-        harness.connect()
-        harness.pass(milliseconds: 200)
-        #expect(harness.replicas[leader].state.featureLevel == 3)
-        let (witness, moved) = ((leader + 1) % 3, (leader + 2) % 3)
-        harness.addresses[moved] = "moved:1"
-        harness.restart(moved)
-        harness.replicas[witness].step(.peerConnected(harness.identity(of: moved)))
-        #expect(!harness.replicas[leader].targets.contains("moved:1"))
-        harness.pass(milliseconds: 1500)
-        #expect(harness.replicas[leader].targets.contains("moved:1"))
-        // The address is replicated, so future leaders know it too.
-        let known = harness.replicas[leader].state.members.members.first { $0.id == UInt128(moved + 1) }
-        #expect(known?.address == "moved:1")
-    }
-
     /// Simulator seed 5134: an old build kept the cluster at level 1, and the leader never found the moved member.
     @Test(arguments: [2, 3] as [UInt16])
     func `below level 3, a move is reported only if the leader's latest handshake has level 3`(level: UInt16) {

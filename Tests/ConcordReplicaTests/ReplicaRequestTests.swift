@@ -52,47 +52,6 @@ import Testing
         #expect(!acquire(wait: 0).waitsForChange)
     }
 
-    @Test func `requests wait for a leader to be elected`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        cluster.unreachable = [leader]
-        let other = (leader + 1) % 3
-        cluster.request(1, at: other, timeout: 5000, cluster.put("/k", "patient"))
-        cluster.request(2, at: other, timeout: 5000, cluster.get("/k"))
-        cluster.settle()
-        #expect(cluster.reply(to: 1) == nil)
-        _ = cluster.elect()
-        cluster.pass(milliseconds: 1500)
-        #expect(cluster.reply(to: 1)?.isApplied == true)
-        #expect(cluster.reply(to: 2) != nil)
-    }
-
-    @Test func `a request that never reaches a leader fails with noLeader`() {
-        var cluster = MemberHarness(members: 3)
-        cluster.unreachable = [0, 1, 2]
-        cluster.request(1, at: 0, timeout: 300, cluster.put("/k", "v"))
-        cluster.request(2, at: 0, timeout: 300, cluster.get("/k"))
-        cluster.pass(milliseconds: 299)
-        #expect(cluster.replies.isEmpty)
-        cluster.pass(milliseconds: 60)
-        for id: UInt64 in [1, 2] {
-            guard case .noLeader(let after)? = cluster.reply(to: id)?.failure else {
-                Issue.record("request \(id) got \(String(describing: cluster.reply(to: id)))")
-                continue
-            }
-            #expect(after > 0)
-        }
-    }
-
-    @Test func `a write that the leader appends but cannot commit fails with outcomeUnknown`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        cluster.request(1, at: leader, timeout: 200, cluster.put("/k", "v"))
-        cluster.unreachable = [leader]
-        cluster.pass(milliseconds: 260)
-        #expect(cluster.reply(to: 1)?.failure == .outcomeUnknown)
-    }
-
     @Test func `an isolated leader answers no linearizable read`() {
         var cluster = MemberHarness(members: 3)
         let leader = cluster.elect()
@@ -109,35 +68,6 @@ import Testing
         cluster.unreachable = []
         cluster.pass(milliseconds: 500)
         #expect(cluster.reply(to: 2)?.value == "new")
-    }
-
-    @Test func `a local read needs no other member`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        cluster.request(1, at: leader, cluster.put("/k", "v"))
-        cluster.pass(milliseconds: 60)
-        cluster.unreachable = [0, 1, 2]
-        let follower = (leader + 1) % 3
-        cluster.request(2, at: follower, cluster.get("/k", .local))
-        cluster.settle()
-        #expect(cluster.reply(to: 2)?.value == "v")
-    }
-
-    @Test func `a read waits for its minimum revision`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        cluster.request(1, at: leader, cluster.put("/k", "one"))
-        cluster.pass(milliseconds: 5)
-        let next = cluster.replicas[leader].state.revision.rawValue + 1
-        cluster.request(2, at: leader, timeout: 1000, cluster.get("/k", .local, minimum: next))
-        cluster.request(3, at: leader, timeout: 100, cluster.get("/k", .local, minimum: next + 5))
-        cluster.pass(milliseconds: 20)
-        #expect(cluster.reply(to: 2) == nil)
-        cluster.request(4, at: leader, cluster.put("/k", "two"))
-        cluster.pass(milliseconds: 5)
-        #expect(cluster.reply(to: 2)?.value == "two")
-        cluster.pass(milliseconds: 150)
-        #expect(cluster.reply(to: 3)?.failure == .timeout)
     }
 
     /// Answering thirty such reads in one turn would block a leader for longer than an election timeout.
@@ -168,51 +98,6 @@ import Testing
         #expect(cluster.replies.count { $0.value == "x" } == 30)
     }
 
-    @Test func `every member serves the cluster view`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        for member in 0..<3 { cluster.request(UInt64(member), at: member, .cluster) }
-        cluster.pass(milliseconds: 5)
-        for member in 0..<3 {
-            guard case .cluster(let view)? = cluster.reply(to: UInt64(member))?.result else {
-                Issue.record("no answer at \(member)")
-                continue
-            }
-            #expect(view.leader == MemberID(UInt128(leader + 1)))
-            #expect(view.members.count == 3)
-            #expect(view.members.allSatisfy { $0.matchIndex != nil })
-        }
-    }
-
-    @Test func `requests beyond the pending limit are refused as overload`() {
-        var cluster = MemberHarness(members: 3)
-        cluster.unreachable = [0, 1, 2]
-        for id in 0..<UInt64(ReplicaLimits.waitingRequestsMax) {
-            cluster.request(id, at: 0, cluster.get("/k"))
-        }
-        cluster.settle()
-        #expect(cluster.replies.isEmpty)
-        cluster.request(999_999, at: 0, cluster.get("/k"))
-        cluster.settle()
-        #expect(cluster.reply(to: 999_999)?.failure == .overloaded)
-    }
-
-    @Test func `a request fails as recovering if the cluster does not form in time`() {
-        var replica = Replica(
-            ReplicaStart(
-                record: .init(id: MemberID(1), name: "a", boot: 1), hardState: .init(term: .zero, votedFor: nil),
-                entries: [], listed: [.init(name: "a", peerAddress: "a:1"), .init(name: "b", peerAddress: "b:1")],
-                clientURL: "http://a", build: "test", raft: RaftSettings(), seed: 1, now: 0))
-        replica.step(
-            .request(
-                ReplicaRequest(
-                    id: RequestID(1), timeoutMilliseconds: 100,
-                    body: .read(.node(NodeQuery(key: Key(text: "/k"))), .linearizable, minimum: .zero))))
-        #expect(replica.takeEffects().replies.isEmpty && replica.nextDeadline <= 100)
-        replica.step(.tick(now: 100, wallMilliseconds: 0))
-        #expect(replica.takeEffects().replies.first?.failure == .recovering)
-    }
-
     /// A forwarded command is dropped if its origin is missing or is not the sender, or if it is leader-only.
     @Test func `the leader ignores forwarded commands that the sender may not issue`() {
         var cluster = MemberHarness(members: 3)
@@ -233,23 +118,5 @@ import Testing
         }
         cluster.settle()
         #expect(cluster.replicas[leader].status.lastIndex == before)
-    }
-
-    @Test func `a leader that resigns loses no request`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        cluster.request(1, at: leader, timeout: 3000, cluster.put("/k", "kept"))
-        cluster.replicas[leader].step(.resign)
-        cluster.request(2, at: leader, timeout: 3000, cluster.get("/k"))
-        cluster.pass(milliseconds: 600)
-        #expect(cluster.reply(to: 1)?.isApplied == true)
-        guard case .answer? = cluster.reply(to: 2)?.result else {
-            Issue.record("the read was not answered")
-            return
-        }
-        cluster.request(3, at: leader, cluster.get("/k"))
-        cluster.pass(milliseconds: 5)
-        #expect(cluster.reply(to: 3)?.value == "kept")
-        #expect(cluster.replicas[leader].status.raftStatus.role != .leader)
     }
 }

@@ -23,30 +23,6 @@ import Testing
         cluster.replicas[member].step(.tick(now: time, wallMilliseconds: 1))
     }
 
-    /// When the first refusal's retry timer fires, it must not cancel the retry for the second.
-    @Test func `writes refused at different times are all retried`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        let follower = (leader + 1) % 3
-        let id = cluster.replicas[leader].record.id
-        cluster.request(1, at: follower, timeout: 5000, cluster.put("/a", "1"))
-        cluster.request(2, at: follower, timeout: 5000, cluster.put("/b", "2"))
-        #expect(forwards(turn(&cluster, follower)) == [1, 2])
-        let start = cluster.now
-        func refusal(_ sequence: UInt64) -> ReplicaInput {
-            .peerMessage(from: id, .forwardRefused(boot: 1, sequence: sequence, overloaded: false))
-        }
-        cluster.replicas[follower].step(refusal(1))
-        tick(&cluster, follower, at: start + 10)
-        cluster.replicas[follower].step(refusal(2))
-        var again: [UInt64] = []
-        for time in start + 11...start + 60 {
-            tick(&cluster, follower, at: time)
-            again += forwards(turn(&cluster, follower))
-        }
-        #expect(again == [1, 2])
-    }
-
     /// The leader rejected every send, so the write definitely had no effect.
     @Test(arguments: [
         Operation.put(PutOperation(key: Key(text: "/a"), value: [1])),
@@ -74,32 +50,6 @@ import Testing
         #expect(failures == [.timeout])
     }
 
-    /// Sequences restart on each boot, so an old refusal could match an unrelated write.
-    @Test func `a refusal addressed to an earlier boot is ignored`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        let follower = (leader + 1) % 3
-        cluster.request(1, at: follower, timeout: 100, cluster.put("/a", "1"))
-        _ = turn(&cluster, follower)
-        let late = PeerMessage.forwardRefused(boot: 0, sequence: 1, overloaded: true)
-        cluster.replicas[follower].step(.peerMessage(from: cluster.replicas[leader].record.id, late))
-        #expect(cluster.replicas[follower].takeEffects().replies.isEmpty)
-        cluster.unreachable = [0, 1, 2]
-        cluster.pass(milliseconds: 160)
-        #expect(cluster.reply(to: 1)?.failure == .outcomeUnknown)
-    }
-
-    @Test func `an overloaded leader's refusal reaches the client immediately`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        let follower = (leader + 1) % 3
-        cluster.request(1, at: follower, cluster.put("/a", "1"))
-        _ = turn(&cluster, follower)
-        let refusal = PeerMessage.forwardRefused(boot: 1, sequence: 1, overloaded: true)
-        cluster.replicas[follower].step(.peerMessage(from: cluster.replicas[leader].record.id, refusal))
-        #expect(cluster.replicas[follower].takeEffects().replies.first?.failure == .overloaded)
-    }
-
     private func barriers(_ messages: [PeerMessage]) -> [UInt64] {
         messages.compactMap { message in
             guard case .raft(let raft) = message, case .barrierRequest(let request) = raft.body else { return nil }
@@ -118,48 +68,6 @@ import Testing
             ids += barriers(turn(&cluster, follower))
         }
         #expect(ids.count == 2 && Set(ids).count == 2)
-    }
-
-    @Test func `a formation announcement does not trigger one in return`() {
-        let listed = ["a", "b", "c"].map { ListedMember(name: $0, peerAddress: "\($0):1") }
-        var member = Replica(
-            ReplicaStart(
-                record: .init(id: MemberID(1), name: "a", boot: 1), hardState: .init(term: .zero, votedFor: nil),
-                entries: [], listed: listed, clientURL: "http://a", build: "test", raft: RaftSettings(), seed: 1, now: 0
-            ))
-        for (number, name) in [(UInt128(2), "b"), (3, "c")] {
-            member.step(
-                .peerConnected(
-                    PeerIdentity(
-                        id: MemberID(number), name: name, boot: 1, peerAddress: "\(name):1",
-                        clientURL: "http://\(name)", featureLevel: 1, build: "test", clusterID: nil)))
-        }
-        #expect(member.takeEffects().messages.count == 2)
-        for _ in 0..<10 {
-            for peer: UInt128 in [2, 3] {
-                member.step(.peerMessage(from: MemberID(peer), .announce(ClusterID(77))))
-            }
-        }
-        let effects = member.takeEffects()
-        #expect(effects.messages.isEmpty)
-        #expect(effects.notices.contains(.listDiffers(peer: MemberID(2))))
-    }
-
-    /// A restarted member's state is empty until it learns the commit index.
-    @Test func `a restarted member serves no local reads until it has caught up`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        cluster.request(1, at: leader, cluster.put("/k", "v"))
-        cluster.pass(milliseconds: 100)
-        let follower = (leader + 1) % 3
-        cluster.restart(follower)
-        cluster.unreachable = [follower]
-        cluster.request(2, at: follower, timeout: 5000, cluster.get("/k", .local))
-        cluster.pass(milliseconds: 300)
-        #expect(cluster.reply(to: 2) == nil)
-        cluster.unreachable = []
-        cluster.pass(milliseconds: 2000)
-        #expect(cluster.reply(to: 2)?.value == "v")
     }
 
     /// A follower may apply committed entries before they are on its own disk. After a restart it receives them again
@@ -220,27 +128,6 @@ import Testing
         let effects = cluster.replicas[follower].takeEffects()
         for write in effects.logWrites { cluster.replicas[follower].step(.logDurable(write.sequence)) }
         #expect(barriers(effects.messages.map(\.message) + turn(&cluster, follower)).count == 1)
-    }
-
-    @Test func `a lost positions request is resent`() {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        let follower = (leader + 1) % 3
-        cluster.request(1, at: follower, timeout: 5000, .cluster)
-        var asked = false
-        for _ in 0..<50 where !asked {
-            let messages = cluster.replicas[follower].takeEffects().messages
-            asked = messages.contains { if case .positionsRequest = $0.message { true } else { false } }
-            guard !asked else { break }
-            for (peer, message) in messages {
-                cluster.replicas[Int(peer.rawValue) - 1].step(
-                    .peerMessage(from: cluster.replicas[follower].record.id, message))
-            }
-            cluster.settle(sparing: follower)
-        }
-        #expect(asked, "no positions request was sent")
-        cluster.pass(milliseconds: 1500)
-        #expect(cluster.reply(to: 1) != nil)
     }
 
     @Test func `the span of unanswered writes is at most half the state machine's limit`() {

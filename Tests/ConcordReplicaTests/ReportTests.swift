@@ -39,17 +39,6 @@ import Testing
         #expect(lastIndex == before && check?.status == .passing)
     }
 
-    @Test mutating func `silence makes a check failing after its TTL, and the next report starts another`() {
-        register(ttl: 1000)
-        for _ in 0..<2 {
-            cluster.pass(1000)
-            #expect(check?.status == .passing)
-            cluster.pass(60)
-            #expect(check?.status == .failing)
-            report(.passing, at: follower)
-        }
-    }
-
     @Test mutating func `a new leader gives a hidden lease its full TTL and then expires it`() {
         register(ttl: 1000)
         cluster.members.unreachable = [cluster.leader]

@@ -37,18 +37,6 @@ import Testing
         }
     }
 
-    @Test func `snapshots are taken as the log grows, and the log is compacted up to the older one`() {
-        var harness = MemberHarness(members: 1, snapshots: settings)
-        _ = harness.elect()
-        write(12, to: &harness, at: 0)
-        #expect(harness.snapshotIndices(of: 0).isEmpty)
-        write(150, to: &harness, at: 0)
-        let kept = harness.snapshotIndices(of: 0)
-        #expect(kept.count == 2)
-        #expect(harness[0].log.released.index.rawValue == kept.last)
-        #expect(harness.replicas[0].status.lastIndex == harness[0].log.lastIndex)
-    }
-
     @Test func `a member restarted from its snapshot still deduplicates retries`() {
         var harness = MemberHarness(members: 1, snapshots: settings)
         _ = harness.elect()
@@ -66,36 +54,6 @@ import Testing
             return
         }
         #expect(outcome.replayed, "the state before the restart had hash \(hash)")
-    }
-
-    @Test func `a member that needs compacted entries catches up from a snapshot`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        #expect(harness[leader].log.released.index > harness.replicas[behind].status.lastIndex)
-        harness.unreachable = []
-        harness.pass(milliseconds: 2000)
-        var allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(harness.notices.contains { if case .snapshotInstalled = $0 { true } else { false } })
-        harness.request(7, at: behind, harness.get("/key-49"))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 7)?.value == "value 199")
-        write(20, to: &harness, at: leader)
-        harness.pass(milliseconds: 100)
-        allAgree = agree(harness)
-        #expect(allAgree, "replication continues after the snapshot")
-    }
-
-    @Test func `an installed snapshot survives a restart`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        harness.unreachable = []
-        harness.pass(milliseconds: 2000)
-        harness.restart(behind)
-        #expect(harness.replicas[behind].appliedIndex > .zero)
-        harness.pass(milliseconds: 1000)
-        write(3, to: &harness, at: leader)
-        harness.pass(milliseconds: 500)
-        let allAgree = agree(harness)
-        #expect(allAgree)
     }
 
     @Test func `a snapshot transfer resumes after chunks are lost`() {
@@ -116,39 +74,6 @@ import Testing
         let allAgree = agree(harness)
         #expect(allAgree)
         #expect(lost == 4 && sent < 2 * whole, "\(sent) of \(whole) bytes were sent")
-    }
-
-    @Test func `a snapshot corrupted in transit is rejected and resent`() {
-        var (harness, _, behind) = clusterWithOneBehind()
-        var isSpoiled = false
-        harness.intercept = { _, to, message in
-            guard to == behind, !isSpoiled, case .snapshotChunk(var chunk) = message, chunk.bytes.count > 50 else {
-                return message
-            }
-            isSpoiled = true
-            chunk.bytes[20] ^= 1
-            return .snapshotChunk(chunk)
-        }
-        harness.unreachable = []
-        harness.pass(milliseconds: 6000)
-        #expect(harness.notices.contains { if case .snapshotRefused = $0 { true } else { false } })
-        #expect(!harness.notices.contains { if case .snapshotUnusable = $0 { true } else { false } })
-        let allAgree = agree(harness)
-        #expect(allAgree)
-    }
-
-    @Test func `a snapshot chunk from a non-leader is ignored`() {
-        let (harness, leader, behind) = clusterWithOneBehind()
-        let other = 3 - leader - behind
-        let before = harness.replicas[behind].appliedIndex
-        let identity = SnapshotIdentity(index: LogIndex(100_000), term: Term(1), bytes: 10, checksum: 1)
-        harness.replicas[behind].step(
-            .peerMessage(
-                from: harness.replicas[other].record.id,
-                .snapshotChunk(SnapshotChunk(identity: identity, offset: 0, bytes: [1, 2, 3]))))
-        let effects = harness.replicas[behind].takeEffects()
-        #expect(effects.snapshotJobs.isEmpty && effects.messages.isEmpty)
-        #expect(harness.replicas[behind].appliedIndex == before)
     }
 
     /// The follower never applies the write's entry itself, but must still answer its client.

@@ -66,38 +66,6 @@ import Testing
 
     // MARK: New snapshots during a transfer
 
-    @Test func `a transfer continues while the leader takes newer snapshots`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        var room = 0
-        var sent: [SnapshotIdentity: Int] = [:]
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message, !chunk.bytes.isEmpty else { return message }
-            guard room >= chunk.bytes.count else { return nil }
-            room -= chunk.bytes.count
-            sent[chunk.identity, default: 0] += chunk.bytes.count
-            return message
-        }
-        harness.unreachable = []
-        var seconds = 0
-        var made = 0
-        var newest = harness.snapshotIndices(of: leader).first
-        while installed(harness) == 0, seconds < 120 {
-            seconds += 1
-            room = 600
-            write(30, to: &harness, at: leader)
-            harness.pass(milliseconds: 1100)
-            if harness.snapshotIndices(of: leader).first != newest {
-                newest = harness.snapshotIndices(of: leader).first
-                made += 1
-            }
-        }
-        #expect(sent.count == 1, "\(sent) after \(seconds) s, \(made) snapshots")
-        #expect(made >= 2, "only \(made) snapshots were made in \(seconds) s")
-        harness.pass(milliseconds: 100)
-        let allAgree = agree(harness)
-        #expect(allAgree && installed(harness) == 1)
-    }
-
     /// Otherwise the receiver would need another snapshot as soon as it had installed this one.
     @Test func `the log after a snapshot is retained until the receiver has caught up`() {
         var (harness, leader, behind) = clusterWithOneBehind()
@@ -131,27 +99,6 @@ import Testing
         #expect(allAgree && identities.count == 1)
         write(snapshots: 1, to: &harness, at: leader)
         #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
-    }
-
-    @Test func `the log retained for a stalled transfer is bounded`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message else { return message }
-            return chunk.bytes.isEmpty ? message : nil
-        }
-        harness.unreachable = []
-        // Wait for a majority to confirm the state hash, so that the snapshot may be sent.
-        harness.pass(milliseconds: 1500)
-        let sent = harness.snapshotIndices(of: leader).first ?? 0
-        writeNothing(40, to: &harness, at: leader)
-        #expect(harness[leader].log.released.index.rawValue == sent)
-        #expect(sent < harness.snapshotIndices(of: leader).first ?? 0, "newer snapshots were taken")
-        writeNothing(100, to: &harness, at: leader)
-        #expect(harness[leader].log.released.index.rawValue > sent)
-        harness.intercept = { $2 }
-        harness.pass(milliseconds: 4000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
     }
 
     // MARK: An unreachable receiver
@@ -197,16 +144,6 @@ import Testing
         #expect(held == 2)
         let allAgree = agree(harness)
         #expect(allAgree)
-    }
-
-    @Test func `a transfer resumes when the receiver returns, if its snapshot still exists`() {
-        let (harness, leader, identities, sent) = interrupted { harness, leader in
-            write(snapshots: 1, to: &harness, at: leader)
-        }
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(identities.count == 1, "\(identities)")
-        #expect(sent < 2 * Int(identities.first?.bytes ?? 0), "\(sent) bytes; the snapshots are of \(leader)")
     }
 
     // MARK: The receiver

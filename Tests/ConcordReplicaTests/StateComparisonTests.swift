@@ -55,71 +55,6 @@ import Testing
         return false
     }
 
-    @Test func `members with identical states report agreement`() {
-        var (harness, leader) = cluster()
-        #expect(agreements(harness) == [.agreed, .agreed, .agreed])
-        let compared = harness.replicas[leader].status.comparedIndex
-        #expect(compared == harness.replicas[leader].appliedIndex)
-        write(50, to: &harness, at: leader)
-        harness.pass(milliseconds: 300)
-        #expect(harness.replicas.allSatisfy { $0.status.comparedIndex > compared })
-        #expect(divergences(harness).isEmpty)
-    }
-
-    @Test func `a diverged member serves no requests until it receives the majority's state`() {
-        var (harness, leader) = cluster()
-        let (wrong, right) = ((leader + 1) % 3, (leader + 2) % 3)
-        harness.intercept = { StateComparisonTests.isChunk($2) ? nil : $2 }
-        harness.request(90, at: wrong, timeout: 60_000, harness.get("/key-1", minimum: 10_000))
-        diverge(wrong, in: &harness, led: leader)
-        harness.pass(milliseconds: 300)
-        #expect(divergences(harness).count == 1)
-        guard case .outvoted? = divergences(harness).first else {
-            Issue.record("\(divergences(harness))")
-            return
-        }
-        #expect(harness.reply(to: 90)?.failure == .diverged, "pending requests fail")
-        harness.request(100, at: wrong, harness.get("/key-1"))
-        harness.request(101, at: wrong, harness.get("/key-1", .local))
-        harness.request(102, at: wrong, harness.put("/key-1", "x"))
-        harness.request(103, at: wrong, .cluster)
-        harness.pass(milliseconds: 50)
-        for id in UInt64(100)...103 {
-            #expect(harness.reply(to: id)?.failure == .diverged, "request \(id)")
-            #expect(harness.reply(to: id)?.revision == .zero, "a diverged revision is not exposed")
-        }
-        #expect(harness.replicas[wrong].status.agreement == .diverged)
-        // The diverged member still replicates: with the third member cut off, this commit depends on it.
-        harness.unreachable = [right]
-        harness.request(110, at: leader, harness.put("/acknowledged", "by the log"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 110)?.isApplied == true)
-        harness.unreachable = []
-        harness.intercept = { $2 }
-        harness.pass(milliseconds: 1500)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(agreements(harness) == [.agreed, .agreed, .agreed])
-        harness.request(120, at: wrong, harness.get("/acknowledged"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 120)?.value == "by the log")
-    }
-
-    @Test func `a diverged leader transfers leadership`() {
-        var (harness, leader) = cluster()
-        let term = harness.replicas[leader].status.raftStatus.term
-        diverge(leader, in: &harness, led: leader)
-        harness.pass(milliseconds: 200)
-        #expect(harness.replicas[leader].isLeader == false)
-        harness.pass(milliseconds: 1500)
-        let next = harness.elect()
-        #expect(next != leader)
-        #expect(harness.replicas[next].status.raftStatus.term.rawValue == term.rawValue + 1, "by one transfer")
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(divergences(harness).count == 1)
-    }
-
     @Test func `a diverged leader tries another member when a transfer fails`() {
         var (harness, leader) = cluster(5)
         let others = [0, 1, 2, 3, 4].filter { $0 != leader }
@@ -251,32 +186,6 @@ import Testing
         #expect(allAgree)
     }
 
-    @Test func `the cluster is read-only while no state has a majority`() {
-        var (harness, leader) = cluster(2)
-        let other = 1 - leader
-        diverge(other, in: &harness, led: leader)
-        harness.pass(milliseconds: 300)
-        #expect(agreements(harness) == [.divided, .divided])
-        #expect(divergences(harness).isEmpty)
-        for member in 0..<2 {
-            harness.request(UInt64(100 + member), at: member, harness.put("/a", "x"))
-            harness.request(UInt64(110 + member), at: member, harness.get("/key-1"))
-        }
-        harness.pass(milliseconds: 100)
-        for member in 0..<2 {
-            #expect(harness.reply(to: UInt64(100 + member))?.failure == .readOnly)
-            #expect(harness.reply(to: UInt64(110 + member))?.value == "value 1")
-        }
-        // A restart rebuilds the correct state from the snapshot and log.
-        harness.restart(other)
-        harness.pass(milliseconds: 3000)
-        #expect(agreements(harness) == [.agreed, .agreed])
-        #expect(harness.notices.contains { if case .statesAgreeAgain = $0 { true } else { false } })
-        harness.request(120, at: other, harness.put("/a", "x"))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 120)?.isApplied == true)
-    }
-
     @Test func `three members with three different states become read-only`() {
         var (harness, leader) = cluster()
         diverge((leader + 1) % 3, in: &harness, led: leader, at: 3)
@@ -286,30 +195,5 @@ import Testing
         harness.request(100, at: leader, harness.put("/a", "x"))
         harness.pass(milliseconds: 50)
         #expect(harness.reply(to: 100)?.failure == .readOnly)
-    }
-
-    @Test func `disagreeing members wait for a tie-breaker before becoming read-only`() {
-        var (harness, leader) = cluster()
-        let (wrong, away) = ((leader + 1) % 3, (leader + 2) % 3)
-        harness.unreachable = [away]
-        diverge(wrong, in: &harness, led: leader)
-        harness.pass(milliseconds: 300)
-        #expect(harness.replicas[leader].status.agreement == .undecided)
-        harness.request(100, at: leader, harness.put("/a", "x"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 100)?.isApplied == true)
-        harness.pass(milliseconds: 1000)
-        #expect(harness.replicas[leader].status.agreement == .divided)
-        harness.request(101, at: leader, harness.put("/a", "y"))
-        harness.request(102, at: wrong, harness.put("/a", "z"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 101)?.failure == .readOnly)
-        #expect(harness.reply(to: 102)?.failure == .readOnly)
-        harness.unreachable = []
-        harness.pass(milliseconds: 3000)
-        #expect(agreements(harness) == [.agreed, .agreed, .agreed])
-        #expect(divergences(harness).count == 1)
-        let allAgree = agree(harness)
-        #expect(allAgree)
     }
 }

@@ -104,17 +104,6 @@ import Testing
         #expect(try statuses + [cluster.ask(renewal, as: token).status] == [401, 200, 200, 429, 200, 200])
     }
 
-    @Test func `a rate allows one second's burst and then refills evenly`() {
-        var token = AccessToken(id: [1], proof: .digest([]))
-        token.requestsPerSecond = 2
-        var rates = TokenRates()
-        let delays = [0, 0, 0, 499, 500, 500, 90_000, 90_000, 90_000].map {
-            rates.delay(for: token, isRenewal: false, now: $0)
-        }
-        #expect(delays == [nil, nil, 500, 1, nil, 500, nil, nil, 500])
-        #expect((0...100).count { _ in rates.delay(for: token, isRenewal: true, now: 90_000) == nil } == 100)
-    }
-
     @Test func `the audit queue drops what exceeds its limit`() throws {
         let audit = try AuditLog("/dev/null", log: try Logger(minimum: .error))
         let sizes = [AuditLog.waitingBytesMax + 1, AuditLog.waitingBytesMax]

@@ -166,20 +166,6 @@ import Testing
         #expect(ports == [80, nil])
     }
 
-    @Test func `a TCP client is not read from until it has taken its response`() throws {
-        let gateway = try ConnectionDriver(connectionsMax: 1).gateway
-        let frontEnd = DNSFrontEnd<Int>(zone: zone, gateway)
-        let channel = gateway.open(frontEnd, key: 1, from: .init(address: "10.1.2.3"), queues: ChannelQueues())
-        let query = message("concord", 6)
-        channel.input.append(wire(query.count) + query)
-        _ = frontEnd.wake(channel)
-        frontEnd.didSend(on: channel)
-        #expect(!channel.output.isEmpty && !channel.wantsInput)
-        channel.output.consume(channel.output.count)
-        frontEnd.didSend(on: channel)
-        #expect(channel.wantsInput)
-    }
-
     private func wire(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xFF)] }
 
     private func message(_ name: String, _ type: UInt8, payload: Int? = nil) -> [UInt8] {

@@ -25,18 +25,6 @@ import Testing
         #expect(gateway.requests.count == 1 && gateway.admittedCount == 0)
     }
 
-    @Test mutating func `a read that arrives during a barrier waits for the next one`() throws {
-        let first = try read("/a")
-        gateway.prepare(state)
-        let second = try read("/a")
-        gateway.prepare(state)
-        endBarrier(0, .answer(.notFound))
-        #expect(try driver.response(on: first).contains(#""value":"old""#))
-        _ = state.apply(Command(operation: .put(PutOperation(key: Key(text: "/a"), value: Array("new".utf8)))))
-        endBarrier(1, .answer(.notFound))
-        #expect(try driver.response(on: second).contains(#""value":"new""#))
-    }
-
     @Test(arguments: [false, true]) func `a read goes to the replica if its barrier fails or is late`(isLate: Bool)
         throws
     {

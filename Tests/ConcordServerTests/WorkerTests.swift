@@ -120,15 +120,6 @@ import Testing
         #expect(try member.read(client, until: "short").count { $0 == "v" } > value.utf8.count)
     }
 
-    @Test func `a client that leaves while the worker has its response frees its memory`() throws {
-        try member.put("/large", String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1))
-        member.holdsJobs = true
-        member.gateway.close(try member.get("/v1/kv/large"))
-        member.holdsJobs = false
-        try member.settle()
-        #expect(member.gateway.buffered.responses == 0)
-    }
-
     private func grantLease() throws -> LeaseID {
         try member.write(.lease(.grant(ttlMilliseconds: 60_000)))
         return LeaseID(member.replica.revision.rawValue)

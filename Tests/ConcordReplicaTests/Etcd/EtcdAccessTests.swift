@@ -102,15 +102,4 @@ import Testing
         #expect(etcd.result("auth/disable", token: root) == "ok")
         #expect(etcd.result("kv/put", #"{"key":"Yw=="}"#) == "ok")
     }
-
-    @Test func `the audit log names changes and denials, but no values`() {
-        let gateway = etcd.ports[etcd.follower].gateway
-        gateway.isAuditing = true
-        for key in ["YQ==", "Yg=="] { etcd.call("kv/put", #"{"key":"\#(key)","value":"Yw=="}"#, token: app) }
-        _ = logIn("app", "wrong")
-        let lines = gateway.notices.compactMap { notice -> String? in
-            if case .audit(let entry) = notice { "\(entry.method) \(entry.path) \(entry.result)" } else { nil }
-        }
-        #expect(lines == ["etcd Put a ok", "etcd Put b permissionDenied", "etcd Authenticate app invalidArgument"])
-    }
 }

@@ -41,11 +41,6 @@ import Testing
 
     // MARK: Probes
 
-    @Test func `the version is above every patch release of 3.5 that kubeadm may ask for`() {
-        #expect(etcd.fetch("GET /version").body == #"{"etcdserver":"3.5.99","etcdcluster":"3.5.0"}"#)
-        #expect(etcd.call("maintenance/status").contains(#""version":"3.5.99""#))
-    }
-
     @Test func `an alarm fails /health, unless it is excluded`() {
         etcd.call("maintenance/alarm", #"{"action":"ACTIVATE","alarm":"NOSPACE"}"#)
         for query in ["", "?serializable=true", "?exclude=CORRUPT"] {

@@ -79,25 +79,6 @@ import Testing
         #expect(old.cluster.members.replicas[0].status.revision == before)
     }
 
-    @Test func `a raised alarm stops puts and grants, but not deletions, until it is disarmed`() {
-        etcd.call("maintenance/alarm", #"{"action":"ACTIVATE","memberID":7,"alarm":"NOSPACE"}"#)
-        #expect(etcd.call("maintenance/alarm") == #"{"revision":"1","alarms":[{"memberID":"7","alarm":"NOSPACE"}]}"#)
-        let requests = [("kv/put", #"{"key":"YQ=="}"#), ("lease/grant", ""), ("kv/deleterange", #"{"key":"YQ=="}"#)]
-        let full = "mvcc: database space exceeded"
-        #expect(requests.map { etcd.result($0, $1) } == [full, full, "ok"])
-        etcd.call("maintenance/alarm", #"{"action":"DEACTIVATE","memberID":7,"alarm":"NOSPACE"}"#)
-        #expect(requests.map { etcd.result($0, $1) } == ["ok", "ok", "ok"])
-    }
-
-    @Test func `a cut-off member serves only serializable reads`() {
-        etcd.call("kv/put", #"{"key":"YQ=="}"#)
-        etcd.cluster.members.unreachable = [etcd.follower]
-        #expect(etcd.result("kv/range", #"{"key":"YQ==","serializable":true}"#) == "ok")
-        let waiting = etcd.begin("kv/range", #"{"key":"YQ=="}"#)
-        etcd.pass(7100)
-        #expect(etcd.documents(on: waiting).joined().contains(#""code":14"#))
-    }
-
     @Test func `an import keeps revisions and leases, and shuts clients out until it ends`() {
         let entry = #"{"key":"YQ==","create_revision":"40","mod_revision":"50","version":"3","lease":"9"}"#
         #expect(etcd.result("concord/import", #"{"kvs":[\#(entry)]}"#) == "concord: no import is under way")
@@ -115,16 +96,6 @@ import Testing
                 == true)
     }
 
-    @Test func `a lock passes on in order, and a waiter that leaves is withdrawn`() {
-        for id in 1...3 { etcd.call("lease/grant", #"{"ID":\#(id),"TTL":60}"#) }
-        #expect(etcd.call("lock/lock", #"{"name":"YQ==","lease":1}"#) == #"{"revision":"2","key":"YS8x"}"#)
-        let waiters = (2...3).map { etcd.begin("lock/lock", #"{"name":"YQ==","lease":\#($0)}"#) }
-        etcd.disconnect(waiters[0])
-        #expect(etcd.documents(on: waiters[1]).isEmpty)
-        etcd.call("lock/unlock", #"{"key":"YS8x"}"#)
-        #expect(etcd.documents(on: waiters[1]) == [#"{"revision":"6","key":"YS8z"}"#])
-    }
-
     @Test func `an abandoned call does not withdraw the claim of its retry`() {
         for id in 1...2 { etcd.call("lease/grant", #"{"ID":\#(id),"TTL":60}"#) }
         etcd.call("lock/lock", #"{"name":"YQ==","lease":1}"#)
@@ -133,19 +104,5 @@ import Testing
         etcd.call("lease/revoke", #"{"ID":1}"#)
         #expect(etcd.documents(on: attempts[1]).joined().contains("YS8y"))
         #expect(etcd.call("kv/range", #"{"key":"YS8y"}"#).contains(#""count":"1""#))
-    }
-
-    @Test func `an observer is sent every value of every leader`() {
-        for id in 1...2 { etcd.call("lease/grant", #"{"ID":\#(id),"TTL":60}"#) }
-        #expect(etcd.result("election/leader", #"{"name":"YQ=="}"#) == "election: no leader")
-        let observer = etcd.begin("election/observe", #"{"name":"YQ=="}"#)
-        etcd.call("election/campaign", #"{"name":"YQ==","lease":1,"value":"YQ=="}"#)
-        _ = etcd.begin("election/campaign", #"{"name":"YQ==","lease":2,"value":"Yw=="}"#)
-        #expect(
-            etcd.result("election/proclaim", #"{"leader":{"key":"YS8x","rev":9,"lease":1}}"#) == "election: not leader")
-        etcd.call("election/proclaim", #"{"leader":{"key":"YS8x","rev":2,"lease":1},"value":"Yg=="}"#)
-        etcd.call("election/resign", #"{"leader":{"key":"YS8x","rev":2}}"#)
-        let values = etcd.documents(on: observer).compactMap { $0.firstMatch(of: /"value":"([^"]*)"/)?.output.1 }
-        #expect(values == ["YQ==", "Yg==", "Yw=="])
     }
 }

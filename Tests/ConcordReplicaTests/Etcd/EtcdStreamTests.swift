@@ -79,18 +79,6 @@ import Testing
         #expect(etcd.documents(on: watcher) == [#"{"result":{"revision":"2","watch_id":"-1"}}"#])
     }
 
-    @Test func `a watch below the compaction is created and then canceled, and one at it works`() {
-        let etcd = EtcdHarness()
-        etcd.call("kv/put", #"{"key":"YQ=="}"#)
-        etcd.call("kv/deleterange", #"{"key":"YQ=="}"#)
-        etcd.call("kv/compaction", #"{"revision":3}"#)
-        let watchers = [2, 3].map { etcd.begin("watch", #"{"create_request":{"key":"YQ==","start_revision":\#($0)}}"#) }
-        #expect(
-            etcd.documents(on: watchers[0]).last
-                == #"{"result":{"revision":"0","canceled":true,"compact_revision":"3"}}"#)
-        #expect(etcd.documents(on: watchers[1]).last?.contains("DELETE") == true)
-    }
-
     @Test(.optimized) func `a transaction that scans the keys again and again is refused before it writes`() {
         let etcd = EtcdHarness()
         let connection = etcd.dial()
@@ -112,29 +100,6 @@ import Testing
         #expect(codes(scans: 20, writes: false) == [8] && codes(scans: 20, writes: true) == [3])
         #expect(etcd.call("kv/range", #"{"key":"CQ=="}"#) == #"{"revision":"9"}"#)
         #expect(codes(scans: 10, writes: false) == [0] && codes(scans: 10, writes: true) == [0])
-    }
-
-    @Test func `a stream with hasleader outlives an election, but not an outage`() {
-        let etcd = EtcdHarness()
-        let connection = etcd.dial()
-        _ = connection.call(Self.watch, [creation()], metadata: [("hasleader", "true")])
-        _ = connection.call(Self.watch, [creation()])
-        _ = etcd.exchange(connection)
-        etcd.cluster.members.unreachable = [etcd.follower]
-        etcd.pass(2900)
-        #expect(ends(etcd.exchange(connection)).isEmpty)
-        etcd.pass(3000)
-        #expect(ends(etcd.exchange(connection)) == [14])
-    }
-
-    @Test func `a shutdown ends the streams with Unavailable, and then the connection`() {
-        let etcd = EtcdHarness()
-        let connection = etcd.dial()
-        _ = connection.call(Self.watch, [creation()])
-        _ = etcd.exchange(connection)
-        etcd.ports[etcd.follower].gateway.stop(.draining)
-        #expect(ends(etcd.exchange(connection)) == [14])
-        #expect(connection.channel.stage == .closed && !etcd.ports[etcd.follower].gateway.isBusy)
     }
 
     /// gRPC takes such a call for refused, and sends it to another member.
@@ -181,22 +146,5 @@ import Testing
         }
         #expect(counts.last == 9000)
         #expect(zip(counts.dropFirst(), counts).map(-).max() ?? 0 <= 2000)
-    }
-
-    @Test func `a watcher that reads nothing holds little, and misses nothing`() {
-        var budgets = EtcdBudgets()
-        (budgets.streamBytes, budgets.eventBytes) = (100_000, 100_000)
-        let etcd = EtcdHarness(budgets: budgets)
-        let (watcher, writer) = (etcd.dial(), etcd.dial())
-        _ = watcher.call(Self.watch, [creation()])
-        _ = etcd.exchange(watcher)
-        for _ in 0..<40 {
-            put(1..<2, bytes: 50_000, on: writer)
-            _ = etcd.exchange(writer)
-        }
-        #expect(etcd.ports[etcd.follower].gateway.buffered.responses < 400_000)
-        let revisions = (0..<10).flatMap { _ in messages(etcd.exchange(watcher)) }.flatMap(\.events).map(
-            \.current.modified)
-        #expect(revisions == Array(2...41))
     }
 }

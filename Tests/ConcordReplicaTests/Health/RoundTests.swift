@@ -73,22 +73,6 @@ import Testing
         }
     }
 
-    @Test func `a stall voids the rounds in flight`() {
-        var harness = Harness.passingCheck(members: 1, fall: 1)
-        harness.answer = { _, _ in Harness.silent }
-        while harness.leader.probeMetrics.inFlight == 0 { harness.step() }
-        harness.step(300)
-        harness.pass(40)
-        #expect(harness.status == .passing && harness.leader.probeMetrics.voidResults == 1)
-        #expect(harness.rounds("u") == "u")
-    }
-
-    @Test func `a probe without a result gives up its place, and the check goes on`() {
-        var harness = Harness.passingCheck(members: 1, fall: 1)
-        #expect(harness.round(nil) + harness.rounds("f") == "pf")
-        #expect(harness.leader.probeMetrics.voidResults == 1 && harness.leader.probeMetrics.inFlight == 0)
-    }
-
     @Test func `a result never changes a check that was defined anew`() {
         var harness = Harness(members: 1)
         harness.answer = { _, probe in probe.host == "old" ? Harness.silent : nil }

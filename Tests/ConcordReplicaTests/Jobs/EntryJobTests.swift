@@ -73,26 +73,6 @@ import Testing
         #expect(takesJob(.topic(.delete(topic)), &cluster))
     }
 
-    @Test(arguments: [1, 15]) func `an entry from a job wakes the waiters and polls of its locks`(locksCount: Int) {
-        var cluster = LeaseHarness.withJobs(members: 1)
-        let (holder, waiter) = (cluster.grant(), cluster.grant())
-        for number in 0..<30 { cluster.write(.putting("/own/\(number)", lease: holder)) }
-        var waits: [UInt64] = []
-        for number in 0..<locksCount {
-            _ = cluster.acquire("/\(number)", holder, wait: 0, at: 0)
-            waits.append(cluster.acquire("/\(number)", waiter, wait: 5000, at: 0))
-            cluster.pass(1)
-        }
-        let lock = Key(text: "/0")
-        let poll = cluster.request(
-            .poll(.coordination(.lock(lock)), .lock(lock), after: nil, minimum: .zero, waitMilliseconds: 5000), at: 0)
-        cluster.pass(1)
-        #expect(cluster.members.reply(to: poll) == nil)
-        #expect(takesJob(.lease(.revoke(holder)), &cluster))
-        #expect(waits.allSatisfy { cluster.result($0)?.status == .lockGranted })
-        #expect(cluster.members.reply(to: poll) != nil)
-    }
-
     @Test func `an installed snapshot discards the result of a job, which another job frees`() throws {
         var cluster = LeaseHarness.withJobs(snapshots: SnapshotSettings(logBytes: 2000))
         let behind = (cluster.leader + 1) % 3

@@ -40,16 +40,6 @@ import Testing
         #expect(cluster.page(after)?.nodes.count == 31)
     }
 
-    @Test func `reads beyond the limit of jobs wait without keeping the loop busy, and are all answered`() {
-        var cluster = heldCluster()
-        let reads = (21...30).map { cluster.read(.listing("/big", limit: $0)) }
-        #expect(cluster.members[0].jobs.count == ReplicaLimits.readJobsMax)
-        #expect(cluster.members.replicas[0].nextDeadline > cluster.members.now)
-        cluster.finishJobs()
-        cluster.pass(10)
-        #expect(reads.map { cluster.page($0)?.nodes.count } == Array(21...30))
-    }
-
     @Test func `reads that wait for jobs time out or are abandoned like any other`() {
         var cluster = heldCluster()
         let reads = (21...24).map { cluster.read(.listing("/big", limit: $0)) }
@@ -93,13 +83,5 @@ import Testing
         let query = Query.topic(.messages(TopicRead(topic: topic, from: .oldest, limit: 1)))
         for _ in 0..<40 { _ = cluster.request(.read(query, .local, minimum: .zero), at: 0) }
         #expect(cluster.members.replicas[0].takeEffects().replies.count == 11)
-    }
-
-    @Test func `a turn copies a bounded number of large values`() {
-        var cluster = LeaseHarness.withJobs(members: 1)
-        cluster.write(.putting("/large", bytes: 1 << 20))
-        for _ in 0..<20 { _ = cluster.request(cluster.members.get("/large", .local), at: 0) }
-        #expect(cluster.members.replicas[0].takeEffects().replies.count == 5)
-        #expect(cluster.members.replicas[0].nextDeadline == cluster.members.now)
     }
 }

@@ -66,14 +66,6 @@ import Testing
         #expect(harness.frontEnds[0].watchesCount == 1)
     }
 
-    @Test func `notifications and the replies to pipelined writes come in the order of the changes`() {
-        let client = harness.connect(at: harness.follower)
-        _ = harness.call(client, .path(.addWatch, "/", 1))
-        client.send(.create("/a"), .create("/a"), .create("/b"))
-        harness.pass(10)
-        #expect(client.takePackets().map(\.summary) == ["event 1 /a", "reply 2", "reply 3", "event 1 /b", "reply 4"])
-    }
-
     @Test func `a watcher misses nothing when the history keeps no events`() {
         harness.apply(.changeSettings([SettingValue(.historyBytesMax, 0)]))
         let (watcher, writer) = (harness.connect(at: 0), harness.connect(at: 1))
@@ -106,47 +98,5 @@ import Testing
         #expect(harness.frontEnds[member].watchesCount > 0, "the dropped client's watches are still being removed")
         harness.pass(10)
         #expect(next.isOpen && harness.reports == ["this member's watches have fallen too far behind"])
-    }
-
-    @Test func `a watcher is not told about a node that it may not read`() {
-        let (watcher, owner) = (harness.connect(at: 0), harness.connect(at: 0))
-        _ = harness.call(watcher, .path(.addWatch, "/", 1))
-        owner.send(.auth("u:p"), .create("/secret", scheme: "auth"), .create("/public"))
-        harness.pass(10)
-        #expect(watcher.takePackets().map(\.summary) == ["event 1 /public"])
-    }
-
-    @Test func `a burst of notifications is spread over turns, and a reply still follows them all`() {
-        let watchers = (0..<60).map { _ in harness.connect(at: harness.leader, timeout: 40_000) }
-        for watcher in watchers { watcher.send(.path(.addWatch, "/", 1)) }
-        harness.pass(10)
-        let puts = (0..<1000).map { Transaction.Step.write(.put(PutOperation(key: Key(text: "/\($0)"), value: nil))) }
-        harness.cluster.members.request(
-            1 << 40, at: harness.leader, .write(.transaction(Transaction(success: puts)), .none))
-        harness.cluster.members.step(atMost: 20) { harness.frontEnds[harness.leader].counters.notifications > 0 }
-        #expect((1..<60_000).contains(harness.frontEnds[harness.leader].counters.notifications))
-        watchers[0].send(.ping)
-        harness.pass(5)
-        let xids = watchers[0].takePackets().map(\.xid)
-        #expect(xids == [1] + [Int32](repeating: -1, count: 1000) + [2])
-    }
-
-    @Test func `the front end comes to rest after its last connection, however many watches that had`() {
-        let (client, frontEnd) = (harness.connect(at: 0), harness.frontEnds[0])
-        for number in 0..<100 { client.send(.read(.exists, "/\(number)", watches: true)) }
-        harness.pass(10)
-        client.send(.ping)
-        client.disconnect()
-        #expect(frontEnd.isBusy)
-        harness.pass(5)
-        #expect(!frontEnd.isBusy && frontEnd.nextDeadline == .max && frontEnd.watchesCount == 0)
-    }
-
-    @Test func `a connection's watches end with it`() {
-        let client = harness.connect(at: 0)
-        _ = harness.call(client, .path(.addWatch, "/", 1))
-        #expect(harness.frontEnds[0].watchesCount == 1)
-        client.disconnect()
-        #expect(harness.frontEnds[0].watchesCount == 0 && harness.frontEnds[0].connectionsCount == 0)
     }
 }

@@ -3,7 +3,7 @@ import ConcordGateway
 import ConcordZooKeeper
 import Testing
 
-/// Logins that fail, and the file of users. `Tests/EndToEnd/ZooKeeper/logins` has real clients log in.
+/// The file of users. `Tests/EndToEnd/ZooKeeper/logins` has real clients log in.
 @Suite struct SASLTests {
     private static let file = """
         // user_commented="x"
@@ -13,10 +13,6 @@ import Testing
             user_kafka = "a=b;\\"é//"  user_b='{';
         };
         """
-
-    private func sasl(_ token: [UInt8]) -> ZooKeeperClient.Request {
-        ZooKeeperClient.Request(code: .sasl) { $0.writeBuffer(token[...]) }
-    }
 
     @Test func `a JAAS file gives the same users however it was saved`() throws {
         let windows = Self.file.split(separator: "\n").joined(separator: "\r\n")
@@ -42,18 +38,5 @@ import Testing
         for count in 0...Self.file.utf8.count {
             #expect((try? SASLUsers(jaas: Array(Self.file.utf8.prefix(count))))?.passwords.count ?? 0 <= 2)
         }
-    }
-
-    @Test func `a failed login gets AuthFailed with a null token, and the log says why`() throws {
-        let harness = ZooKeeperHarness(level: 4, saslUsers: try SASLUsers(jaas: Array(Self.file.utf8)))
-        let (kerberos, guesser) = (harness.connect(at: 0), harness.connect(at: 0))
-        let challenge = try #require(harness.call(guesser, sasl([]))).text
-        let response = challenge + ",username=\"b\",cnonce=\"c\",nc=00000001,digest-uri=\"u\",response=0"
-        for (client, token) in [(kerberos, [0x60, 0x82]), (guesser, Array(response.utf8))] {
-            let reply = harness.call(client, sasl(token))
-            #expect(reply?.error == -115 && reply?.body == [255, 255, 255, 255] && !client.isOpen)
-        }
-        #expect(
-            harness.reports == ["the only SASL mechanism is DIGEST-MD5", "a SASL login has a wrong user or password"])
     }
 }

@@ -11,10 +11,6 @@ import Testing
 @Suite struct ZooKeeperSessionTests {
     let harness = ZooKeeperHarness()
 
-    @Test func `a session's timeout is kept within the member's range`() {
-        #expect([-1, 2500, 99_000].map { harness.connect(at: 0, timeout: $0).timeout } == [1000, 2500, 40_000])
-    }
-
     @Test func `a session moves with its nodes, and its old connection is closed`() {
         let first = harness.connect(at: 0)
         #expect(harness.call(first, .create("/e", flags: 1))?.text == "/e")
@@ -23,25 +19,6 @@ import Testing
         #expect(second.session == first.session && second.isOpen && !first.isOpen && harness.exists("/e"))
         #expect(harness.call(second, .init(code: .closeSession))?.error == 0)
         #expect(!harness.exists("/e") && harness.connect(at: 2, resuming: second).timeout == 0)
-    }
-
-    @Test func `a wrong password reaches neither the session nor the log`() {
-        let (owner, stranger) = (harness.connect(at: 0), harness.open(at: 1))
-        let index = harness.cluster.members.replicas[harness.leader].lastIndex
-        stranger.greet(session: owner.session, password: [1])
-        harness.pass(200)
-        stranger.readGreeting()
-        #expect(stranger.timeout == 0 && !stranger.isOpen && owner.isOpen)
-        #expect(harness.cluster.members.replicas[harness.leader].lastIndex == index)
-    }
-
-    @Test func `a silent session ends after its timeout, and at most a fifth later`() {
-        let client = harness.connect(at: harness.follower, timeout: 2000)
-        client.send(.create("/e", flags: 1))
-        harness.pass(2000)
-        #expect(harness.exists("/e"))
-        harness.pass(400)
-        #expect(!harness.exists("/e") && !client.isOpen)
     }
 
     @Test func `a session that pings survives the loss of the leader on one connection`() {
@@ -67,15 +44,6 @@ import Testing
         #expect(reader.takePackets().isEmpty && pinger.takePackets().isEmpty)
     }
 
-    @Test func `a connect request to a member without a leader is closed after a second`() {
-        harness.cluster.members.unreachable = [0, 1, 2]
-        let client = harness.open(at: harness.follower)
-        client.greet()
-        harness.pass(1200)
-        #expect(
-            !client.isOpen && client.takeOutput().isEmpty && harness.reports == ["this member cannot reach a leader"])
-    }
-
     @Test func `a client from another cluster is told that its session has expired`() {
         let (fresh, moved) = (harness.open(at: 0), harness.open(at: 0))
         fresh.greet(zxid: 1 << 40)
@@ -83,17 +51,6 @@ import Testing
         harness.pass(10)
         moved.readGreeting()
         #expect(!fresh.isOpen && fresh.takeOutput().isEmpty && moved.timeout == 0)
-    }
-
-    @Test func `a delayed write of an earlier connection takes no effect`() {
-        let first = harness.connect(at: harness.follower)
-        harness.cluster.members.intercept = { _, _, message in if case .forward = message { nil } else { message } }
-        first.send(.create("/late"))
-        harness.pass(10)
-        #expect(harness.connect(at: harness.leader, resuming: first).session == first.session)
-        harness.cluster.members.intercept = { $2 }
-        harness.pass(1500)
-        #expect(!harness.exists("/late") && !first.isOpen && first.takePackets().isEmpty)
     }
 
     @Test(arguments: UInt64(1)...4) func `pipelined requests keep their order when forwards are lost`(seed: UInt64) {
@@ -140,23 +97,5 @@ import Testing
         harness.cluster.members.unreachable = []
         harness.pass(1500)
         #expect(client.takePackets().map(\.text) == ["v"])
-    }
-
-    @Test func `the leader removes an emptied container after the delay`() {
-        let client = harness.connect(at: 0)
-        client.send(.create("/c", flags: 4, code: .createContainer), .create("/c/x"), .path(.delete, "/c/x", -1))
-        harness.pass(190)
-        #expect(harness.exists("/c"))
-        harness.pass(100)
-        #expect(!harness.exists("/c"))
-    }
-
-    @Test func `a stopping member answers what it has read, and then closes`() {
-        let (busy, idle) = (harness.connect(at: harness.follower), harness.connect(at: harness.follower))
-        busy.send(.create("/a"), .read(.exists, "/a"))
-        harness.pass(1)
-        harness.frontEnds[harness.follower].stop(.closing)
-        harness.pass(110)
-        #expect(busy.takePackets().map(\.error) == [0, 0] && !busy.isOpen && !idle.isOpen)
     }
 }

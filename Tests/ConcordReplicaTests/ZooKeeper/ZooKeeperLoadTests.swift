@@ -65,21 +65,6 @@ import Testing
         #expect(client.takePackets().map(\.summary) == ["event 1 /a"])
     }
 
-    @Test func `a long list comes from the worker, and the notification of its watch follows it`() {
-        createChildren(4100)
-        let client = harness.connect(at: 0)
-        harness.holdsJobs = true
-        client.send(.read(.getChildren, "/d", watches: true), .ping)
-        harness.pass(10)
-        harness.apply(.put(PutOperation(key: Key(text: "/d/new"), value: nil)))
-        #expect(client.takePackets().isEmpty)
-        harness.holdsJobs = false
-        harness.pass(2)
-        let packets = client.takePackets()
-        #expect(packets.map(\.summary) == ["reply 1", "event 4 /d", "reply 2"])
-        #expect(packets.first?.body.prefix(4) == [0, 0, 0x10, 0x04])
-    }
-
     /// An I/O thread can send a channel's output in one turn, and the port get to the channel only in the next.
     @Test func `a reply does not overtake the rest of a large one`() {
         let client = harness.connect(at: 0)

@@ -69,25 +69,6 @@ import Testing
         #expect(try reader.finish().stateHash == harness.cluster.state.stateHash)
     }
 
-    @Test func `a client that only reads is disconnected when its token is revoked`() {
-        let client = harness.connect(at: 0)
-        #expect(errors(client, .auth("zk:" + old)) == [0])
-        change(.revokeToken(app))
-        harness.pass(200)
-        #expect(!client.isOpen && harness.reports == ["the client's token is no longer valid"])
-    }
-
-    @Test func `a write without its right does not enter the log`() {
-        let client = harness.connect(at: harness.follower)
-        let before = lastIndex
-        #expect(
-            errors(client, .set("/apps", "large"), .create("/a"), .path(.delete, "/apps", -1)) == [-102, -102, -102])
-        #expect(lastIndex == before)
-        let mixed = errors(
-            client, .auth("zk:" + old), .set("/apps/billing", "1"), .set("/apps", "2"), .set("/apps/billing", "3"))
-        #expect(mixed == [0, 0, -102, 0])
-    }
-
     @Test(arguments: ["", ":password"]) func `a token in place of the user counts, and is not stored`(rest: String) {
         #expect(
             errors(harness.connect(at: 0), .auth(old + rest), .create("/apps/billing/a", scheme: "auth")) == [0, 0])
@@ -95,31 +76,11 @@ import Testing
         #expect(ids == [Array("app:token".utf8)])
     }
 
-    @Test func `a token in an ACL is refused`() {
-        let change = ZooKeeperClient.Request(code: .setACL) { [old] in
-            $0.writeBuffer(ArraySlice("/apps/billing".utf8))
-            for number: Int32 in [1, 31] { $0.writeInt(number) }
-            for text in ["digest", "zk:" + old] { $0.writeBuffer(ArraySlice(text.utf8)) }
-            $0.writeInt(-1)
-        }
-        #expect(errors(harness.connect(at: 0), .auth("zk:" + old), change) == [0, -114])
-    }
-
     @Test func `a client keeps its ACLs when its token is rotated`() {
         #expect(
             errors(harness.connect(at: 0), .auth("zk:" + old), .create("/apps/billing/a", scheme: "auth")) == [0, 0])
         rotate()
         #expect(errors(harness.connect(at: 1), .auth("zk:" + new), .read(.getData, "/apps/billing/a")) == [0, 0])
-    }
-
-    @Test func `a client learns that the ancestors of its path exist, and nothing else`() {
-        let client = harness.connect(at: 0)
-        _ = errors(client, .auth("zk:" + old))
-        #expect(harness.call(client, .read(.exists, "/apps"))?.body == [UInt8](repeating: 0, count: 68))
-        let found = errors(
-            client, .read(.exists, "/"), .create("/apps"), .read(.exists, "/other"), .read(.getData, "/apps"),
-            .read(.exists, "/apps", watches: true), .create("/other"))
-        #expect(found == [0, -110, -102, -102, -102, -102])
     }
 
     @Test func `a token bound to the port gives its rights to that port's anonymous clients only`() {
@@ -131,22 +92,6 @@ import Testing
         #expect(harness.gateways[0].caller(onPort: "dns") == .anonymous)
         harness.apply(.delete(DeleteOperation(key: Key(text: "/apps/billing/a"))))
         #expect(harness.exists("/apps/billing/a"))
-    }
-
-    @Test func `the audit log has refused watches and writes, and the names of sequential nodes`() {
-        let client = harness.connect(at: 0)
-        harness.gateways[0].isAuditing = true
-        _ = errors(
-            client, .auth("zk:" + old), .path(.addWatch, "/a", 0), .set("/b", ""), .create("/apps/billing/n", flags: 2))
-        var lines: [String] = []
-        for case .audit(let entry) in harness.gateways[0].notices {
-            lines.append(([entry.method, entry.path, entry.result] + entry.details).joined(separator: " "))
-        }
-        #expect(
-            lines == [
-                "zookeeper addWatch /a noAuth", "zookeeper setData /b noAuth",
-                "zookeeper create /apps/billing/n ok /apps/billing/n0000000000",
-            ])
     }
 
     @Test func `a log line keeps a token's id and loses its secret`() {

@@ -96,6 +96,7 @@ extension DNSScenario {
         try require(
             output.count >= 2 && output.count == 2 + Int(output[0]) << 8 + Int(output[1]),
             "not one response is buffered")
+        try require(!link.channel.wantsInput, "the member reads from a client that has not taken its response")
         link.isDeaf = false
         link.channel.hasInputEnded = link.unsent.isEmpty && chance(50)
         cluster.port.gateway.markDirty(link.channel)

@@ -53,6 +53,7 @@ extension HTTPScenario {
         default: status.epoch = Epoch(status.epoch.rawValue - 1)
         }
         try pretend(status) { try ask(Request("GET /readyz"), .problem(503, "recovering", reason)) }
+        try pretend(status) { try ask(.live, .alive) }
         let unready = Reply(body: .containing(#""ready":false,"reason":"#), headers: Reply.alive.headers)
         try pretend(status) { try ask(Request("GET /v1/status"), unready) }
         let named = Request.version.with("Concord-Cluster: \(hexadecimal(1))")
@@ -121,5 +122,7 @@ extension HTTPScenario {
             """
         try ask(traefik, answering: registry, Reply(body: .exact(servers), headers: Reply.alive.headers))
         try ask(traefik, answering: .answer(.coordination(.registry([]))), .json("{}"))
+        try ask(prometheus, answering: .answer(.coordination(.registry([]))), .json("[]"))
+        try ask(Request("GET /v1/services?format=consul"), .invalid("format"))
     }
 }

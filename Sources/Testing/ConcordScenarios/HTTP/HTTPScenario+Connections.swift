@@ -123,7 +123,7 @@ extension HTTPScenario {
         try set("value_bytes_max", valueBytes)
         let usual = max(valueBytes, 1 << 20) + 64 << 10
         for (line, limit) in [("PUT /v1/kv/a", usual), (pick("POST /v1/txn", "POST /v1/import"), 4 << 20)] {
-            let (link, size, isChunked) = (try connect(), limit + pick(0, 1), chance(50))
+            let (link, size, isChunked) = (try connect(), limit + fork(among: [0, 1]), fork(50))
             let framing = isChunked ? "Transfer-Encoding: chunked" : "Content-Length: \(size)"
             try send(Request(line).with(framing), on: link)
             if isChunked { cluster.port.receive(Array("\(String(size, radix: 16))\r\n".utf8), on: link.channel) }

@@ -58,6 +58,8 @@ extension HTTPScenario {
             ),
         ]
         for (request, failure, reply) in failures { try sample(request, .failed(failure), reply) }
+        let numbered = put.with("Concord-Client: \(hexadecimal(1));seq=1;done=0")
+        try ask(numbered, answering: .failed(.outcomeUnknown), unknown("the same", isRetryable: true))
         try sample(list, .answer(.tooMuchWork), limit("page by page", "/a"))
         let mismatch = Reply.problem(500, "internal", "does not belong", with: ["outcome": "unknown".json])
         try sample(pick(list, Request("GET /v1/leases")), .answer(.settings([], featureLevel: 4)), mismatch)

@@ -97,13 +97,13 @@ extension HTTPScenario {
 
     /// A response of more than 512 KiB is encoded beside the event loop, and counts as 1 MiB meanwhile.
     func readLargeValue() throws {
-        let (node, link) = (try store(pick(512 << 10 - 6, 512 << 10 - 5, 1 << 20)), try connect())
+        let (node, link) = (try store(fork(among: [512 << 10 - 6, 512 << 10 - 5, 1 << 20])), try connect())
         let isLarge = node.path.count + node.value.utf8.count > 512 << 10
         cluster.holdsJobs = true
         try send(Request("\(pick("GET", "GET", "HEAD")) /v1/kv\(node.path)"), .live, on: link)
         let counts = [gateway.jobs.count, gateway.buffered.responses]
         try require(counts == (isLarge ? [1, 1 << 20] : [0, 0]), "the jobs and the bytes of a read are \(counts)")
-        let leaves = isLarge && chance(20)
+        let leaves = isLarge && fork(20)
         if leaves { try leave(link) }
         cluster.holdsJobs = false
         try cluster.settle()

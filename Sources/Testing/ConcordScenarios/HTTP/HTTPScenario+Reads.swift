@@ -35,8 +35,13 @@ extension HTTPScenario {
         let (next, other) = (try cursor(at: 9000), try cursor(at: 9001))
         // The first 12 characters hold the revision.
         let spliced = "a?children&next=\(other.prefix(12))\(next.dropFirst(12))"
-        let foreign = ["b?children", "a?children&values", "a?children&recursive"].map { "\($0)&next=\(next)" }
+        let foreign = ["b?children", "a/b?children", "a?children&values", "a?children&recursive"].map {
+            "\($0)&next=\(next)"
+        }
         for target in foreign + [spliced] { try ask(Request("GET /v1/kv/\(target)"), .invalid("not a cursor")) }
+        for query in ["revision=60", "count"] {
+            try ask(Request("GET /v1/kv/a?children&\(query)&next=\(next)"), .invalid("next"))
+        }
         for query in ["children&next=\(next)", "history&next=9000"] {
             let request = Request("GET /v1/kv/a?\(query)&consistency=local")
             let held = try ask(request, answering: .failed(.timeout), .timedOut)

@@ -40,6 +40,7 @@ extension ReplicaScenario {
         // Only a known caller may wait for a revision.
         let future = Body.read(.node(NodeQuery(key: .root)), .local, minimum: member.status.revision.next)
         try expect(cluster.send(future, to: member), "unauthenticated")
+        try expect(cluster.send(future, to: member, timeout: 100, as: caller), "timeout", after: 100...150)
         let waiting = cluster.send(future, to: member, as: caller)
         try cluster.pass(10)
         let leases = try (0..<2).map { _ in

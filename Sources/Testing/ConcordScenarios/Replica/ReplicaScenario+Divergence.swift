@@ -68,20 +68,25 @@ extension ReplicaScenario {
             cluster.lose("barrier", "positionsRequest", "keepAliveRequest", "transferRequest", "forward")
             calls += (questions(holder) + [put()]).map { cluster.send($0, to: member) }
         }
-        let index = member.status.appliedIndex
+        let (index, term) = (member.status.appliedIndex, leader.replica.raftTerm)
         member.held = [.snapshots]
         try damage(member, isConsistent: isConsistent)
         try expect("the detection", in: 0...(isConsistent ? 200 : 330)) { member.status.agreement == .diverged }
         try expectNotices([.stateDiverged(index, isConsistent ? .outvoted(at: index) : .memory)], of: member)
         let kinds = calls.isEmpty ? [] : Array(repeating: "diverged", count: calls.count - 1) + ["outcomeUnknown"]
         try expect((waits + calls).map(\.kind), ["diverged", "outcomeUnknown"] + kinds, "the pending requests")
-        let refused = cluster.send(read("/a", .local), to: member)
-        try expect(refused, "diverged")
-        try expect(refused.reply?.revision, .zero, "the revision of a diverged member")
+        for refused in try sendSingly([read("/a", .local), read(), put(), .cluster], to: member) {
+            try expect(refused, "diverged")
+            try expect(refused.reply?.revision, .zero, "the revision of a diverged member")
+        }
         let next = try awaitLeader(within: 0)
         try require(next !== member, "a diverged member leads")
+        try expect(next.replica.raftTerm, member === leader ? term.next : term, "the term")
         cluster.lose()
+        // Its log still counts towards a quorum.
+        cluster.paused = cluster.members.filter { $0 !== member && $0 !== next }
         try write(at: next)
+        cluster.paused = []
         let start = cluster.now
         try cluster.pass(450)
         let requests = times(of: "snapshotRequest", from: member, to: next, since: start + 1)
@@ -113,10 +118,16 @@ extension ReplicaScenario {
             try expect(cluster.send(read(), to: member), "answer")
             try expectNotices([.statesDivided(index)], of: member)
         }
-        // The same damage again undoes it.
-        try damage(followers[0], isConsistent: true)
-        try expect("the agreement", in: 0...200) { cluster.members.allSatisfy { $0.status.agreement == .agreed } }
-        for member in cluster.members { try expectNotices([.statesAgreeAgain(index)], of: member) }
+        // The same damage again undoes it, and so does a restart.
+        if rotate(true, false) {
+            try damage(followers[0], isConsistent: true)
+        } else {
+            try followers[0].restart(now: cluster.now)
+        }
+        try expect("the agreement", in: 0...rotate(200, 1000)) {
+            cluster.members.allSatisfy { $0.status.agreement == .agreed }
+        }
+        for member in rotate(cluster.members, [leader]) { try expectNotices([.statesAgreeAgain(index)], of: member) }
         try write(at: leader)
     }
 
@@ -131,7 +142,8 @@ extension ReplicaScenario {
             try write(at: leader)
             try expect("the end of writes", in: 1000...1000) { leader.status.agreement == .divided }
             try expectNotices([.statesDivided(leader.status.appliedIndex)], of: leader)
-            try expect(cluster.send(put(), to: leader), "readOnly")
+            try cluster.pass(200)
+            for member in [leader, followers[0]] { try expect(cluster.send(put(), to: member), "readOnly") }
         } else {
             // A voter that finds the fault in its own memory ends the dispute.
             let isDamaged = followers[0].replica.damageState { $0.damageStoredNode(key("/a"), byte: 2) }
@@ -160,6 +172,8 @@ extension ReplicaScenario {
         try expect("the halt", in: 0...(isFoundBySnapshot ? 0 : 330)) { member.halt == .corruptState }
         try expect(waiting.kind, "diverged", "a pending request")
         try expect(member.disk.names.filter { $0.hasPrefix("snapshot") }, [], "the snapshots of a corrupt state")
+        try member.restart(now: cluster.now)
+        try expect(cluster.send(read(), to: member), "answer", after: 0...1000)
     }
 
     private func divergeDuringJob() throws {

@@ -85,6 +85,7 @@ extension ReplicaScenario {
         try expect(leader.replica.probeMetrics, metrics, "the metrics")
         try expect("a round", in: 0...1000) { !leader.probes.isEmpty }
         try expect("the end of a lost probe", in: 5400...5500) { leader.replica.probeMetrics.voidResults == 3 }
+        try expect("the round after it", in: 0...1000) { leader.probes.count == 2 }
     }
 
     /// Each fall soon after a recovery doubles the rounds of the next recovery. A sole voter needs no confirmation.

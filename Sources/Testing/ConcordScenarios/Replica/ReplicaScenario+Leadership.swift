@@ -32,56 +32,80 @@ extension ReplicaScenario {
     private func transfer() throws {
         let (leader, followers) = try form()
         let (asked, target) = (fork(among: cluster.members), followers[0])
-        for name in ["m9", String(repeating: "m", count: 70_000)] {
+        for name in ["m9", "M1", "", "\(MemberID(9))", String(repeating: "m", count: 70_000)] {
             try expect(cluster.send(.transferLeadership(to: name), to: asked), "unknownMember")
         }
         let longest = cluster.send(.transferLeadership(to: String(repeating: "m", count: 512)), to: followers[1])
         try cluster.turn(followers[1])
         try expect(longest.kind, "none", "the follower's own answer about a name that a member may have")
+        let term = leader.replica.raftTerm
         try expect(cluster.send(.transferLeadership(to: leader.name), to: asked), leads(leader))
         let calls = [.transferLeadership(to: fork(among: [target.name, "\(target.id)"])), put()].map {
             cluster.send($0, to: asked)
         }
         try expect(calls[0], leads(target))
+        guard case .leader(let view) = calls[0].reply?.result, view.id == target.id, view.term == term.next else {
+            throw Violation("a transfer after \(term) gets \(calls[0].reply as Any)")
+        }
         try expect(calls[1], "applied", after: 0...20)
         for member in cluster.members { try expect(member.status.leaderClientURL, target.start.clientURL, "the URL") }
         try isolate(leader)
         try cluster.pass(250)
         try expect(leader.status.leaderClientURL, nil, "the URL without a leader")
         try expect(cluster.send(.transferLeadership(to: leader.name), to: target), "unresponsive")
-        try expect(cluster.send(.transferLeadership(to: nil), to: target), leads(followers[1]))
+        try expect(
+            cluster.send(.transferLeadership(to: nil), to: asked === target ? target : followers[1]),
+            leads(followers[1]))
     }
 
     private func failTransfer() throws {
         let (leader, followers) = try form()
         cluster.lose("timeoutNow")
         let body = Body.transferLeadership(to: followers[0].name)
-        let calls = cluster.members.map { cluster.send(body, to: $0) }
+        var calls = cluster.members.map { cluster.send(body, to: $0) }
         let impatient = cluster.send(body, to: followers[1], timeout: 100)
         try cluster.settle()
+        // A request without a target joins the transfer, and reads need no new leader.
+        calls.append(cluster.send(.transferLeadership(to: nil), to: leader))
+        let gone = try sendSingly([body], to: followers[1])[0]
+        followers[1].inputs.append(.abandon(gone.id))
+        try expect(cluster.send(read(), to: leader), "notFound")
+        let hasty = cluster.send(put("/hasty"), to: leader, timeout: 50)
         let write = cluster.send(put(), to: fork(among: cluster.members))
         try expect(cluster.send(.transferLeadership(to: followers[1].name), to: leader), "busy")
         try expect(impatient, "outcomeUnknown", after: 100...150)
+        try expect(hasty, "timeout", after: 50...100)
         for call in calls { try expect(call, "abandoned", after: 250...250) }
         try expect(write, "applied", after: 250...250)
         try expectNotices(
             [.transferAbandoned(AbandonedTransfer(target: followers[0].id, reason: .timeIsOver))], of: leader)
         try require(leader.replica.isLeader, "the leader has resigned")
+        try expect(gone.kind, "none", "the answer to a client that has left")
+        try expect(cluster.send(read("/hasty"), to: leader), "notFound")
+        cluster.lose()
+        try makeLeader(followers[1])
     }
 
     private func stepDown() throws {
         let (leader, followers) = try form()
         try feed(.stepDown, to: followers[0])
         try require(leader.replica.isLeader, "a follower's shutdown has moved the leader")
-        leader.inputs.append(.stepDown)
+        try shutDown(leader, with: .stepDown, resignsAfter: 0, answersIn: 0...20)
         let next = try awaitLeader(within: 0)
-        try require(next !== leader, "the leader has stayed")
         cluster.lose("timeoutNow")
-        next.inputs.append(.stepDown)
-        try expect("the resignation", in: 250...250) { !next.replica.isLeader }
-        let last = try awaitLeader()
-        last.inputs.append(.resign)
-        try expect("the resignation", in: 0...0) { !last.replica.isLeader }
+        try shutDown(next, with: .stepDown, resignsAfter: 250, answersIn: 0...2500)
+        try shutDown(try awaitLeader(), with: .resign, resignsAfter: 0, answersIn: 0...2500)
+    }
+
+    /// No request is lost, whether it comes before or after the input.
+    private func shutDown(
+        _ leader: ScriptedMember, with input: ReplicaInput, resignsAfter time: UInt64, answersIn range: Times
+    ) throws {
+        var calls = [cluster.send(put(), to: leader)]
+        leader.inputs.append(input)
+        calls += [put(), read("/b")].map { cluster.send($0, to: leader) }
+        try expect("the resignation", in: time...time) { !leader.replica.isLeader }
+        for (call, kind) in zip(calls, ["applied", "applied", "notFound"]) { try expect(call, kind, after: range) }
     }
 
     private func loseConnection() throws {
@@ -93,7 +117,7 @@ extension ReplicaScenario {
 
     private func fillDisks() throws {
         let (first, followers) = try form()
-        let (full, free, start) = (followers[0], followers[1], cluster.now)
+        let (full, free, start) = (followers[rotate(0, 1)], followers[rotate(1, 0)], cluster.now)
         full.inputs.append(.diskSpace(isFull: true))
         try cluster.pass(1300)
         try expect(times(of: "diskFull", from: full, to: first, since: start), [0, 300, 600, 900, 1200], "the reports")
@@ -101,6 +125,7 @@ extension ReplicaScenario {
         first.inputs.append(.diskSpace(isFull: true))
         try expect("the transfer", in: 0...0) { free.replica.isLeader }
         for member in cluster.members { try expect(cluster.send(put(), to: member), "noSpace") }
+        for member in cluster.members { try expect(cluster.send(read(), to: member), "answer") }
         try apply(.delete(DeleteOperation(key: key("/a"))), at: full)
         // With all disks full, leadership does not go round.
         free.inputs.append(.diskSpace(isFull: true))
@@ -118,6 +143,10 @@ extension ReplicaScenario {
         try expect(cluster.send(put(), to: free), "noSpace")
         try cluster.pass(1)
         try write(at: free)
+        // A member that cannot be reached does not count as having space.
+        cluster.cutOff = [full]
+        try cluster.pass(400)
+        try expect(cluster.send(put(), to: free), "noSpace")
     }
 
     /// A new leader first waits for the reports. Then each candidate gets its turn, a second apart.

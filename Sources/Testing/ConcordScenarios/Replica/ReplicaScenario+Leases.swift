@@ -62,8 +62,9 @@ extension ReplicaScenario {
         try cluster.settle()
         let next = rotate(leader, followers[0])
         try makeLeader(next)
-        let last = next.status.lastIndex
+        let (last, revision) = (next.status.lastIndex, next.status.revision.rawValue)
         try expect("the expiry", in: 1031...1034) { next.replica.state.leasesCount == 0 }
+        try expect(next.status.revision.rawValue - revision, UInt64(count), "the revisions of the expiries")
         var sizes: [Int] = []
         for entry in next.log.entries where entry.index > last {
             for command in try CommandBatch.decode(entry.payload) {

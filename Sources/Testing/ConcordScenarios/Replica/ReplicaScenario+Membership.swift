@@ -32,8 +32,11 @@ extension ReplicaScenario {
         for body in [.cluster, .backup(.local, minimum: .zero), .transferLeadership(to: nil)] as [Body] {
             try expect(cluster.send(body, to: members[0]), "recovering")
         }
-        try expect(cluster.send(put(), to: members[0], timeout: 100), "recovering", after: 100...150)
-        let waiting = cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: members[0])
+        for body in [put(), read()] {
+            try expect(cluster.send(body, to: members[0], timeout: 100), "recovering", after: 100...150)
+        }
+        let grants = members.map { cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: $0) }
+        let renewals = members.map { cluster.send(renewal(LeaseID(9)), to: $0) }
         // A member is wiped before the cluster forms. Its late handshake must not bring its old id back.
         let wiped = add("m2", listed: members.map(\.name))
         cluster.paused = [wiped]
@@ -50,7 +53,8 @@ extension ReplicaScenario {
         members[0].start.record.initialConfiguration?.encode(into: &hashed)
         try expect(id.rawValue, SipHash128.hash(hashed.bytes), "the cluster's id")
         for member in members { try expectNotices([.formed(id)], of: member) }
-        try expect(waiting, "applied", after: 0...1500)
+        for call in grants { try expect(call, "applied", after: 0...1500) }
+        for call in renewals { try expect(call, "answer", after: 0...1500) }
         cluster.paused = []
         cluster.connect(wiped, members[1])
         try expect("the halt", in: 0...0) {
@@ -65,6 +69,7 @@ extension ReplicaScenario {
         for (member, other) in zip(cluster.members, cluster.members.reversed()) {
             try expectNotices([.listDiffers(peer: other.id)], of: member)
             try expect(times(of: "announce", from: member, since: 0).count, 1, "the announcements")
+            try require(!member.replica.isFormed, "different lists form a cluster")
         }
     }
 
@@ -92,7 +97,7 @@ extension ReplicaScenario {
         let joiner = add(fork(among: ["m3", followers[0].name]))
         let isReplacement = joiner.name != "m3"
         try joiner.restart(now: cluster.now) { $0.peerAddress = "new:2" }
-        try expect(cluster.send(put(), to: joiner), "recovering")
+        for body in [put(), Self.localBackup] { try expect(cluster.send(body, to: joiner), "recovering") }
         let addition = MemberAddition(id: joiner.id.rawValue, name: joiner.name, peerAddress: joiner.address)
         let change = ChangeMembersOperation(add: [addition], remove: isReplacement ? [followers[0].id.rawValue] : [])
         cluster.cutOff = [joiner]
@@ -102,6 +107,8 @@ extension ReplicaScenario {
         }
         try apply(.changeMembers(change), at: followers[1])
         try expect(try view(at: leader).changeWaitsFor, "\(joiner.name) to catch up", "what the change waits for")
+        let second = ChangeMembersOperation(remove: [leader.id.rawValue])
+        try expect(cluster.send(.write(.changeMembers(second), .none), to: leader), "memberChangeUnderWay")
         try require(
             cluster.members.dropLast().allSatisfy { $0.targets.contains("new:2") }, "the learner is not dialled")
         let refusal = isReplacement ? "ambiguousName" : "notVoter"
@@ -110,12 +117,15 @@ extension ReplicaScenario {
         guard rotate(true, true, false) else {
             try apply(.cancelMemberChange, at: leader)
             try expect(try view(at: leader).members.count, 3, "the members after the cancellation")
+            try expect(leader.replica.state.members.former, [joiner.id.rawValue], "the former members")
             return try expect("the last dial", in: 10_000...10_000 + Self.slack) { !leader.targets.contains("new:2") }
         }
         cluster.cutOff = []
         cluster.connect(joiner)
         try expect("the promotion", in: 0...500) { joiner.replica.isVoter }
         let after = try view(at: joiner)
+        try expect(joiner.status.stateHash, leader.status.stateHash, "the state of the new member")
+        try require(joiner.targets.contains(leader.address), "the new member does not dial")
         try expect(after.members.map(\.roleName), Array(repeating: "voter", count: isReplacement ? 3 : 4), "the roles")
         try expect(after.changeWaitsFor, "", "what no change waits for")
         let infos = joiner.replica.state.members.members.compactMap(\.info?.peerAddress)
@@ -128,6 +138,7 @@ extension ReplicaScenario {
         let waiting = cluster.send(poll(wait: 60_000), to: member, timeout: 60_000)
         try cluster.settle()
         if isAway { try isolate(member) }
+        let writes = try sendSingly(isAway ? [put()] : [], to: member, timeout: 60_000)
         let change = ChangeMembersOperation(remove: [member.id.rawValue])
         let call = cluster.send(.write(.changeMembers(change), .none), to: followers[1])
         try expect(call, "applied", after: 0...(isAway ? 2500 : 0))
@@ -139,7 +150,9 @@ extension ReplicaScenario {
         if reconnects { cluster.connect(member, followers[1]) }
         let limit: UInt64 = isAway && !reconnects ? 500 : 0
         try expect("the halt", in: 0...limit) { if case .removed = member.halt { true } else { false } }
-        try expect(waiting.kind, "noLeader", "a pending request")
+        for call in [waiting] + writes { try expect(call.kind, "noLeader", "a pending request") }
+        try write(at: try awaitLeader(within: 0))
+        try expect(followers[1].replica.votersCount, 2, "the voters")
         let isDialled = cluster.members.contains { $0.targets.contains(member.address) }
         try require(reconnects || isDialled, "a removed member gets no answers")
     }

@@ -55,6 +55,11 @@ extension ReplicaScenario {
         try expect(member.status.waitingRequests, calls.count, "the waiting requests")
         for call in calls { try expect(call, "noLeader", after: timeout...timeout + Self.slack) }
         try require(abandoned.allSatisfy { $0.reply == nil }, "a client that has left gets an answer")
+        let patient = try sendSingly([read(), put("/b"), .transferLeadership(to: leader.name)], to: member)
+        cluster.cutOff = []
+        for (call, kind) in zip(patient, ["notFound", "applied", leads(leader)]) {
+            try expect(call, kind, after: 0...500)
+        }
     }
 
     /// A restarted member serves local reads by itself once one read barrier has passed.
@@ -273,6 +278,7 @@ extension ReplicaScenario {
         try expect(cluster.send(poll(wait: 9000), to: member), "notFound")
         try expect(cluster.send(claim(lease, wait: 9000), to: member), "outcomeUnknown")
         try expect([calls[0].kind, calls[2].kind], ["none", "none"], "the answers to clients that have left")
+        try expect(member.replica.state.lockView(key("/l")).queue, [lease], "the queue after a shutdown")
     }
 
     private func showPositions() throws {
@@ -314,6 +320,7 @@ extension ReplicaScenario {
         try old.restart(now: cluster.now) { ($0.featureLevel, $0.advertisedFeatureLevel) = (2, 2) }
         cluster.connect(old)
         try expect("the halt", in: 0...2500) { old.halt == .buildTooOld(featureLevel: ModelLimits.featureLevel) }
+        try write(at: try awaitLeader())
     }
 
     private func refuseEarlyBackup() throws {
@@ -332,11 +339,9 @@ extension ReplicaScenario {
         try apply(.changeMembers(ChangeMembersOperation(add: [learner])), at: leader)
         let (revision, count) = (leader.status.revision.rawValue, 3 + random.below(5))
         cluster.cutOff = [leader]
-        for _ in 0..<count {
-            cluster.send(put(), to: leader, timeout: 100)
-            try cluster.settle()
-        }
+        let writes = try sendSingly(Array(repeating: put(), count: Int(count)), to: leader, timeout: 100)
         try expect("the step-down", in: 0...500) { !leader.replica.isLeader }
+        for call in writes { try expect(call, "outcomeUnknown", after: 100...150) }
         var wait: Times = 750...750 + Self.slack
         if isEvicting {
             try leader.restart(now: cluster.now) { $0.evictEntries() }
@@ -353,7 +358,14 @@ extension ReplicaScenario {
             try expect(source.state.revision.rawValue, revision + count, "the revision of the backup")
             try expect(source.indexNumber, leader.status.lastNumber, "its index")
             try expect(source.state.members.members.count, 4, "its members")
+            try expect(source.state.recomputedHash(), source.state.stateHash, "its hash")
+            try expect(call.reply?.revision, source.state.revision, "the revision of its reply")
         }
         try expect(calls[2], "noLeader", after: wait)
+        try require(leader.status.revision.rawValue <= revision, "a backup has advanced the state")
+        // With a leader, a backup has only committed entries.
+        cluster.cutOff = []
+        try cluster.pass(1500)
+        try expect(try backUp(leader).state.revision.rawValue, revision, "the revision of a later backup")
     }
 }

@@ -12,9 +12,7 @@ extension ReplicaScenario {
         let (member, _) = try form(1)
         let sources = try (0..<2).map { _ in
             try write(at: member)
-            let call = try sendSingly([Self.localBackup], to: member)[0]
-            guard case .backup(let source) = call.reply?.result else { throw Violation("there is no backup") }
-            return source
+            return try backUp(member)
         }
         try sendFiles(sources)
         try receiveFiles(sources[0])

@@ -74,14 +74,15 @@ extension ReplicaScenario {
 
     private func postponeSnapshots() throws {
         let (member, _) = try form(1) { $0.snapshots = Self.small }
-        for _ in 0..<2 {
+        for pauses in [[1, 2, 4, 8, 16, 32, 60], [1, 2, 4]] as [[UInt64]] {
             let before = member.snapshots
-            member.disk.fill(leaving: random.draw(from: [0, 100]))
+            member.disk.fill(leaving: before.isEmpty ? fork(among: [0, 1, 40, 150]) : random.draw(from: [0, 100]))
             try write(bytes: 12_000 * (before.count + 1), at: member)
-            for pause: UInt64 in [1000, 2000, 4000] {
+            for seconds in pauses {
+                let pause = seconds * 1000
                 try expectNotices([.snapshotPostponed(milliseconds: pause)], of: member)
                 try require(!member.disk.names.contains { $0.hasSuffix(".new") }, "a partial snapshot stays")
-                if pause == 4000 { member.disk.capacityBytes = nil }
+                if seconds == pauses.last { member.disk.capacityBytes = nil }
                 try expect("the next attempt", in: pause...pause) {
                     !member.notices.isEmpty || member.snapshots != before
                 }
@@ -163,6 +164,10 @@ extension ReplicaScenario {
         cluster.sent = []
         try cluster.pass(1100)
         try expect(times(of: "snapshotQuery", from: leader, since: 0), [], "the queries after the transfer")
+        try member.restart(now: cluster.now)
+        try expect(member.replica.appliedIndex.rawValue, index, "the index after a restart")
+        try write(3, at: leader)
+        try expectCatchUp(of: member, with: leader, in: 0...1000)
     }
 
     private func damageSnapshot() throws {
@@ -251,6 +256,8 @@ extension ReplicaScenario {
         leader.isLogUnreadable = false
         try write(3, at: leader)
         try expect(leader.snapshots.count, 1, "the leader's snapshots")
+        try expect(leader.log.released, .start, "the log that a single snapshot releases")
+        try expect(leader.finished.logReads, 1, "the attempts to read")
         let other = followers[1]
         other.isLogUnreadable = true
         try other.restart(now: cluster.now) { $0.evictEntries() }
@@ -294,6 +301,11 @@ extension ReplicaScenario {
         try feed(.peerMessage(from: leader.id, .snapshotChunk(other)), to: member)
         member.held = []
         try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
+        member.snapshotJobs = []
+        for sender in cluster.members where sender !== leader && sender !== member {
+            try feed(.peerMessage(from: sender.id, .snapshotChunk(other)), to: member)
+        }
+        try require(member.snapshotJobs.isEmpty, "a chunk from a follower is taken")
         // A partial snapshot is deleted, once, when the log has overtaken it.
         try feed(.peerMessage(from: leader.id, .snapshotChunk(other)), to: member)
         try require(member.disk.names.contains { $0.hasPrefix("snapshot-incoming") }, "nothing is received")
@@ -313,6 +325,7 @@ extension ReplicaScenario {
         let (member, holder, isWatched) = (followers[0], try grant(at: leader), rotate(true, false))
         try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
         let waiting = try sendSingly([claim(try grant(at: leader), wait: 9000)], to: member)[0]
+        let polling = try sendSingly([pollLock()], to: member)[0]
         try expect(cluster.send(put("/large", bytes: 12_000), to: leader), "applied")
         try write(4, bytes: 200, at: leader)
         member.held = [.jobs]
@@ -325,7 +338,7 @@ extension ReplicaScenario {
         cluster.cutOff = []
         try expectCatchUp(of: member, with: leader, in: 0...Self.slack)
         member.held = []
-        try expect(waiting.kind, "applied", "the claim")
+        try expect([waiting.kind, polling.kind], ["applied", "answer"], "the claim and the poll")
         member.replica.trackChanges(true)
         try followSchedule(of: member, writes: 20, at: leader)
         try expect(member.changes.prefix(2).map { $0.subjects == nil }, [isWatched, false], "the unlisted changes")

@@ -80,8 +80,10 @@ extension ReplicaScenario {
         let queued = Body.write(acquire("/l", waiter), .key([1]))
         try cluster.settle()
         let waiting = try sendSingly([queued], to: member)[0]
+        let polling = try sendSingly([pollLock()], to: member)[0]
         try apply(.lease(.revoke(holder)), at: member)
         try expect(waiting, "applied")
+        try expect(polling, "answer")
         try expect(member.changes.last?.subjects?.contains(.lock(key("/l"))), count == 3 ? true : nil, "the lock")
         // The stored outcome of a retry says that the claim is queued.
         try expect(cluster.send(queued, to: member), "applied")

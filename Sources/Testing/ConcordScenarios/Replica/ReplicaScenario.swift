@@ -154,6 +154,10 @@ final class ReplicaScenario: Scenario {
         .poll(.node(NodeQuery(key: key(path))), .node(key(path)), after: nil, minimum: .zero, waitMilliseconds: wait)
     }
 
+    func pollLock() -> Body {
+        .poll(.coordination(.lock(key("/l"))), .lock(key("/l")), after: nil, minimum: .zero, waitMilliseconds: 9000)
+    }
+
     func claim(_ lease: LeaseID, wait: UInt64) -> Body {
         .write(.lock(.acquire(LockClaimRequest(lock: key("/l"), lease: lease, waitMilliseconds: wait))), .none)
     }
@@ -178,9 +182,9 @@ final class ReplicaScenario: Scenario {
 
     /// Sends each request in a turn of its own.
     @discardableResult
-    func sendSingly(_ bodies: [Body], to member: ScriptedMember) throws -> [Call] {
+    func sendSingly(_ bodies: [Body], to member: ScriptedMember, timeout: UInt64 = 5000) throws -> [Call] {
         try bodies.map { body in
-            let call = cluster.send(body, to: member)
+            let call = cluster.send(body, to: member, timeout: timeout)
             try cluster.settle()
             return call
         }
@@ -195,6 +199,12 @@ final class ReplicaScenario: Scenario {
         let call = cluster.send(.write(.lease(.grant(ttlMilliseconds: ttl)), .none), to: member)
         try expect(call, "applied")
         return LeaseID(call.reply?.revision.rawValue ?? 0)
+    }
+
+    func backUp(_ member: ScriptedMember) throws -> BackupSource {
+        let call = try sendSingly([Self.localBackup], to: member)[0]
+        guard case .backup(let source) = call.reply?.result else { throw Violation("there is no backup") }
+        return source
     }
 
     func leads(_ member: ScriptedMember) -> String { "\(member.name) at http://\(member.name):1 leads" }

@@ -124,6 +124,11 @@ func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Targ
     return .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [wholeModules, testFlags])
 }
 
+/// The tests of a module that has episodes. They may import whatever the scenarios do.
+func scenarioTests(_ module: String, _ others: [Target.Dependency] = []) -> Target {
+    tests(module + "Tests", [.target(name: module), "ConcordScenarios"] + others)
+}
+
 let socketsOnly: TargetDependencyCondition? = .when(platforms: [.linux], traits: ["SocketTransport", "AllTransports"])
 
 let package = Package(
@@ -313,7 +318,7 @@ let package = Package(
         tests("ConcordModelTests", ["ConcordModel", "ConcordBytes"]),
         tests("ConcordAPITests", ["ConcordAPI", "ConcordModel", "ConcordBytes"]),
         optimizedTests("ConcordRaftTests", ["ConcordRaft", "ConcordBytes"]),
-        tests("ConcordStateTests", ["ConcordState", "ConcordModel", "ConcordBytes"]),
+        scenarioTests("ConcordState"),
         optimizedTests(
             "ConcordStorageTests",
             ["ConcordStorage", "ConcordSimulator", "ConcordRaft", "ConcordBytes"]),
@@ -325,25 +330,20 @@ let package = Package(
             ]),
         tests("ConcordHTTPTests", ["ConcordHTTP", "ConcordBytes"]),
         tests("ConcordLinuxTests", ["ConcordLinux", "ConcordProbe", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
-        tests(
-            "ConcordReplicaTests",
-            [
-                "ConcordScripted", "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState",
-                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordZooKeeper", "ConcordAPI", "ConcordGateway",
-                "ConcordEtcd", "ConcordConsul", "ConcordHTTP", "ConcordHTTP2",
-            ]),
-        tests(
-            "ConcordEndpointsTests",
-            [
-                "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage", "ConcordState",
-                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordConsole",
-            ]),
+        scenarioTests("ConcordReplica"),
+        scenarioTests("ConcordEndpoints", ["ConcordConsole"]),
+        scenarioTests("ConcordGateway"),
+        scenarioTests("ConcordEtcd"),
+        scenarioTests("ConcordConsul"),
+        scenarioTests("ConcordZooKeeper"),
+        scenarioTests("ConcordDNS"),
         tests(
             "ConcordServerTests",
             [
                 "ConcordScripted", "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft",
                 "ConcordLinux", "ConcordBytes", "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS",
                 "ConcordHTTP", "ConcordGateway", "ConcordAPI", "ConcordState", "ConcordAgent", "ConcordConsul",
+                "ConcordScenarios",
             ]),
         tests(
             "ConcordSimulatorTests",

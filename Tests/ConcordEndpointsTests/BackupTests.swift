@@ -12,13 +12,6 @@ import Testing
 @Suite struct BackupTests {
     private let api = EndpointFixture()
 
-    private var source: BackupSource {
-        let position = LogPosition(index: LogIndex(91), term: Term(5), clock: 7)
-        let base = SnapshotMetadata(position: position, configuration: Configuration(members: []))
-        return BackupSource(
-            header: SnapshotHeader(cluster: ClusterID(0xCD), base: base), state: StateMachine())
-    }
-
     /// Returns the requested consistency and minimum revision, or `nil` if no backup request is submitted.
     private func asked(_ line: String) -> (ReadConsistency, UInt64)? {
         guard case .backup(let consistency, let minimum)? = api.ask(line)?.body else { return nil }

@@ -10,7 +10,6 @@ import Testing
         ("PUT /v1/kv/a", "v"), ("DELETE /v1/kv/a", ""), ("PATCH /v1/kv/a", "{\"increment\":1}"),
         ("POST /v1/kv/a?sequential=s", "v"), ("PUT /v1/cluster/settings", "{\"settings\":{\"clients_max\":5}}"),
     ]
-    private let reads = ["GET /v1/kv/a", "GET /v1/kv/a?children", "GET /v1/cluster", "GET /v1/cluster/settings"]
 
     @Test func `a limit that is no setting is named, and a hidden key is not`() throws {
         let registration = #"{"lease":"0000000000000001","address":"10.0.0.1","port":80}"#

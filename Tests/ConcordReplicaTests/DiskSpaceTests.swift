@@ -8,10 +8,6 @@ import Testing
 
 /// Members whose disks are too full for the next log segment.
 @Suite struct DiskSpaceTests {
-    private func delete(_ path: String) -> ReplicaRequest.Body {
-        .write(.delete(DeleteOperation(key: Key(text: path))), .none)
-    }
-
     private func fill(_ members: [Int], of harness: inout MemberHarness, isFull: Bool = true) {
         for member in members { harness.replicas[member].step(.diskSpace(isFull: isFull)) }
         harness.settle()
@@ -106,6 +102,4 @@ import Testing
         harness.pass(milliseconds: 100)
         #expect(harness.reply(to: 2)?.failure == .noSpace)
     }
-
-    // MARK: Snapshots
 }

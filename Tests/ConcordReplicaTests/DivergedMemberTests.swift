@@ -8,29 +8,14 @@ import Testing
 
 /// Edge cases of recovery from divergence: before the divergence mark is durable, and after a crash during recovery.
 @Suite struct DivergedMemberTests {
-    private func cluster(
-        _ levels: [Int: UInt16] = [:], reportMilliseconds: UInt64 = 100
-    ) -> (harness: MemberHarness, leader: Int) {
-        var harness = MemberHarness(
-            members: 3, snapshots: SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300),
-            stateChecks: StateCheckSettings(
-                reportMilliseconds: reportMilliseconds, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 5,
-                pauseMilliseconds: 200),
-            levels: levels)
+    private func cluster(_ levels: [Int: UInt16] = [:]) -> (harness: MemberHarness, leader: Int) {
+        var harness = MemberHarness(members: 3, snapshots: .tiny, stateChecks: .quick, levels: levels)
         harness.settle()
         harness.connect()
         let leader = harness.elect()
-        write(100, to: &harness, at: leader)
+        harness.write(100, at: leader)
         harness.pass(milliseconds: 300)
         return (harness, leader)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            harness.request(
-                UInt64(harness.replies.count + 1000), at: member, harness.put("/k\(number % 9)", "value \(number)"))
-            harness.settle()
-        }
     }
 
     /// Writes until the leader's newest snapshot covers the member's applied index.
@@ -38,7 +23,7 @@ import Testing
         in harness: inout MemberHarness, at leader: Int, for member: Int
     ) throws -> (StoredSnapshot, StateMachine) {
         for _ in 0..<200 {
-            write(1, to: &harness, at: leader)
+            harness.write(1, at: leader)
             if let index = harness.snapshotIndices(of: leader).first,
                 LogIndex(index) >= harness.replicas[member].appliedIndex
             {
@@ -124,7 +109,7 @@ import Testing
         let leader = harness.elect()
         let (behind, away) = ((leader + 1) % 3, (leader + 2) % 3)
         harness.unreachable = [behind]
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         #expect(harness[leader].log.released.index > harness.replicas[behind].status.lastIndex)
         harness.unreachable = [away]
         harness.restart(leader)

@@ -7,9 +7,6 @@ import Testing
 
 /// Memory corruption. The scrub detects it, and the member recovers the same way as one whose hash was outvoted.
 @Suite struct MemoryCorruptionTests {
-    private static let checks = StateCheckSettings(
-        reportMilliseconds: 100, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 5, pauseMilliseconds: 200)
-
     enum Place: CaseIterable {
         case value, history, outcome
     }
@@ -17,7 +14,7 @@ import Testing
     private func cluster(_ members: Int) -> (harness: MemberHarness, leader: Int) {
         var harness = MemberHarness(
             members: members, snapshots: SnapshotSettings(logBytes: 4000, chunkBytes: 100, windowBytes: 300),
-            stateChecks: MemoryCorruptionTests.checks)
+            stateChecks: .quick)
         let leader = harness.elect()
         for number in 0..<20 { harness.request(UInt64(1000 + number), at: leader, harness.put("/k\(number)", "value")) }
         harness.pass(milliseconds: 300)

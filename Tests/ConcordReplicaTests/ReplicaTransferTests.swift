@@ -47,19 +47,6 @@ import Testing
 
     // MARK: Failed transfers
 
-    /// Starts a transfer to a member that has just become unreachable, then calls `requests`.
-    private func stalledTransfer(_ requests: (inout MemberHarness, _ leader: Int, _ other: Int) -> Void) -> (
-        MemberHarness, leader: Int
-    ) {
-        var (cluster, old) = settled()
-        let target = (old + 1) % 3
-        cluster.unreachable = [target]
-        cluster.request(1, at: old, timeout: 3000, .transferLeadership(to: "m\(target + 1)"))
-        cluster.pass(milliseconds: 1)
-        requests(&cluster, old, (old + 2) % 3)
-        return (cluster, old)
-    }
-
     /// A former leader's response must not complete a request that was resent to its successor.
     @Test func `a transfer response with the wrong sender or id is ignored`() throws {
         var (cluster, old) = settled()
@@ -98,6 +85,4 @@ import Testing
             #expect(leads(cluster, target))
         }
     }
-
-    // MARK: Shutdown
 }

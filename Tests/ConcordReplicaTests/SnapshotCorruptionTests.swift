@@ -7,12 +7,10 @@ import Testing
 
 /// Bit rot in a leader's snapshot files while a follower needs them.
 @Suite struct SnapshotCorruptionTests {
-    private let settings = SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300)
-
     /// Returns an idle three-member cluster. One follower is cut off and needs a snapshot, and the leader has just
     /// taken one at its applied index.
     private func quietCluster() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.unreachable = [behind]
@@ -27,14 +25,6 @@ import Testing
         return (harness, leader, behind)
     }
 
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash
-        }
-    }
-
     @Test func `a corrupt snapshot is detected and replaced even in an idle cluster`() {
         let places: [(Int) -> Int] = [{ $0 / 2 }, { $0 - 10 }, { _ in 20 }, { _ in 1 }]
         for (number, place) in places.enumerated() {
@@ -44,14 +34,12 @@ import Testing
                 harness.corruptSnapshots(of: leader, newest: count, at: place)
                 harness.unreachable = []
                 harness.pass(milliseconds: 12_000)
-                let allAgree = agree(harness)
-                #expect(allAgree, "place \(number), \(count) rotten, \(behind) behind")
+                harness.expectAgreement("place \(number), \(count) rotten, \(behind) behind")
                 #expect(harness.notices.contains { if case .snapshotUnusable = $0 { true } else { false } })
                 #expect(harness.snapshotIndices(of: leader).first == newest, "place \(number): the file was replaced")
                 harness.restart(leader)
                 harness.pass(milliseconds: 1000)
-                let stillAgree = agree(harness)
-                #expect(stillAgree)
+                harness.expectAgreement()
             }
         }
     }

@@ -8,40 +8,11 @@ import Testing
 
 /// Taking, loading and installing snapshots in a cluster of replicas.
 @Suite struct SnapshotReplicaTests {
-    private let settings = SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300)
-
-    /// Returns three members, with one follower cut off and the entries it needs compacted by the others.
-    private func clusterWithOneBehind() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: settings)
-        let leader = harness.elect()
-        let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.unreachable = [behind]
-        write(200, to: &harness, at: leader)
-        return (harness, leader, behind)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            harness.request(id, at: member, harness.put("/key-\(number % 50)", "value \(number)"))
-            harness.settle()
-        }
-    }
-
-    /// Whether all members hold the same state.
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash
-        }
-    }
-
     @Test func `a member restarted from its snapshot still deduplicates retries`() {
-        var harness = MemberHarness(members: 1, snapshots: settings)
+        var harness = MemberHarness(members: 1, snapshots: .tiny)
         _ = harness.elect()
         harness.request(1, at: 0, harness.put("/once", "a", retry: .key([65])))
-        write(150, to: &harness, at: 0)
+        harness.write(150, at: 0)
         let (hash, applied) = (harness.replicas[0].state.stateHash, harness.replicas[0].appliedIndex)
         harness.restart(0)
         #expect(harness.replicas[0].appliedIndex > .zero && harness.replicas[0].appliedIndex <= applied)
@@ -57,7 +28,7 @@ import Testing
     }
 
     @Test func `a snapshot transfer resumes after chunks are lost`() {
-        var (harness, _, behind) = clusterWithOneBehind()
+        var (harness, _, behind) = MemberHarness.withOneBehind()
         var sent = 0
         var whole = 0
         var lost = 0
@@ -71,14 +42,13 @@ import Testing
         }
         harness.unreachable = []
         harness.pass(milliseconds: 5000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
         #expect(lost == 4 && sent < 2 * whole, "\(sent) of \(whole) bytes were sent")
     }
 
     /// The follower never applies the write's entry itself, but must still answer its client.
     @Test func `a forwarded write covered by an installed snapshot gets its original outcome`() {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.pass(milliseconds: 100)
@@ -88,19 +58,18 @@ import Testing
         }
         harness.request(5, at: behind, timeout: 60_000, harness.put("/forwarded", "x"))
         harness.settle()
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         #expect(harness.reply(to: 5) == nil)
         harness.intercept = { $2 }
         harness.pass(milliseconds: 3000)
         #expect(harness.reply(to: 5)?.isApplied == true)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(harness.notices.contains { if case .snapshotInstalled = $0 { true } else { false } })
+        harness.expectAgreement()
+        #expect(harness.installedCount > 0)
     }
 
     /// Here the follower stays in contact with the leader, so nothing triggers a resend of the write.
     @Test func `a forwarded write covered by an installed snapshot is answered without a resend`() {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.pass(milliseconds: 100)
@@ -112,18 +81,18 @@ import Testing
         }
         harness.request(5, at: behind, timeout: 60_000, harness.put("/forwarded", "x"))
         harness.settle()
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         #expect(harness.reply(to: 5) == nil)
         isCutOff = false
         harness.pass(milliseconds: 1000)
-        #expect(harness.notices.contains { if case .snapshotInstalled = $0 { true } else { false } })
+        #expect(harness.installedCount > 0)
         #expect(harness.reply(to: 5)?.isApplied == true)
         #expect(handedOver == 1)
     }
 
     /// The snapshot arrives while committed entries are still waiting to be applied.
     @Test func `installing a snapshot discards the apply backlog`() throws {
-        var harness = MemberHarness(members: 3, snapshots: settings, appliedCommandsPerTurn: 1)
+        var harness = MemberHarness(members: 3, snapshots: .tiny, appliedCommandsPerTurn: 1)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.pass(milliseconds: 100)
@@ -133,7 +102,7 @@ import Testing
             if to == behind, case .raft(let raft) = message, case .append = raft.body { appends.append(message) }
             return nil
         }
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         let (snapshot, state) = try #require(harness.newestSnapshot(of: leader))
         var member = harness.replicas[behind]
         for append in appends.prefix(8) {

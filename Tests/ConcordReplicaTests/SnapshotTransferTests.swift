@@ -8,67 +8,23 @@ import Testing
 
 /// Snapshot transfers over a slow network and to slow or full disks.
 @Suite struct SnapshotTransferTests {
-    private let settings = SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300)
-
-    /// Returns three members, with one follower cut off and the entries it needs compacted by the others.
-    private func clusterWithOneBehind() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: settings)
-        let leader = harness.elect()
-        let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.unreachable = [behind]
-        write(200, to: &harness, at: leader)
-        return (harness, leader, behind)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            harness.request(id, at: member, harness.put("/key-\(number % 50)", "value \(number)"))
-            harness.settle()
-        }
-    }
-
     /// Writes until `member` has taken `count` more snapshots.
     private func write(snapshots count: Int, to harness: inout MemberHarness, at member: Int) {
         var newest = harness.snapshotIndices(of: member).first
         var made = 0
         while made < count {
-            write(1, to: &harness, at: member)
+            harness.write(1, at: member)
             guard harness.snapshotIndices(of: member).first != newest else { continue }
             newest = harness.snapshotIndices(of: member).first
             made += 1
         }
     }
 
-    /// Grows the log without growing the state, by deleting a missing key.
-    private func writeNothing(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        let missing = DeleteOperation(key: Key(text: "/" + String(repeating: "x", count: 200)))
-        for _ in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            for copy in 0..<3 {
-                harness.request(id * 10 + UInt64(copy), at: member, .write(.delete(missing), .none))
-            }
-            harness.settle()
-        }
-    }
-
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash
-        }
-    }
-
-    private func installed(_ harness: MemberHarness) -> Int {
-        harness.notices.count { if case .snapshotInstalled = $0 { true } else { false } }
-    }
-
     // MARK: New snapshots during a transfer
 
     /// Otherwise the receiver would need another snapshot as soon as it had installed this one.
     @Test func `the log after a snapshot is retained until the receiver has caught up`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
+        var (harness, leader, behind) = MemberHarness.withOneBehind()
         var identities: Set<SnapshotIdentity> = []
         var losesEntries = true
         var losesParts = true
@@ -89,14 +45,14 @@ import Testing
         write(snapshots: 2, to: &harness, at: leader)
         losesParts = false
         harness.pass(milliseconds: 2000)
-        #expect(installed(harness) == 1)
+        #expect(harness.installedCount == 1)
         write(snapshots: 1, to: &harness, at: leader)
         harness.pass(milliseconds: 300)
         #expect(harness[leader].log.released.index <= harness.replicas[behind].appliedIndex)
         losesEntries = false
         harness.pass(milliseconds: 500)
-        let allAgree = agree(harness)
-        #expect(allAgree && identities.count == 1)
+        harness.expectAgreement()
+        #expect(identities.count == 1)
         write(snapshots: 1, to: &harness, at: leader)
         #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
     }
@@ -107,7 +63,7 @@ import Testing
     private func interrupted(
         _ meanwhile: (inout MemberHarness, _ leader: Int) -> Void
     ) -> (harness: MemberHarness, leader: Int, identities: Set<SnapshotIdentity>, sent: Int) {
-        var (harness, leader, behind) = clusterWithOneBehind()
+        var (harness, leader, behind) = MemberHarness.withOneBehind()
         var identities: Set<SnapshotIdentity> = []
         var sent = 0
         var isCut = false
@@ -142,8 +98,7 @@ import Testing
             #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
         }
         #expect(held == 2)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     // MARK: The receiver
@@ -154,7 +109,7 @@ import Testing
 
     /// A new leader may offer a different snapshot, but the complete one may be enough to catch up.
     @Test func `a fully received snapshot is not discarded in favour of another`() {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (leader + 1) % 3
         harness.settle()
@@ -178,7 +133,7 @@ import Testing
     }
 
     @Test func `a receiver with a hung disk queues at most one window of chunks`() {
-        var (harness, _, behind) = clusterWithOneBehind()
+        var (harness, _, behind) = MemberHarness.withOneBehind()
         harness[behind].held = [.snapshots]
         harness[behind].snapshotJobs = []
         harness.unreachable = []
@@ -189,16 +144,15 @@ import Testing
             for case .receive(_, _, let bytes) in harness[behind].snapshotJobs { queued += bytes.count }
             most = max(most, queued)
         }
-        #expect(most == settings.windowBytes)
+        #expect(most == SnapshotSettings.tiny.windowBytes)
         harness[behind].held = []
         harness.pass(milliseconds: 3000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     /// The failure must not cause a second local snapshot to start alongside the first.
     @Test func `running out of space while receiving does not affect a snapshot being written`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
+        var (harness, leader, behind) = MemberHarness.withOneBehind()
         harness.unreachable = []
         harness.pass(milliseconds: 2000)
         harness[behind].held = [.snapshots]
@@ -206,7 +160,7 @@ import Testing
         func made() -> Int {
             harness[behind].snapshotJobs.count { if case .write = $0 { true } else { false } }
         }
-        for _ in 0..<40 where made() == 0 { write(20, to: &harness, at: leader) }
+        for _ in 0..<40 where made() == 0 { harness.write(20, at: leader) }
         #expect(made() == 1)
         let identity = SnapshotIdentity(index: LogIndex(100_000), term: Term(1), bytes: 1000, checksum: 1)
         harness.replicas[behind].step(
@@ -214,14 +168,13 @@ import Testing
         harness.settle()
         harness.replicas[behind].step(.snapshot(.noSpaceToReceive(identity)))
         harness.pass(milliseconds: 1500)
-        write(400, to: &harness, at: leader)
+        harness.write(400, at: leader)
         harness.pass(milliseconds: 100)
         #expect(made() == 1)
         let before = harness.snapshotIndices(of: behind)
         harness[behind].held = []
         harness.pass(milliseconds: 100)
         #expect(harness.snapshotIndices(of: behind) != before)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 }

@@ -6,44 +6,25 @@ import Testing
 
 /// Detecting diverged states by comparing hashes, and recovering from them.
 @Suite struct StateComparisonTests {
-    private static let checks = StateCheckSettings(
-        reportMilliseconds: 100, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 5, pauseMilliseconds: 200)
-
     private func cluster(_ members: Int = 3) -> (harness: MemberHarness, leader: Int) {
         var harness = MemberHarness(
-            members: members, snapshots: SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300),
-            stateChecks: StateComparisonTests.checks)
+            members: members, snapshots: .tiny,
+            stateChecks: .quick)
         let leader = harness.elect()
-        write(20, to: &harness, at: leader)
+        harness.write(20, at: leader)
         harness.pass(milliseconds: 300)
         return (harness, leader)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            harness.request(id, at: member, harness.put("/key-\(number % 50)", "value \(number)"))
-            harness.settle()
-        }
     }
 
     /// Makes the member's state diverge as if `apply` were non-deterministic, then commits one more write.
     private func diverge(_ member: Int, in harness: inout MemberHarness, led leader: Int, at position: UInt64 = 3) {
         let isDamaged = harness.replicas[member].damageState { $0.damageHistory(at: position, isConsistent: true) }
         #expect(isDamaged)
-        write(1, to: &harness, at: leader)
+        harness.write(1, at: leader)
     }
 
     private func divergences(_ harness: MemberHarness) -> [DivergenceCause] {
         harness.notices.compactMap { if case .stateDiverged(_, let cause) = $0 { cause } else { nil } }
-    }
-
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash && !$0.isStateDiverged
-        }
     }
 
     private func agreements(_ harness: MemberHarness) -> [StatusView.Agreement] {
@@ -107,8 +88,7 @@ import Testing
         harness.intercept = { $2 }
         harness.unreachable = []
         harness.pass(milliseconds: 3000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     @Test func `a diverged member stays diverged across restarts and ignores its own snapshots`() {
@@ -117,7 +97,7 @@ import Testing
         harness.intercept = { StateComparisonTests.isChunk($2) ? nil : $2 }
         diverge(wrong, in: &harness, led: leader)
         // The member snapshots its diverged state before the divergence is detected.
-        write(150, to: &harness, at: leader)
+        harness.write(150, at: leader)
         let own = harness.snapshotIndices(of: wrong)
         #expect(own.count == 2)
         harness.pass(milliseconds: 300)
@@ -134,14 +114,12 @@ import Testing
         }
         harness.intercept = { $2 }
         harness.pass(milliseconds: 2000)
-        var allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
         let kept = harness.snapshotIndices(of: wrong)
         #expect(kept.count == 1 && kept[0] >= own[0], "the diverged snapshots were deleted")
         harness.restart(wrong)
         harness.pass(milliseconds: 500)
-        allAgree = agree(harness)
-        #expect(allAgree, "the divergence mark was cleared")
+        harness.expectAgreement("the divergence mark was cleared")
     }
 
     @Test func `a snapshot of a diverged state is not sent to other members`() {
@@ -150,12 +128,11 @@ import Testing
         harness.unreachable = [behind]
         diverge(leader, in: &harness, led: leader)
         // Compact the entries that the cut-off member needs. All the leader's snapshots are now diverged.
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         harness.unreachable = []
         harness.pass(milliseconds: 6000)
         #expect(divergences(harness).count == 1, "\(divergences(harness))")
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     /// Simulator seed 621341: all members had agreed at the last index. The idle leader's state was then corrupted, and
@@ -163,7 +140,7 @@ import Testing
     @Test func `an agreement reached before a snapshot was taken does not confirm that snapshot`() {
         var (harness, leader) = cluster(5)
         if harness.snapshotIndices(of: leader).first == harness.replicas[leader].appliedIndex.rawValue {
-            write(1, to: &harness, at: leader)
+            harness.write(1, at: leader)
         }
         harness.pass(milliseconds: 300)
         #expect(agreements(harness) == Array(repeating: .agreed, count: 5))
@@ -182,8 +159,7 @@ import Testing
         harness.pass(milliseconds: 6000)
         #expect(chunks == 0)
         #expect(divergences(harness).count == 1, "\(divergences(harness))")
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     @Test func `three members with three different states become read-only`() {

@@ -4,8 +4,14 @@ import ConcordScripted
 package enum Subject {
     case state, replica, gateway, endpoints, etcd, consul, zooKeeper, dns
 
-    package func claims(includingLarge: Bool) -> [String] {
-        episodes(of: scenarioType.init(seed: 1)).filter { includingLarge || !$0.isLarge }.map(\.claim)
+    /// A debug build leaves out the large episodes.
+    package var claims: [String] {
+        let all = episodes(of: scenarioType.init(seed: 1))
+        #if DEBUG
+            return all.filter { !$0.isLarge }.map(\.claim)
+        #else
+            return all.map(\.claim)
+        #endif
     }
 
     /// Runs an episode once for each path through its forks, and throws at the first violation.

@@ -54,20 +54,4 @@ import Testing
         #expect(cluster.members.replicas.allSatisfy { $0.state.stateHash == cluster.state.recomputedHash() })
         #expect(cluster.members.replicas.allSatisfy { $0.state.turnStepsLeft == StepBudget.unlimited })
     }
-
-    @Test func `a queue of jobs lets go of each one that has finished`() {
-        final class Reply {}
-        let etcd = EtcdHarness()
-        let queue = JobQueue(etcd.gateway)
-        weak var first: Reply?
-        for _ in 0..<3 {
-            let reply = Reply()
-            first = first ?? reply
-            queue.append(while: { true }, { _ in { 0 } }, then: { _ in withExtendedLifetime(reply) {} })
-        }
-        queue.serve(etcd.cluster.state)
-        #expect(first != nil)
-        etcd.pass(5)
-        #expect(first == nil && queue.canStart)
-    }
 }

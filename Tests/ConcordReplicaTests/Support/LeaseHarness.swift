@@ -15,13 +15,11 @@ struct LeaseHarness {
 
     init(
         members count: Int = 3, level: UInt16 = 3, snapshots: SnapshotSettings = SnapshotSettings(),
-        appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, jobThreshold: Int? = nil,
-        environment: Gateway.Environment = .fixed
+        appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, jobThreshold: Int? = nil
     ) {
         members = MemberHarness(
             members: count, snapshots: snapshots, appliedCommandsPerTurn: appliedCommandsPerTurn,
-            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }), jobThreshold: jobThreshold,
-            environment: environment)
+            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }), jobThreshold: jobThreshold)
         // Members know their dial targets only after their first turn.
         members.settle()
         members.connect()

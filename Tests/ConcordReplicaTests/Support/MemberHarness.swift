@@ -34,7 +34,7 @@ struct MemberHarness {
         members: Int, boot: UInt64 = 1, raft: RaftSettings = RaftSettings(),
         snapshots: SnapshotSettings = SnapshotSettings(), stateChecks: StateCheckSettings = StateCheckSettings(),
         appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, names: [String]? = nil,
-        levels: [Int: UInt16] = [:], jobThreshold: Int? = nil, environment: Gateway.Environment = .fixed
+        levels: [Int: UInt16] = [:], jobThreshold: Int? = nil
     ) {
         self.levels = levels
         configure = { start in
@@ -52,22 +52,22 @@ struct MemberHarness {
             let record = MemberRecord(
                 id: MemberID(UInt128(number)), name: "m\(number)", boot: boot,
                 clusterID: Formation.clusterID(configuration), initialConfiguration: configuration)
-            add(record, environment)
+            add(record)
         }
     }
 
     /// Starts a new member that waits to be added to the cluster.
     mutating func addJoiner() {
-        add(MemberRecord(id: MemberID(UInt128(count + 1)), name: "m\(count + 1)", boot: 1), .fixed)
+        add(MemberRecord(id: MemberID(UInt128(count + 1)), name: "m\(count + 1)", boot: 1))
     }
 
-    private func add(_ record: MemberRecord, _ environment: Gateway.Environment) {
+    private func add(_ record: MemberRecord) {
         var start = ReplicaStart(
             record: record, hardState: HardState(term: .zero, votedFor: nil), entries: [], listed: [],
             joins: record.clusterID == nil, clientURL: "http://\(record.name)", build: "test",
             featureLevel: levels[count + 1] ?? 1, raft: RaftSettings(), seed: UInt64(count + 1), now: now)
         configure(&start)
-        cluster.add(ScriptedMember(start, environment: environment))
+        cluster.add(ScriptedMember(start))
     }
 
     subscript(position: Int) -> ScriptedMember { cluster.members[position] }

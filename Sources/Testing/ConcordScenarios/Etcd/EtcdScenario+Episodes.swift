@@ -32,26 +32,33 @@ extension EtcdScenario {
 
     var limitEpisodes: [Episode] {
         [
-            Episode("a claim that is given up early is withdrawn", onNewMember(Self.withdrawEarly, inlineSteps: 0)),
-            Episode("no call waits for a turn without need", onNewMember(Self.answerPromptly)),
-            Episode("a turn begins only the calls for which it has time", onNewMember(Self.paceCalls)),
-            Episode("a turn serves only the watches for which it has time", onNewMember(Self.paceWatches)),
-            Episode("a turn scans only the events for which it has time", onNewMember(Self.paceScans)),
             Episode(
-                "a watch that falls behind needs only the history of its own events", onNewMember(Self.outrunHistory)),
-            Episode("the keep-alives of a turn share their requests", onNewMember(Self.batchRenewals)),
-            Episode("a connection has at most 10,000 calls", onNewMember(Self.meetCallLimit)),
-            Episode("watches count towards their limit by the size of their ranges", onNewMember(Self.meetWatchLimit)),
-            Episode("a request is accepted up to its limits of depth and size", onNewMember(Self.meetRequestLimits)),
-            Episode("the worker builds and frees a response with many items", onNewMember(Self.meetItemLimits)),
-            Episode("a write waits one second for admission", onNewMember(Self.waitForAdmission)),
-            Episode("the member frees what a client leaves unread or unfinished", onNewMember(Self.leaveUnread)),
-            Episode("a full stream collects no events, and takes bounded input", onNewMember(Self.fillStream)),
-            Episode("each message of a stream has its own time and memory", onNewMember(Self.feedStreams)),
-            Episode("the worker translates large JSON documents", onNewMember(Self.loadGateway)),
-            Episode("a download must keep up a minimum rate", onNewMember(Self.readSnapshotsSlowly)),
+                "a claim that is given up early is withdrawn", onNewMember(EtcdScenario.withdrawEarly, inlineSteps: 0)),
+            Episode("no call waits for a turn without need", onNewMember(EtcdScenario.answerPromptly)),
+            Episode("a turn begins only the calls for which it has time", onNewMember(EtcdScenario.paceCalls)),
+            Episode("a turn serves only the watches for which it has time", onNewMember(EtcdScenario.paceWatches)),
+            Episode("a turn scans only the events for which it has time", onNewMember(EtcdScenario.paceScans)),
             Episode(
-                "a member refuses calls before its first token, and streams as it stops", onNewMember(Self.startAndStop)
+                "a watch that falls behind needs only the history of its own events",
+                onNewMember(EtcdScenario.outrunHistory)),
+            Episode("the keep-alives of a turn share their requests", onNewMember(EtcdScenario.batchRenewals)),
+            Episode("a connection has at most 10,000 calls", onNewMember(EtcdScenario.meetCallLimit)),
+            Episode(
+                "watches count towards their limit by the size of their ranges",
+                onNewMember(EtcdScenario.meetWatchLimit)),
+            Episode(
+                "a request is accepted up to its limits of depth and size", onNewMember(EtcdScenario.meetRequestLimits)),
+            Episode("the worker builds and frees a response with many items", onNewMember(EtcdScenario.meetItemLimits)),
+            Episode("a write waits one second for admission", onNewMember(EtcdScenario.waitForAdmission)),
+            Episode(
+                "the member frees what a client leaves unread or unfinished", onNewMember(EtcdScenario.leaveUnread)),
+            Episode("a full stream collects no events, and takes bounded input", onNewMember(EtcdScenario.fillStream)),
+            Episode("each message of a stream has its own time and memory", onNewMember(EtcdScenario.feedStreams)),
+            Episode("the worker translates large JSON documents", onNewMember(EtcdScenario.loadGateway)),
+            Episode("a download must keep up a minimum rate", onNewMember(EtcdScenario.readSnapshotsSlowly)),
+            Episode(
+                "a member refuses calls before its first token, and streams as it stops",
+                onNewMember(EtcdScenario.startAndStop)
             ),
         ]
     }

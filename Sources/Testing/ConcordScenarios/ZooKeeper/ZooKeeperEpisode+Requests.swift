@@ -29,11 +29,9 @@ extension ZooKeeperEpisode {
 
     /// Sends a connect request, which has 45 bytes unless it is padded.
     func greet(on link: Link, timeout: Int = 30_000, resuming old: Link? = nil, zxid: Int = 0, bytes: Int = 45) {
-        let password = Jute.buffer(old?.session.password ?? Jute.repeated([0], 16))
-        link.unsent += Jute.buffer(
-            Jute.join(
-                Jute.int(0), Jute.long(zxid), Jute.int(timeout), Jute.long(old?.session.id ?? 0), password,
-                Jute.repeated([0], bytes - 44)))
+        let password = old?.session.password ?? Jute.repeated([0], 16)
+        link.unsent += Jute.greeting(
+            timeout: timeout, session: old?.session.id ?? 0, password: password, zxid: zxid, padding: bytes - 45)
         counts.packets += 1
     }
 
@@ -80,7 +78,7 @@ extension ZooKeeperEpisode {
     func send(_ call: ZooKeeperCall, _ body: [UInt8] = [], on link: Link) {
         link.xids.sent += 1
         trace?("\(link.address) sends \(call) as \(link.xids.sent): \(Array(body.prefix(24)))")
-        link.unsent += Jute.join(Jute.int(body.count + 8), Jute.int(link.xids.sent), Jute.int(call.rawValue), body)
+        link.unsent += Jute.request(call, xid: link.xids.sent, body)
         counts.packets += 1
     }
 

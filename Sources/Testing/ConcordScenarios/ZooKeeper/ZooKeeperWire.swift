@@ -1,18 +1,31 @@
 /// ZooKeeper's record format.
-enum Jute {
-    static let endOfMulti = join(int(-1), [1], int(-1))
+package enum Jute {
+    package static let endOfMulti = join(int(-1), [1], int(-1))
 
-    static func int(_ number: Int) -> [UInt8] {
+    package static func int(_ number: Int) -> [UInt8] {
         [UInt8(number >> 24 & 255), UInt8(number >> 16 & 255), UInt8(number >> 8 & 255), UInt8(number & 255)]
     }
 
-    static func long(_ number: Int) -> [UInt8] { int(number >> 32) + int(number) }
-    static func buffer(_ bytes: [UInt8]?) -> [UInt8] { int(bytes?.count ?? -1) + (bytes ?? []) }
-    static func text(_ text: String) -> [UInt8] { buffer(Array(text.utf8)) }
-    static func list(_ elements: [[UInt8]]) -> [UInt8] { elements.reduce(into: int(elements.count)) { $0 += $1 } }
-    static func join(_ parts: [UInt8]...) -> [UInt8] { parts.reduce(into: []) { $0 += $1 } }
+    package static func long(_ number: Int) -> [UInt8] { int(number >> 32) + int(number) }
+    package static func buffer(_ bytes: [UInt8]?) -> [UInt8] { int(bytes?.count ?? -1) + (bytes ?? []) }
+    package static func text(_ text: String) -> [UInt8] { buffer(Array(text.utf8)) }
+    package static func list(_ elements: [[UInt8]]) -> [UInt8] {
+        elements.reduce(into: int(elements.count)) { $0 += $1 }
+    }
+    package static func join(_ parts: [UInt8]...) -> [UInt8] { parts.reduce(into: []) { $0 += $1 } }
+
+    /// A connect request, which has 45 bytes unless it is padded.
+    package static func greeting(timeout: Int, session: Int, password: [UInt8], zxid: Int, padding: Int = 0) -> [UInt8]
+    {
+        buffer(join(int(0), long(zxid), int(timeout), long(session), buffer(password), repeated([0], 1 + padding)))
+    }
+
+    package static func request(_ call: ZooKeeperCall, xid: Int, _ body: [UInt8]) -> [UInt8] {
+        join(int(body.count + 8), int(xid), int(call.rawValue), body)
+    }
+
     /// What precedes each operation and each result of a multi.
-    static func header(_ type: Int, error: Int = 0) -> [UInt8] { join(int(type), [0], int(error)) }
+    package static func header(_ type: Int, error: Int = 0) -> [UInt8] { join(int(type), [0], int(error)) }
     static func multiError(_ code: Int) -> [UInt8] { header(-1, error: code) + int(code) }
 
     /// Doubles its result, because an unoptimized loop over a megabyte is slow.
@@ -24,12 +37,13 @@ enum Jute {
 }
 
 /// The types of requests, named as in the metrics.
-enum ZooKeeperCall: Int {
+package enum ZooKeeperCall: Int {
     case create = 1
     case delete, exists, getData, setData, getACL, setACL, getChildren, sync
     case ping = 11
     case getChildren2, check, multi, create2, reconfig
-    case createContainer = 19
+    case removeWatches = 18
+    case createContainer
     case createTTL = 21
     case multiRead
     case other = 77
@@ -54,10 +68,10 @@ enum ZooKeeperCode: Int {
     case reconfigDisabled = -123
 }
 
-struct ZooKeeperWrite {
-    typealias Entry = (permissions: Int, scheme: String, id: String)
+package struct ZooKeeperWrite {
+    package typealias Entry = (permissions: Int, scheme: String, id: String)
 
-    let call: ZooKeeperCall
+    package let call: ZooKeeperCall
     let path: String
     let value: [UInt8]?
     let acl: [Entry]
@@ -68,7 +82,7 @@ struct ZooKeeperWrite {
     var version = -1
     var ttlMilliseconds = 0
 
-    init(
+    package init(
         _ call: ZooKeeperCall, _ path: String, _ value: [UInt8]? = [], acl: [Entry] = [(31, "world", "anyone")],
         mode: Int = 0
     ) {
@@ -84,7 +98,7 @@ struct ZooKeeperWrite {
         Jute.list(acl.map { Jute.join(Jute.int($0.permissions), Jute.text($0.scheme), Jute.text($0.id)) })
     }
 
-    var bytes: [UInt8] {
+    package var bytes: [UInt8] {
         switch call {
         case .setData: Jute.join(Jute.text(path), Jute.buffer(value), Jute.int(version))
         case .setACL: Jute.join(Jute.text(path), Self.bytes(of: acl), Jute.int(version))

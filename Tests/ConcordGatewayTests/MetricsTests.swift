@@ -1,0 +1,52 @@
+import ConcordEndpoints
+import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
+import Testing
+
+@Suite struct MetricsTests {
+    @Test func `the oldest of more locks than one scrape looks at is found, and then kept`() throws {
+        let member = WatchDriver()
+        member.apply(.lease(.grant(ttlMilliseconds: 60_000)))
+        let lease = LeaseID(member.state.revision.rawValue)
+        for path in ["/e", "/d", "/c", "/b", "/a"] {
+            member.apply(.lock(.acquire(LockClaimRequest(lock: Key(text: path), lease: lease))))
+            member.pass(1000)
+        }
+        var oldest = OldestLocks(locksPerScrape: 2)
+        func ages(_ count: Int) -> [Substring?] {
+            (0..<count).map { _ in
+                var page = MetricsText()
+                oldest.write(member.state, wallMilliseconds: 10_000, to: &page)
+                return page.text.split(separator: "\n").first { $0.contains(#""lock""#) }?.split(separator: " ").last
+            }
+        }
+        #expect(ages(5) == ["2.0", "4.0", "5.0", "5.0", "5.0"])
+        member.apply(.lock(.release(Key(text: "/e"), lease, token: nil)))
+        #expect(ages(4).suffix(2) == ["4.0", "4.0"])
+    }
+
+    @Test func `a schedule shows its missed periods although nobody asks for it any more`() throws {
+        let member = WatchDriver()
+        member.apply(.lease(.grant(ttlMilliseconds: 60_000)))
+        let (lock, lease) = (Key(text: "/a\"b"), LeaseID(member.state.revision.rawValue))
+        let schedule = try #require(Schedule(.fixed(milliseconds: 60_000)))
+        member.apply(.lock(.schedule(.start(RunStart(lock: lock, lease: lease, schedule: schedule)))))
+        func values(at now: UInt64) -> [String] {
+            var page = MetricsText()
+            page.addSchedules(member.state, wallMilliseconds: now)
+            return page.text.split(separator: "\n").filter { !$0.hasPrefix("#") }.map {
+                String($0.replacing("concord_schedule_", with: "").replacing(#"{lock="/a\"b"}"#, with: ""))
+            }
+        }
+        #expect(values(at: 20_000) == ["missed_periods 0", "due_seconds 20.0", "period_seconds 60.0"])
+        let finish = RunFinish(lock: lock, lease: lease, token: member.state.revision, hasSucceeded: true)
+        member.apply(.lock(.schedule(.finish(finish))))
+        #expect(values(at: 20_000).prefix(2) == ["missed_periods 0", "due_seconds 0.0"])
+        #expect(values(at: 119_000).prefix(2) == ["missed_periods 0", "due_seconds 59.0"])
+        #expect(values(at: 200_000).prefix(2) == ["missed_periods 2", "due_seconds 140.0"])
+        member.apply(.lock(.schedule(.forget(lock))))
+        #expect(values(at: .max).isEmpty)
+    }
+}

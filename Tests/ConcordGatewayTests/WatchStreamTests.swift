@@ -1,0 +1,56 @@
+import ConcordScripted
+import ConcordEndpoints
+import ConcordGateway
+import ConcordModel
+import Testing
+
+@Suite struct WatchStreamTests {
+    @Test(.optimized) func `more watches than a turn wakes all get their change, and the next one`() throws {
+        let driver = WatchDriver()
+        let paths = (0..<130).map { stream in (0..<100).map { "/t/\(stream)-\($0)" } }
+        func put(_ path: String, _ value: String) -> Operation {
+            .put(PutOperation(key: Key(text: path), value: Array(value.utf8), createsParents: true))
+        }
+        driver.apply(.changeSettings([SettingValue(.nodesChangedMax, 20_000)]))
+        let channels = paths.map(driver.watch(all:))
+        for some in paths {
+            driver.apply(.transaction(Transaction(success: some.map { .write(put($0, "old")) })))
+        }
+        try driver.writeInTurns(
+            .delete(DeleteOperation(key: Key(text: "/t"), recursive: true)), put("/t/129-99", "new"))
+        let texts = try channels.map(driver.response)
+        #expect(texts.allSatisfy { $0.ranges(of: #""delete""#).count == 100 })
+        #expect(texts[129].contains(#""new""#))
+    }
+
+    @Test(arguments: [(1, [true, true, false]), (1000, [true, true, true])])
+    func `a member keeps 256 MiB of compacted revisions for stalled streams`(free: Int, expected: [Bool]) throws {
+        let member = WatchDriver()
+        member.apply(.changeSettings([SettingValue(.historyRevisionsMax, 1)]))
+        let clients = ["/a", "/a", "/b"].map { member.watch($0) }
+        for path in ["/a", "/b"] { member.put(path, WatchDriver.padding) }
+        let budget = try #require(member.port.frontEnds[0] as? HTTPFrontEnd).watches.captureBudget
+        let taken = 256 << 20 - free
+        budget.usedBytes += taken
+        // The watchers of /a share one copy, so the second needs no budget.
+        for path in ["/a", "/b", "/c", "/c", "/c", "/c"] { member.put(path, "kept") }
+        let received = try clients.map { try member.read($0, until: "compacted").contains("kept") }
+        #expect(received == expected)
+        #expect(budget.usedBytes == taken, "sending a revision releases its memory")
+    }
+
+    @Test func `a watch with a backlog does not starve the others on its stream`() throws {
+        let member = WatchDriver()
+        member.put("/quiet", "early")
+        for value in [WatchDriver.padding, WatchDriver.padding, "newest"] { member.put("/busy", value) }
+        let text = try member.read(member.watch("/busy", "/quiet"), until: "newest")
+        #expect(text.contains("early"))
+    }
+
+    @Test func `the watches of a stream do not wait a turn each`() throws {
+        let member = WatchDriver()
+        for name in "abcdefgh" { member.put("/\(name)", "changed") }
+        let client = member.watch("/a", "/b", "/c", "/d", "/e", "/f", "/g", "/h")
+        #expect(try member.response(on: client).ranges(of: "changed").count == 8)
+    }
+}

@@ -1,0 +1,77 @@
+import ConcordScripted
+import ConcordScenarios
+import ConcordBytes
+import ConcordModel
+import ConcordReplica
+import ConcordState
+import ConcordZooKeeper
+import Testing
+
+/// Large requests, and clusters without space.
+@Suite struct ZooKeeperCapacityTests {
+    let harness = ZooKeeperHarness(level: 4)
+
+    private func multi(_ requests: [ZooKeeperClient.Request]) -> ZooKeeperClient.Request {
+        .init(code: .multi, body: requests.flatMap { Jute.header($0.code.rawValue) + $0.body } + Jute.endOfMulti)
+    }
+
+    @Test(.optimized) func `a multi of more changes than nodes_changed_max is one revision, or none`() {
+        let client = harness.connect(at: harness.follower)
+        let revision = harness.state.revision
+        let creations = (0...10_000).map { ZooKeeperClient.Request.create("/\($0)") }
+        _ = harness.call(client, multi(creations + [.create("/0")]))
+        #expect(harness.state.nodesCount == 0)
+        #expect(harness.call(client, multi(creations))?.error == 0)
+        #expect(harness.state.nodesCount == 10_001 && harness.state.revision == revision.next)
+    }
+
+    @Test func `a multi of more than 1,000 steps needs feature level 4`() {
+        let levels = [1000, 1001].map { count in
+            let steps = [ZNodeStep](repeating: .check(.root, version: -1), count: count)
+            let attachment = SessionAttachment(session: LeaseID(1), number: 1)
+            let write = SessionWrite(attachment: attachment, identities: [], requests: [steps])
+            return Operation.zooKeeper(.write(write)).featureLevel
+        }
+        #expect(levels == [3, 4])
+    }
+
+    @Test(arguments: [false, true]) func `without space, a new session can delete, and only creations fail`(
+        isDisk: Bool
+    ) {
+        for path in ["/a", "/b", "/c"] { harness.apply(.put(PutOperation(key: Key(text: path), value: [1]))) }
+        if isDisk {
+            for member in 0..<3 { harness.members[member].replica.step(.diskSpace(isFull: true)) }
+        } else {
+            harness.apply(.changeSettings([SettingValue(.stateBytesMax, 1)]))
+        }
+        harness.pass(10)
+        let client = harness.connect(at: harness.follower)
+        client.send(.path(.delete, "/a", -1), .create("/d"), .path(.delete, "/b", -1), .read(.exists, "/c"))
+        harness.pass(50)
+        // SystemError, which every Java client knows.
+        #expect(client.takePackets().map(\.error) == [0, -1, 0, 0])
+        #expect(harness.state.nodesCount == 1)
+    }
+
+    @Test func `mntr counts the ephemeral nodes that exist`() {
+        let owner = harness.connect(at: harness.leader)
+        for (path, flags) in [("/a", 1), ("/b", 1), ("/c", 0)] {
+            _ = harness.call(owner, .create(path, flags: flags))
+        }
+        _ = harness.call(owner, multi([.create("/undone", flags: 1), .create("/a")]))
+        let client = harness.open(at: harness.leader)
+        client.send(bytes: Array("mntr\n".utf8))
+        harness.pass(10)
+        #expect(String(decoding: client.takeOutput(), as: UTF8.self).contains("zk_ephemerals_count\t2\n"))
+        _ = harness.call(owner, ZooKeeperClient.Request(code: .closeSession))
+        #expect(harness.state.ephemeralsCount == 0)
+    }
+
+    @Test func `the leader's mntr counts its followers`() {
+        let client = harness.open(at: harness.leader)
+        client.send(bytes: Array("mntr".utf8))
+        harness.pass(10)
+        let text = String(decoding: client.takeOutput(), as: UTF8.self)
+        #expect(text.contains("zk_synced_followers\t2\n") && text.contains("zk_quorum_size\t3\n"))
+    }
+}

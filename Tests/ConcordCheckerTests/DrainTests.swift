@@ -60,10 +60,10 @@ import Testing
         #expect(Checker.check(history.operations, model: .queue) == .valid)
     }
 
-    private static let manyDrains = 40_000
+    private static let manyDrains = Sweep.size(40_000, debug: 1000)
 
     /// Guards against quadratic time: checking one drain must not scan all the others.
-    @Test(.optimized, .timeLimit(.minutes(5)), arguments: [true, false]) func `many drains are checked quickly`(
+    @Test(.timeLimit(.minutes(5)), arguments: [true, false]) func `many drains are checked quickly`(
         hasLostDequeue: Bool
     ) {
         var history = Recorder()

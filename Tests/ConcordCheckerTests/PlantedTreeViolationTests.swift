@@ -105,7 +105,8 @@ import Testing
     @Test func `one altered result in a long history is detected`() {
         var planted = 0
         for seed in 0..<Sweep.size(300, short: 15) {
-            var operations = TreeHistories().make(seed: UInt64(seed)).operations
+            var operations = TreeHistories(operationsMax: Sweep.size(200, debug: 60)).make(seed: UInt64(seed))
+                .operations
             var dice = Dice(seed: UInt64(seed))
             let candidates = operations.indices.filter { operations[$0].outcome == .ok }
             let victim = candidates[dice.roll(candidates.count)]

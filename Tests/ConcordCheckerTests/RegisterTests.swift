@@ -133,11 +133,12 @@ import Testing
         #expect(found > Sweep.scaled(100))
     }
 
-    @Test(.optimized) func `2,000 operations by 20 clients need at most a million configurations`() {
+    @Test func `2,000 operations by 20 clients need at most a million configurations`() {
         var dice = Dice(seed: 3)
         let limits = CheckLimits(configurationsMax: 1_000_000)
         for values in [5, 1_000_000] {
-            var operations = Simulated.register(&dice, operations: 2_000, clients: 20, values: values, unknown: 50)
+            var operations = Simulated.register(
+                &dice, operations: Sweep.scaled(2_000), clients: Sweep.scaled(20), values: values, unknown: 50)
             let valid = Checker.check(operations, model: .casRegister, initial: .int(0), limits: limits)
             #expect(valid == .valid)
             let last = operations.lastIndex { $0.function == "read" && $0.outcome == .ok } ?? 0

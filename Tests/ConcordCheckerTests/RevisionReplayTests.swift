@@ -13,7 +13,7 @@ import Testing
     @Test func `a correct tree history with many unknown outcomes is never a violation`() {
         var valid = 0
         for seed in 0..<Sweep.size(100, short: 10) {
-            let history = TreeHistories(unknown: 25).make(seed: UInt64(seed))
+            let history = TreeHistories(operationsMax: Sweep.size(200, debug: 60), unknown: 25).make(seed: UInt64(seed))
             let verdict = Checker.checkTree(history.operations)
             #expect(!verdict.isViolation, "seed \(seed)")
             if verdict == .valid { valid += 1 }

@@ -122,13 +122,16 @@ import Testing
         #expect(Search(Cell(), initial: 0, calls: calls, limits: limits).run() == .unknown("out of time"))
     }
 
-    @Test(.optimized) func `pending candidates count towards the memory limit`() {
-        let calls = (0..<4_000).map { Search.Call(.write($0), invoked: $0, returned: 10_000 + $0) }
+    @Test func `pending candidates count towards the memory limit`() {
+        let calls = (0..<Sweep.size(4_000, debug: 1_000)).map {
+            Search.Call(.write($0), invoked: $0, returned: 10_000 + $0)
+        }
         var limits = CheckLimits()
-        limits.bytesMax = 16 << 20
+        let mebibytes = Sweep.size(16, debug: 1)
+        limits.bytesMax = mebibytes << 20
         #expect(
             Search(Cell(), initial: 0, calls: calls, limits: limits).run()
-                == .unknown("more than 16 MB of configurations"))
+                == .unknown("more than \(mebibytes) MB of configurations"))
         #expect(Search(Cell(), initial: 0, calls: calls).run() == .linearizable)
     }
 

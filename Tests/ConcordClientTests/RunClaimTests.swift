@@ -18,7 +18,7 @@ import Testing
         let result = await clock.pass(
             until: Task { try await client.withLock("/job", oncePer: .day, ttl: ttl) { _ in 17 } })
         cluster.setFault(nil)
-        await clock.pass(ttl * 2)
+        await clock.pass(ttl * 2, step: ttl)
         return (result, try await client.runs(of: "/job").map(\.result))
     }
 

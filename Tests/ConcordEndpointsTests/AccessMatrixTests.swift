@@ -162,7 +162,7 @@ import Testing
                 for sample in Self.samples[route] ?? [""] {
                     let needs = sample.needs ?? [Right(scope, level, scope.hasPaths ? Self.path : .root)]
                     let request = (line + sample.rest).replacing("LEASE", with: leaseID)
-                    for member in [cluster.leader, cluster.follower] {
+                    for member in Sweep.sample([cluster.follower, cluster.leader]) {
                         cluster.replicas = start
                         findings += try check(request, needs, sample.status, at: member)
                     }

@@ -83,8 +83,8 @@ import Testing
         #expect(try cluster.read(exchange).field("value") == "new")
     }
 
-    @discardableResult private func read(_ path: String) -> HTTPExchange {
-        let client = HTTPExchange(on: port.connect(), of: port, token: nil)
+    @discardableResult private func read(_ path: String) -> ScriptedHTTPClient {
+        let client = ScriptedHTTPClient(on: port.connect(), of: port, token: nil)
         client.send("GET /v1/kv\(path)?timeout=9s")
         return client
     }

@@ -51,13 +51,13 @@ import Testing
         let ofOneKey = ([1, 2] as [UInt8]).map { WireMessage().with(1, "", [WireMessage(EtcdRange([$0]))]) }
         _ = connection.call(Self.watch, [creation(), creation(), withPrevious, withPrevious] + ofOneKey)
         _ = etcd.exchange(connection)
-        for bytes in 8140...8180 {
+        let sizes = Sweep.sample(8140...8180)
+        for (bytes, previous) in zip(sizes, [nil] + sizes as [Int?]) {
             put(1..<3, bytes: bytes, on: connection)
             let responses = (0..<4).flatMap { _ in messages(etcd.exchange(connection)) }.filter { !$0.events.isEmpty }
             let events = responses.sorted { $0.number(2, "-") < $1.number(2, "-") }.map(\.events)
             #expect(events.map { $0.flatMap(\.current.key) } == [[1, 2], [1, 2], [1, 2], [1, 2], [1], [2]])
             #expect(events.joined().allSatisfy { $0.current.value.elementsEqual(repeatElement(1, count: bytes)) })
-            let previous = bytes == 8140 ? nil : bytes - 1
             #expect(events.map { $0[0].previous?.value.count } == [nil, nil, previous, previous, nil, nil])
         }
     }
@@ -112,9 +112,10 @@ import Testing
         #expect(keys == ["AQ=="])
     }
 
-    @Test(.optimized, arguments: [false, true])
+    @Test(arguments: [false, true])
     func `calls that are due to end together end over several turns`(isStopping: Bool) {
         let etcd = EtcdHarness()
+        let count = Sweep.size(9000, debug: 2100)
         let (connection, port) = (etcd.dial(), etcd.port)
         func endedCount() -> Int {
             port.metrics.split(separator: "\n").filter { $0.hasPrefix("concord_etcd_requests_total") }
@@ -122,9 +123,9 @@ import Testing
         }
         // The client learns from the first frames how many streams it may open.
         _ = etcd.exchange(connection)
-        for _ in 0..<9000 { _ = connection.call(Self.watch, [], metadata: [("hasleader", "true")]) }
+        for _ in 0..<count { _ = connection.call(Self.watch, [], metadata: [("hasleader", "true")]) }
         _ = etcd.exchange(connection)
-        #expect(port.metrics.contains("concord_etcd_calls 9000\n"))
+        #expect(port.metrics.contains("concord_etcd_calls \(count)\n"))
         if isStopping {
             port.gateway.stop(.draining)
         } else {
@@ -132,11 +133,11 @@ import Testing
             etcd.pass(2900)
         }
         var counts = [0, endedCount()]
-        while counts.last != 9000, counts.count < 3000 {
+        while counts.last != count, counts.count < 3000 {
             etcd.step()
             counts.append(endedCount())
         }
-        #expect(counts.last == 9000)
+        #expect(counts.last == count)
         #expect(zip(counts.dropFirst(), counts).map(-).max() ?? 0 <= 2000)
     }
 }

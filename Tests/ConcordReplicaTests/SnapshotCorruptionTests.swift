@@ -28,7 +28,7 @@ import Testing
     @Test func `a corrupt snapshot is detected and replaced even in an idle cluster`() {
         let places: [(Int) -> Int] = [{ $0 / 2 }, { $0 - 10 }, { _ in 20 }, { _ in 1 }]
         for (number, place) in places.enumerated() {
-            for count in 1...2 {
+            for count in 1...2 where !Sweep.isSlow || count == number % 2 + 1 {
                 var (harness, leader, behind) = quietCluster()
                 let newest = harness.snapshotIndices(of: leader).first
                 harness.corruptSnapshots(of: leader, newest: count, at: place)

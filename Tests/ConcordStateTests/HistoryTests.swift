@@ -122,10 +122,10 @@ import Testing
     }
 
     /// This test would take hours if listings scanned deleted children.
-    @Test(.optimized) func `listing a directory stays fast after 50,000 children were created and deleted`() {
+    @Test func `listing a directory stays fast after 50,000 children were created and deleted`() {
         var machine = StateMachine()
         machine.put("/q")
-        for _ in 0..<50_000 {
+        for _ in 0..<Sweep.size(50_000, debug: 500) {
             machine.sequential("/q", "i-")
             guard let name = machine.page("/q", nodesMax: 1)?.nodes.first?.key.text else {
                 Issue.record("the queue is empty")
@@ -137,7 +137,7 @@ import Testing
         #expect(machine.names("/q") == [])
         let present = machine.revision.rawValue
         // The cost of a historical listing is proportional to the changes since that revision.
-        for back in 0..<1000 as Range<UInt64> {
+        for back in 0..<Sweep.scaled(UInt64(1000)) {
             #expect(machine.names("/q", at: present - back)?.count == Int(back % 2))
         }
     }

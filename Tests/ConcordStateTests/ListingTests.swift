@@ -77,8 +77,8 @@ import Testing
         var machine = StateMachine(settings: [SettingValue(.historyBytesMax, 0)])
         for child in 0..<10 {
             machine.put("/\(child)")
-            for grandchild in 0..<3000 { machine.put("/\(child)/\(grandchild)") }
+            for grandchild in 0..<Sweep.scaled(3000) { machine.put("/\(child)/\(grandchild)") }
         }
-        for _ in 0..<3000 { #expect(machine.names("/")?.count == 10) }
+        for _ in 0..<Sweep.scaled(3000) { #expect(machine.names("/")?.count == 10) }
     }
 }

@@ -39,11 +39,11 @@ private struct Entry: IndexedRecord, Equatable {
         #expect(index.count == 0 && index.record(at: index.start) == nil)
     }
 
-    @Test(.optimized, arguments: 0..<Sweep.size(UInt64(4), short: 2))
+    @Test(arguments: 0..<Sweep.size(UInt64(4), short: 2))
     func `appending and removing ranges match a sorted array`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let inOrder = seed % 2 == 0
-        var keys = Set((0..<9000).map { _ in randomKey(&random, inOrder: inOrder) })
+        var keys = Set((0..<Sweep.scaled(9000)).map { _ in randomKey(&random, inOrder: inOrder) })
             .sorted { $0.lexicographicallyPrecedes($1) }
         var index = OrderedIndex<Entry>()
         for key in keys { index.append(Entry(keyBytes: key)) }

@@ -101,7 +101,7 @@ import Testing
     }
 
     /// Under random retries, two state machines must agree and the incremental hash must match the recomputed one.
-    @Test(arguments: 0..<Sweep.scaled(UInt64(40))) func `deduplication is deterministic under random retries`(
+    @Test(arguments: 0..<UInt64(Sweep.size(40, debug: 2))) func `deduplication is deterministic under random retries`(
         seed: UInt64
     ) throws {
         var random = SeededRandom(seed: seed)

@@ -85,7 +85,7 @@ import Testing
     /// Every byte is covered by either the state hash or a validation rule.
     @Test func `a flipped bit anywhere in an image is an error`() throws {
         let image = StateImageTests.scenario.image(pieceBytes: 1 << 20)[0]
-        for position in image.indices {
+        for position in Sweep.sample(image.indices) {
             for bit in [UInt8(1), 128] {
                 var damaged = image
                 damaged[position] ^= bit
@@ -142,8 +142,9 @@ import Testing
 
     /// Mutates an image randomly and patches its hash. Any state that still loads must handle further commands without
     /// trapping.
-    @Test(arguments: 0..<Sweep.scaled(UInt64(40))) func `a forged image is either refused or safe to use`(seed: UInt64)
-    {
+    @Test(arguments: 0..<UInt64(Sweep.size(40, debug: 2))) func `a forged image is either refused or safe to use`(
+        seed: UInt64
+    ) {
         var random = SeededRandom(seed: seed)
         let records = StateImageTests.scenario.image(pieceBytes: 1)
         var taken = 0

@@ -76,15 +76,16 @@ import Testing
     }
 
     /// Later creates and deletes cost few steps, so a long listing can finish under heavy churn.
-    @Test(.optimized) func `a large directory can be listed at a past revision after 30,000 creates and deletes`() {
+    @Test func `a large directory can be listed at a past revision after 30,000 creates and deletes`() {
         var machine = StateMachine()
+        let transient = 20_000..<20_000 + Sweep.size(30_000, debug: 600)
         machine.put("/d")
         for child in 10_000..<12_000 { machine.put("/d/\(child)") }
         let revision = machine.revision.rawValue
-        for child in 20_000..<50_000 { machine.put("/d/\(child)") }
+        for child in transient { machine.put("/d/\(child)") }
         for child in 10_000..<10_500 { machine.delete("/d/\(child)") }
         for child in 10_000..<10_250 { machine.put("/d/\(child)", "again") }
-        for child in 20_000..<50_000 { machine.delete("/d/\(child)") }
+        for child in transient { machine.delete("/d/\(child)") }
         var names: [String] = []
         while let page = machine.page("/d", at: revision, after: names.last, nodesMax: 500) {
             names += page.nodes.map(\.key.text)

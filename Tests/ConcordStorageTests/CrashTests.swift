@@ -76,7 +76,7 @@ private struct CrashScenario {
     private func crashEverywhere(_ seed: UInt64, fault: SimulatedDisk.Fault, steps: Int = 8) {
         var rehearsal = CrashScenario(seed: seed)
         #expect(throws: Never.self) { try rehearsal.run(steps: steps) }
-        for operation in 1...rehearsal.disk.operations {
+        for operation in Sweep.sample(1...rehearsal.disk.operations) {
             let context = "seed \(seed), \(fault) at operation \(operation)"
             var scenario = CrashScenario(seed: seed)
             scenario.disk.arm(fault, at: operation)

@@ -163,7 +163,7 @@ private struct SnapshotCrashScenario {
         }
         rehearsal = SnapshotCrashScenario(seed: seed)
         #expect(throws: Never.self) { try rehearsal.run() }
-        for operation in 1...rehearsal.disk.operations {
+        for operation in Sweep.sample(1...rehearsal.disk.operations) {
             let context = "seed \(seed), \(fault) at operation \(operation)"
             var scenario = SnapshotCrashScenario(seed: seed)
             scenario.disk.arm(fault, at: operation)

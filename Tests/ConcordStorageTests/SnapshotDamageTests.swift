@@ -84,12 +84,13 @@ private struct ReleasedDirectory {
 }
 
 @Suite struct SnapshotDamageTests {
-    @Test(.optimized, arguments: [true, false])
+    @Test(arguments: [true, false])
     func `any corrupt byte leads to correct data, the older snapshot or an error`(hasBase: Bool) throws {
         let directory = try ReleasedDirectory(hasBase: hasBase)
         var seen: [ReleasedDirectory.Outcome: Int] = [:]
         for (file, bytes) in directory.contents.sorted(by: { $0.key < $1.key }) {
-            for offset in bytes.indices where bytes[offset] != 0 || offset % 7 == 0 {
+            for offset in stride(from: 0, to: bytes.count, by: Sweep.size(1, debug: 23))
+            where bytes[offset] != 0 || offset % 7 == 0 {
                 directory.disk.flipBit(offset % 8, ofByte: offset, in: file)
                 let context = "\(file), byte \(offset)"
                 let (outcome, error) = directory.open(context)
@@ -104,17 +105,20 @@ private struct ReleasedDirectory {
                 }
             }
         }
+        guard !Sweep.isSlow else { return }
         #expect(seen[.whole, default: 0] > 1000)
         // The last group alone accounts for more than fifty of these bytes.
         #expect(seen[.refused, default: 0] > (hasBase ? 100 : 60))
         #expect((seen[.olderSnapshot, default: 0] > 500) == !hasBase)
     }
 
-    @Test(.optimized, arguments: [true, false])
+    @Test(arguments: [true, false])
     func `any truncated file leads to correct data, the older snapshot or an error`(hasBase: Bool) throws {
         let directory = try ReleasedDirectory(hasBase: hasBase)
         for (file, bytes) in directory.contents.sorted(by: { $0.key < $1.key }) {
-            for length in stride(from: 0, to: bytes.count, by: file.hasPrefix("snapshot") ? 1 : step) {
+            for length in stride(
+                from: 0, to: bytes.count, by: file.hasPrefix("snapshot") ? Sweep.size(1, debug: 23) : step)
+            {
                 directory.disk.replaceContents(of: file, with: Array(bytes[..<length]))
                 let (outcome, _) = directory.open("\(file) cut to \(length)")
                 #expect(outcome != .wrong, "\(file) cut to \(length)")

@@ -15,14 +15,16 @@ import Testing
         .init(code: .multi, body: requests.flatMap { Jute.header($0.code.rawValue) + $0.body } + Jute.endOfMulti)
     }
 
-    @Test(.optimized) func `a multi of more changes than nodes_changed_max is one revision, or none`() {
+    @Test func `a multi of more changes than nodes_changed_max is one revision, or none`() {
+        let limit = Sweep.size(10_000, debug: 100)
+        harness.apply(.changeSettings([SettingValue(.nodesChangedMax, UInt64(limit))]))
         let client = harness.connect(at: harness.follower)
         let revision = harness.state.revision
-        let creations = (0...10_000).map { ZooKeeperClient.Request.create("/\($0)") }
+        let creations = (0...limit).map { ZooKeeperClient.Request.create("/\($0)") }
         _ = harness.call(client, multi(creations + [.create("/0")]))
         #expect(harness.state.nodesCount == 0)
         #expect(harness.call(client, multi(creations))?.error == 0)
-        #expect(harness.state.nodesCount == 10_001 && harness.state.revision == revision.next)
+        #expect(harness.state.nodesCount == UInt64(limit + 1) && harness.state.revision == revision.next)
     }
 
     @Test func `a multi of more than 1,000 steps needs feature level 4`() {

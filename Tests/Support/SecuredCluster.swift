@@ -35,7 +35,8 @@ final class SecuredCluster: ServedCluster {
     }
 
     /// Sends a request given as `METHOD TARGET [BODY]`, by default to a follower, and lets the cluster come to rest.
-    func start(_ request: String, as token: String?, at member: Int? = nil, onAdminSocket: Bool = false) -> HTTPExchange
+    func start(_ request: String, as token: String?, at member: Int? = nil, onAdminSocket: Bool = false)
+        -> ScriptedHTTPClient
     {
         let exchange = dialHTTP(as: token, at: member, isAdmin: onAdminSocket)
         exchange.send(request)
@@ -44,12 +45,12 @@ final class SecuredCluster: ServedCluster {
     }
 
     func ask(_ request: String, as token: String?, at member: Int? = nil, onAdminSocket: Bool = false) throws
-        -> HTTPExchange
+        -> ScriptedHTTPClient
     {
         try read(start(request, as: token, at: member, onAdminSocket: onAdminSocket))
     }
 
-    func read(_ exchange: HTTPExchange, until marker: String? = nil) throws -> HTTPExchange {
+    func read(_ exchange: ScriptedHTTPClient, until marker: String? = nil) throws -> ScriptedHTTPClient {
         settle()
         guard exchange.status != 0, marker.map({ exchange.body.contains($0) }) ?? true else {
             throw Violation(exchange.body)
@@ -59,7 +60,7 @@ final class SecuredCluster: ServedCluster {
 
     /// Sends a request that must succeed to the leader, by default as the administrator.
     @discardableResult
-    func arrange(_ request: String, as token: String? = nil) throws -> HTTPExchange {
+    func arrange(_ request: String, as token: String? = nil) throws -> ScriptedHTTPClient {
         let exchange = try ask(request, as: token ?? admin, at: leader)
         guard exchange.status / 100 == 2 else { throw Violation("\(request): \(exchange.body)") }
         return exchange
@@ -84,7 +85,7 @@ final class SecuredCluster: ServedCluster {
     }
 }
 
-extension HTTPExchange {
+extension ScriptedHTTPClient {
     /// Returns the first JSON string of this name.
     func field(_ name: String) -> String {
         String(body.split(separator: "\"\(name)\":\"").dropFirst().first?.prefix { $0 != "\"" } ?? "")

@@ -14,7 +14,7 @@ class ServedCluster {
     let scripted = ScriptedCluster(now: 0)
     /// The position of the first leader.
     private(set) var leader = 0
-    private var readers: [ObjectIdentifier: HTTPExchange] = [:]
+    private var readers: [ObjectIdentifier: ScriptedHTTPClient] = [:]
 
     /// Messages from and to these members are lost.
     var unreachable: [Int] = [] { didSet { scripted.cutOff = unreachable.map { members[$0] } } }
@@ -102,10 +102,10 @@ class ServedCluster {
     /// - Parameter frontEnd: by default the member's first.
     func dialHTTP(
         as token: String? = nil, at member: Int? = nil, isAdmin: Bool = false, to frontEnd: (any FrontEnd)? = nil
-    ) -> HTTPExchange {
+    ) -> ScriptedHTTPClient {
         let port = members[member ?? follower].port
         let channel = port.connect(to: frontEnd, from: Channel.Origin(address: "10.0.0.1", isAdmin: isAdmin))
-        let exchange = HTTPExchange(on: channel, of: port, token: token)
+        let exchange = ScriptedHTTPClient(on: channel, of: port, token: token)
         readers[ObjectIdentifier(channel)] = exchange
         return exchange
     }

@@ -20,6 +20,14 @@ enum Sweep {
     /// A debug build runs a fifth of the cases.
     static func scaled<Number: BinaryInteger>(_ count: Number) -> Number { isSlow ? (count + 4) / 5 : count }
 
+    /// A debug build tries every fifth place.
+    static func sample<Place>(_ places: some Sequence<Place>) -> [Place] {
+        places.enumerated().filter { !isSlow || $0.offset % 5 == 0 }.map(\.element)
+    }
+
+    /// For a single large case, which a debug build runs in miniature.
+    static func size(_ usual: Int, debug: Int) -> Int { isSlow ? debug : usual }
+
     /// The distance between the places that a sweep tries. A full sweep tries them all.
     static func stride(short: Int) -> Int { isSlow ? 97 : isShort ? short : 1 }
 }

@@ -25,7 +25,7 @@ final class EtcdHarness: ServedCluster {
 
     /// Starts a request whose response is read later.
     func begin(_ route: String, _ body: String, token: String? = nil, headers: [String] = [], at member: Int? = nil)
-        -> HTTPExchange
+        -> ScriptedHTTPClient
     {
         let client = dialHTTP(at: member)
         client.send("POST /v3/\(route) \(body)", headers: headers + (token.map { ["Authorization: \($0)"] } ?? []))
@@ -34,7 +34,7 @@ final class EtcdHarness: ServedCluster {
     }
 
     /// Returns the JSON documents that a client has been sent, with only the revision of each header.
-    func documents(on client: HTTPExchange) -> [String] {
+    func documents(on client: ScriptedHTTPClient) -> [String] {
         client.takeBody().split(whereSeparator: \.isNewline)
             .filter { $0.hasPrefix("{") }.map {
                 String($0).replacing(
@@ -56,7 +56,7 @@ final class EtcdHarness: ServedCluster {
             ?? (text.isEmpty ? "silence" : "ok")
     }
 
-    func disconnect(_ client: HTTPExchange) {
+    func disconnect(_ client: ScriptedHTTPClient) {
         gateway.close(client.channel)
         pass(15)
     }

@@ -1,3 +1,4 @@
+import ConcordReplica
 import ConcordBytes
 import ConcordEndpoints
 import ConcordGateway
@@ -31,15 +32,15 @@ final class WatchDriver: ServedCluster {
     }
 
     /// Opens one stream that watches each path from the first revision.
-    func watch(_ paths: String...) -> HTTPExchange { watch(all: paths) }
+    func watch(_ paths: String...) -> ScriptedHTTPClient { watch(all: paths) }
 
-    func watch(all paths: [String]) -> HTTPExchange {
+    func watch(all paths: [String]) -> ScriptedHTTPClient {
         let watches = paths.map { #"{"id":"\#($0)","path":"\#($0)","from":1}"# }.joined(separator: ",")
         return send(#"POST /v1/watch {"watches":[\#(watches)]}"#)
     }
 
     /// Sends requests on a new connection.
-    func send(_ requests: String...) -> HTTPExchange {
+    func send(_ requests: String...) -> ScriptedHTTPClient {
         let client = dialHTTP()
         for request in requests { client.send(request) }
         settle()
@@ -47,14 +48,14 @@ final class WatchDriver: ServedCluster {
     }
 
     /// Takes the output that is there now.
-    func response(on client: HTTPExchange) throws -> String {
+    func response(on client: ScriptedHTTPClient) throws -> String {
         try client.read()
         gateway.markDirty(client.channel)
         return client.takeBody()
     }
 
     /// Returns what the client receives before `marker`.
-    func read(_ client: HTTPExchange, until marker: String) throws -> Substring {
+    func read(_ client: ScriptedHTTPClient, until marker: String) throws -> Substring {
         var text = ""
         while true {
             settle()

@@ -35,12 +35,14 @@ import Testing
         #expect(try state.usage("consul:ap").rows.map(\.name) == ["consul:app/", "consul:apple"])
     }
 
-    @Test(.optimized) mutating func `the largest of very many keys are found wherever they sort`() throws {
-        for number in 0..<30_000 {
-            state.write("etcd:\(100_000 + number)", bytes: number % 10_000 == 7 ? 9000 + number : number % 50)
+    @Test mutating func `the largest of very many keys are found wherever they sort`() throws {
+        let third = Sweep.size(10_000, debug: 1000)
+        for number in 0..<3 * third {
+            state.write("etcd:\(100_000 + number)", bytes: number % third == 7 ? 9000 + number : number % 50)
         }
         let (total, rows) = try state.usage("etcd:", limit: 3)
-        #expect(rows.map(\.name) == ["etcd:120007", "etcd:110007", "etcd:100007"] && total.keys == 30_000)
+        let largest = [2, 1, 0].map { "etcd:\(100_007 + $0 * third)" }
+        #expect(rows.map(\.name) == largest && total.keys == UInt64(3 * third))
     }
 
     @Test(arguments: ["a", "", "locks:/a/", "services:web", "kv:a", "other:/a"])

@@ -3,7 +3,7 @@ package import ConcordGateway
 package import ConcordScripted
 
 /// Lends the scenario's HTTP client to tests that look at a response instead of predicting it.
-package final class HTTPExchange {
+package final class ScriptedHTTPClient {
     private let link: HTTPScenario.Link
     private let port: MemoryPort
     private var response: HTTPScenario.Response?

@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct ConsulEpisodeTests {
-    @Test(arguments: Subject.consul.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.consul.check(claim) }
+    @Test(arguments: EpisodeSuite.consul.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.consul.check(claim) }
 }

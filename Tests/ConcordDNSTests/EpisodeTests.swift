@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct DNSEpisodeTests {
-    @Test(arguments: Subject.dns.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.dns.check(claim) }
+    @Test(arguments: EpisodeSuite.dns.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.dns.check(claim) }
 }

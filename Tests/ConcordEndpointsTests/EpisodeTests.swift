@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct EndpointsEpisodeTests {
-    @Test(arguments: Subject.endpoints.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.endpoints.check(claim) }
+    @Test(arguments: EpisodeSuite.endpoints.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.endpoints.check(claim) }
 }

@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct EtcdEpisodeTests {
-    @Test(arguments: Subject.etcd.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.etcd.check(claim) }
+    @Test(arguments: EpisodeSuite.etcd.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.etcd.check(claim) }
 }

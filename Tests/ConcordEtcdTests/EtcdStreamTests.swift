@@ -71,6 +71,18 @@ import Testing
         #expect(etcd.documents(on: watcher) == [#"{"result":{"revision":"2","watch_id":"-1"}}"#])
     }
 
+    @Test func `a watch below the compaction is created and then canceled, and one at it works`() {
+        let etcd = EtcdHarness()
+        etcd.call("kv/put", #"{"key":"YQ=="}"#)
+        etcd.call("kv/deleterange", #"{"key":"YQ=="}"#)
+        etcd.call("kv/compaction", #"{"revision":3}"#)
+        let watchers = [2, 3].map { etcd.begin("watch", #"{"create_request":{"key":"YQ==","start_revision":\#($0)}}"#) }
+        #expect(
+            etcd.documents(on: watchers[0]).last
+                == #"{"result":{"revision":"0","canceled":true,"compact_revision":"3"}}"#)
+        #expect(etcd.documents(on: watchers[1]).last?.contains("DELETE") == true)
+    }
+
     @Test(.optimized) func `a transaction that scans the keys again and again is refused before it writes`() {
         let etcd = EtcdHarness()
         let connection = etcd.dial()

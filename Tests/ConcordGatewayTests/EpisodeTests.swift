@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct GatewayEpisodeTests {
-    @Test(arguments: Subject.gateway.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.gateway.check(claim) }
+    @Test(arguments: EpisodeSuite.gateway.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.gateway.check(claim) }
 }

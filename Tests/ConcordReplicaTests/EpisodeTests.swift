@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct ReplicaEpisodeTests {
-    @Test(arguments: Subject.replica.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.replica.check(claim) }
+    @Test(arguments: EpisodeSuite.replica.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.replica.check(claim) }
 }

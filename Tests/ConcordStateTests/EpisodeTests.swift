@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct StateEpisodeTests {
-    @Test(arguments: Subject.state.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.state.check(claim) }
+    @Test(arguments: EpisodeSuite.state.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.state.check(claim) }
 }

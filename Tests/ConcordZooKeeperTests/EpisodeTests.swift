@@ -2,6 +2,6 @@ import ConcordScenarios
 import Testing
 
 @Suite struct ZooKeeperEpisodeTests {
-    @Test(arguments: Subject.zooKeeper.claims)
-    func `an episode's claim holds`(claim: String) throws { try Subject.zooKeeper.check(claim) }
+    @Test(arguments: EpisodeSuite.zooKeeper.claims)
+    func `an episode's claim holds`(claim: String) throws { try EpisodeSuite.zooKeeper.check(claim) }
 }

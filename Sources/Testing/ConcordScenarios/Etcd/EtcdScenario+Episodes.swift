@@ -45,7 +45,8 @@ extension EtcdScenario {
             Episode("a connection has at most 10,000 calls", onNewMember(EtcdScenario.meetCallLimit)),
             Episode(
                 "watches count towards their limit by the size of their ranges",
-                onNewMember(EtcdScenario.meetWatchLimit)),
+                onNewMember(EtcdScenario.meetWatchLimit)
+            ).large,
             Episode(
                 "a request is accepted up to its limits of depth and size", onNewMember(EtcdScenario.meetRequestLimits)),
             Episode("the worker builds and frees a response with many items", onNewMember(EtcdScenario.meetItemLimits)),

@@ -124,9 +124,14 @@ extension EtcdScenario {
         try checkStreams()
     }
 
-    private func loseLeader() throws {
+    func loseLeader() throws {
         try dropWaiters()
         try openWatches(on: nil)
+        // A test needs a stream of each kind.
+        while paths != nil, Set(records.open.map(\.requiresLeader)).count < 2 {
+            try checkStreams()
+            try openWatches(on: nil)
+        }
         cluster.isCutOff = true
         for _ in 0..<30 where gateway.member.hasLeader { try cluster.tick() }
         try require(!gateway.member.hasLeader, "a member that is cut off keeps its leader")
@@ -166,7 +171,7 @@ extension EtcdScenario {
     }
 
     /// Lasting calls end at once, other calls are answered, and then the connections close.
-    private func stop() throws {
+    func stop() throws {
         try dropWaiters()
         try openWatches(on: nil)
         try checkStreams()

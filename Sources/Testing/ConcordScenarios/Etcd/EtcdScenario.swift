@@ -84,8 +84,41 @@ final class EtcdScenario: Scenario {
         self.random = random
     }
 
+    /// A seed mixes all kinds of steps. A test draws from a few kinds, so that one short run meets their rules.
     var episodes: [Episode] {
-        limitEpisodes + [Episode("drawn calls get the answers, audit lines and metrics of etcd's model", runSteps)]
+        limitEpisodes + [
+            Episode("drawn calls get the answers, audit lines and metrics of etcd's model", runSteps),
+            Episode("locks and elections pass on in order, and observers see every leader") {
+                try self.focus(on: [EtcdScenario.useClaims, EtcdScenario.useClaims, EtcdScenario.useLeases])
+            },
+            Episode("watches get every event, also after a stall") {
+                try self.focus(on: [EtcdScenario.useWatches, EtcdScenario.useKeys, EtcdScenario.stall], count: 60)
+            },
+            Episode("maintenance calls describe the cluster, and an alarm stops its growth") {
+                try self.focus(on: [EtcdScenario.maintain, EtcdScenario.useKeys, EtcdScenario.useLeases])
+            },
+            Episode("a failed request gets its status, and only a linearizable read needs a barrier") {
+                try self.focus(on: [EtcdScenario.failRequest], count: 30)
+            },
+            Episode("a stream with hasleader outlives an election, but not an outage") {
+                try self.focus(on: [EtcdScenario.loseLeader], count: 1)
+            },
+            Episode("a shutdown ends the streams with Unavailable, and then the connections") {
+                try self.focus(on: [EtcdScenario.stop], count: 1)
+            },
+        ]
+    }
+
+    private func focus(on kinds: [(EtcdScenario) -> () throws -> Void], count: Int = 200) throws {
+        let scenario = EtcdScenario(seed: seed, random, EtcdBudgets(), membersCount: 3, hurryPercent: 0)
+        scenario.paths = paths
+        try scenario.cluster.form()
+        scenario.model.advance(to: scenario.cluster.state.etcdRevision)
+        for _ in 0..<count {
+            try random.draw(from: kinds)(scenario)()
+            try scenario.checkStreams()
+        }
+        try scenario.checkNothingIsLeft()
     }
 
     func run() throws {

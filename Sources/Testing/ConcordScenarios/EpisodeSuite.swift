@@ -1,7 +1,7 @@
 import ConcordScripted
 
-/// A module whose test target runs episodes by their claims.
-package enum Subject {
+/// The episodes that a module's test target runs, by their claims.
+package enum EpisodeSuite {
     case state, replica, gateway, endpoints, etcd, consul, zooKeeper, dns
 
     /// A debug build leaves out the large episodes.

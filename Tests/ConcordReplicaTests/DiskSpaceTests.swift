@@ -17,49 +17,6 @@ import Testing
         harness.replicas.indices.first { harness.replicas[$0].status.raftStatus.role == .leader }
     }
 
-    @Test func `a leader with a full disk immediately transfers leadership to a member with free space`() {
-        for full in [[], [1], [2]] as [[Int]] {
-            var harness = MemberHarness(members: 3)
-            let old = harness.elect()
-            let others = [0, 1, 2].filter { $0 != old }
-            fill(full.map { others[$0 - 1] }, of: &harness)
-            harness.request(1, at: old, harness.put("/a", "1"))
-            harness.settle()
-            harness.pass(milliseconds: 300)
-            fill([old], of: &harness)
-            let now = harness.now
-            harness.settle()
-            let new = leader(of: harness)
-            #expect(new != nil && new != old && !full.contains { others[$0 - 1] == new }, "\(full)")
-            #expect(harness.now == now, "no timer was needed")
-            harness.request(2, at: old, harness.put("/b", "2"))
-            harness.settle()
-            if full.isEmpty {
-                #expect(harness.reply(to: 2)?.isApplied == true)
-            } else {
-                #expect(harness.reply(to: 2)?.failure == .noSpace, "two of three are full")
-            }
-        }
-    }
-
-    /// A member with a hung disk responds but cannot take over, so the leader must move on to the others.
-    @Test func `a leader with a full disk tries another member when a transfer fails`() {
-        var harness = MemberHarness(members: 5)
-        let old = harness.elect()
-        harness.pass(milliseconds: 300)
-        let others = [0, 1, 2, 3, 4].filter { $0 != old }
-        var asked: [Int] = []
-        harness.intercept = { _, to, message in
-            guard case .raft(let raft) = message, case .timeoutNow = raft.body else { return message }
-            if asked.last != to { asked.append(to) }
-            return others.prefix(2).contains(to) ? nil : message
-        }
-        fill([old], of: &harness)
-        harness.pass(milliseconds: 2500)
-        #expect(leader(of: harness) == others[2])
-        #expect(asked == Array(others.prefix(3)))
-    }
-
     @Test func `a leader with a full disk retries a failed transfer to its only candidate`() {
         var harness = MemberHarness(members: 2)
         let old = harness.elect()

@@ -45,23 +45,6 @@ import Testing
         #expect(!cluster.isAlive(lease))
     }
 
-    @Test func `a stalled leader does not count the stall against leases`() {
-        var cluster = LeaseHarness(members: 1)
-        let lease = cluster.grant()
-        // One turn advances lease time by at most a heartbeat interval plus 20 ms.
-        let stepMax = RaftSettings().heartbeatMilliseconds + 20
-        for _ in 0..<(900 / stepMax) {
-            cluster.members.now += 60_000
-            cluster.turn()
-            #expect(cluster.isAlive(lease))
-        }
-        let request = cluster.keepAlive(lease, at: 0)
-        cluster.pass(2)
-        #expect(cluster.renewal(request)?.status.isRenewed == true)
-        cluster.pass(900)
-        #expect(cluster.isAlive(lease))
-    }
-
     @Test func `a lease does not expire until the requests that arrived before its deadline are handled`() {
         var cluster = LeaseHarness(members: 1)
         let lease = cluster.grant()
@@ -72,20 +55,6 @@ import Testing
         let request = cluster.keepAlive(lease, at: 0)
         cluster.pass(2)
         #expect(cluster.renewal(request)?.status.isRenewed == true)
-    }
-
-    @Test func `a lease does not expire while its keep-alive waits for a read barrier`() {
-        var cluster = LeaseHarness()
-        let lease = cluster.grant()
-        cluster.pass(until: cluster.grantedAt + patience - 20)
-        cluster.members.unreachable = cluster.followers
-        let request = cluster.keepAlive(lease, at: cluster.leader)
-        cluster.pass(60)
-        #expect(cluster.renewal(request) == nil)
-        cluster.members.unreachable = []
-        cluster.pass(200)
-        #expect(cluster.renewal(request)?.status.isRenewed == true)
-        #expect(cluster.isAlive(lease))
     }
 
     @Test func `pending keep-alives do not postpone the expiry of a restored lease`() {

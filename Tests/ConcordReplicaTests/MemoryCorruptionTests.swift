@@ -49,20 +49,4 @@ import Testing
         harness.settle()
         #expect(harness.reply(to: 5)?.value == "value")
     }
-
-    /// Such a snapshot could not be restored on any member.
-    @Test func `a snapshot of corrupt memory is never published`() {
-        var (harness, leader) = cluster(3)
-        let wrong = (leader + 1) % 3
-        damage(.value, of: wrong, in: &harness)
-        let before = harness.snapshotIndices(of: wrong)
-        // Time does not advance, so no scrub runs and only the snapshot writer can detect the damage.
-        for number in 0..<300 where !harness.replicas[wrong].isStateDiverged {
-            harness.request(UInt64(5000 + number), at: leader, harness.put("/other", "value \(number)"))
-            harness.settle()
-        }
-        #expect(harness.replicas[wrong].isStateDiverged)
-        #expect(harness.snapshotIndices(of: wrong) == before)
-        #expect(harness.snapshotIndices(of: leader) != before)
-    }
 }

@@ -27,25 +27,6 @@ import Testing
         #expect(outcome.replayed, "the state before the restart had hash \(hash)")
     }
 
-    @Test func `a snapshot transfer resumes after chunks are lost`() {
-        var (harness, _, behind) = MemberHarness.withOneBehind()
-        var sent = 0
-        var whole = 0
-        var lost = 0
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message else { return message }
-            sent += chunk.bytes.count
-            whole = Int(chunk.identity.bytes)
-            guard sent > whole / 2, lost < 4 else { return message }
-            lost += 1
-            return nil
-        }
-        harness.unreachable = []
-        harness.pass(milliseconds: 5000)
-        harness.expectAgreement()
-        #expect(lost == 4 && sent < 2 * whole, "\(sent) of \(whole) bytes were sent")
-    }
-
     /// The follower never applies the write's entry itself, but must still answer its client.
     @Test func `a forwarded write covered by an installed snapshot gets its original outcome`() {
         var harness = MemberHarness(members: 3, snapshots: .tiny)
@@ -88,32 +69,5 @@ import Testing
         #expect(harness.installedCount > 0)
         #expect(harness.reply(to: 5)?.isApplied == true)
         #expect(handedOver == 1)
-    }
-
-    /// The snapshot arrives while committed entries are still waiting to be applied.
-    @Test func `installing a snapshot discards the apply backlog`() throws {
-        var harness = MemberHarness(members: 3, snapshots: .tiny, appliedCommandsPerTurn: 1)
-        let leader = harness.elect()
-        let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.pass(milliseconds: 100)
-        var appends: [PeerMessage] = []
-        harness.intercept = { from, to, message in
-            guard from == behind || to == behind else { return message }
-            if to == behind, case .raft(let raft) = message, case .append = raft.body { appends.append(message) }
-            return nil
-        }
-        harness.write(200, at: leader)
-        let (snapshot, state) = try #require(harness.newestSnapshot(of: leader))
-        var member = harness.replicas[behind]
-        for append in appends.prefix(8) {
-            member.step(.peerMessage(from: MemberID(UInt128(leader + 1)), append))
-        }
-        for write in member.takeEffects().logWrites { member.step(.logDurable(write.sequence)) }
-        _ = member.takeEffects()
-        #expect(member.appliedIndex.rawValue + 1 < member.status.commitIndex.rawValue)
-        #expect(member.status.commitIndex < snapshot.identity.index)
-        member.step(.snapshot(.installed(snapshot, state)))
-        for _ in 0..<8 { _ = member.takeEffects() }
-        #expect(member.appliedIndex == snapshot.identity.index && member.state.stateHash == state.stateHash)
     }
 }

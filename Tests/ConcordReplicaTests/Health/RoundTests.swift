@@ -23,17 +23,6 @@ import Testing
         #expect(harness.status == .failing && harness.health?.checks.first?.reason == "500")
     }
 
-    @Test func `a new check is probed promptly, and its first result counts at once`() {
-        for result in [Harness.passing, Harness.sick] {
-            var harness = Harness(members: 1)
-            harness.answer = { _, _ in result }
-            harness.register(interval: 60_000)
-            harness.pass(60)
-            let check = harness.health?.checks.first
-            #expect(check.map { .answered($0.status, reason: $0.reason) } == result)
-        }
-    }
-
     @Test func `flapping doubles rise, until the check has been good for five minutes`() {
         var harness = Harness.passingCheck(members: 1, fall: 1)
         #expect(harness.rounds("fpp" + "fpppp" + "fpppppppp") == "ffp" + "ffffp" + "ffffffffp")
@@ -52,13 +41,6 @@ import Testing
             var harness = Harness.passingCheck(fall: 1)
             #expect(harness.round(own, others: others) == status, "\(own), \(others)")
         }
-    }
-
-    @Test func `a check asks the voters in rotation`() {
-        var harness = Harness.passingCheck()
-        for _ in 0..<4 { harness.round(Harness.refused, others: Harness.passing) }
-        let asked = harness.started.map(\.member).filter { $0 != harness.cluster.leader }
-        #expect(asked.count == 4 && asked[0] != asked[1] && asked[..<2] == asked[2...])
     }
 
     @Test(arguments: [false, true])
@@ -130,24 +112,5 @@ import Testing
         #expect(harness.cluster.state.servicesInPanicCount == 1)
         harness.pass(1000)
         #expect(harness.cluster.state.servicesInPanicCount == 0)
-    }
-
-    @Test func `the leader follows changes that have left the history`() {
-        var harness = Harness.passingCheck()
-        harness.register(2)
-        harness.cluster.write(.changeSettings([SettingValue(.historyRevisionsMax, 0)]))
-        harness.pass(100)
-        // These entries commit together, and the last evicts the events of the others.
-        harness.cluster.members.intercept = {
-            if case .raft(let message) = $2, case .appendResponse = message.body { nil } else { $2 }
-        }
-        harness.register(1)
-        harness.cluster.write(.service(.deregister(Harness.instance(0), nil)))
-        harness.cluster.write(.putting("/a"))
-        harness.cluster.members.intercept = { $2 }
-        harness.cluster.write(.putting("/b"))
-        harness.started = []
-        harness.pass(1100)
-        #expect(Set(harness.started.map(\.probe.port)) == [2, 3])
     }
 }

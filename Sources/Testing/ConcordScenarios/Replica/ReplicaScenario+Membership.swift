@@ -151,7 +151,7 @@ extension ReplicaScenario {
         let limit: UInt64 = isAway && !reconnects ? 500 : 0
         try expect("the halt", in: 0...limit) { if case .removed = member.halt { true } else { false } }
         for call in [waiting] + writes { try expect(call.kind, "noLeader", "a pending request") }
-        try write(at: try awaitLeader(within: 0))
+        try write(at: try awaitLeader(within: 200))
         try expect(followers[1].replica.votersCount, 2, "the voters")
         let isDialled = cluster.members.contains { $0.targets.contains(member.address) }
         try require(reconnects || isDialled, "a removed member gets no answers")

@@ -93,4 +93,14 @@ import Testing
         writer.writeBytes(bytes)
         return try decodedOperation(writer.bytes)
     }
+
+    @Test func `a multi of more than 1,000 steps needs feature level 4`() {
+        let levels = [1000, 1001].map { count in
+            let steps = [ZNodeStep](repeating: .check(.root, version: -1), count: count)
+            let attachment = SessionAttachment(session: LeaseID(1), number: 1)
+            let write = SessionWrite(attachment: attachment, identities: [], requests: [steps])
+            return Operation.zooKeeper(.write(write)).featureLevel
+        }
+        #expect(levels == [3, 4])
+    }
 }

@@ -104,17 +104,6 @@ import Testing
         #expect(!harness.notices.contains { if case .snapshotRefused = $0 { true } else { false } })
     }
 
-    @Test func `a leader operation from another term has no effect`() {
-        var machine = StateMachine()
-        machine.beginEntry(epoch: Epoch(4), clock: 0)
-        let outcome = machine.apply(Command(operation: .raiseFeatureLevel(2), requiredEpoch: Epoch(3)))
-        guard case .refused(let refusal) = outcome.verdict else {
-            Issue.record("it was applied")
-            return
-        }
-        #expect(refusal.code == .otherTerm && machine.featureLevel == 1)
-    }
-
     @Test func `the leader ignores leader-only operations forwarded by a follower`() {
         var harness = connected([1: 3, 2: 3])
         let leader = harness.elect()

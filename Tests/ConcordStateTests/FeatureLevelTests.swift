@@ -110,4 +110,15 @@ import Testing
         _ = machine.apply(Command(operation: .put(PutOperation(key: Key(text: "/a"), value: [1]))))
         #expect(String(machine.stateHash, radix: 16) == "c29ec6f1186eb1cd3bf0e776965f76c4")
     }
+
+    @Test func `a leader operation from another term has no effect`() {
+        var machine = StateMachine()
+        machine.beginEntry(epoch: Epoch(4), clock: 0)
+        let outcome = machine.apply(Command(operation: .raiseFeatureLevel(2), requiredEpoch: Epoch(3)))
+        guard case .refused(let refusal) = outcome.verdict else {
+            Issue.record("it was applied")
+            return
+        }
+        #expect(refusal.code == .otherTerm && machine.featureLevel == 1)
+    }
 }

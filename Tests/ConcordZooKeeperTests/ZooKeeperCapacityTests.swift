@@ -27,16 +27,6 @@ import Testing
         #expect(harness.state.nodesCount == UInt64(limit + 1) && harness.state.revision == revision.next)
     }
 
-    @Test func `a multi of more than 1,000 steps needs feature level 4`() {
-        let levels = [1000, 1001].map { count in
-            let steps = [ZNodeStep](repeating: .check(.root, version: -1), count: count)
-            let attachment = SessionAttachment(session: LeaseID(1), number: 1)
-            let write = SessionWrite(attachment: attachment, identities: [], requests: [steps])
-            return Operation.zooKeeper(.write(write)).featureLevel
-        }
-        #expect(levels == [3, 4])
-    }
-
     @Test(arguments: [false, true]) func `without space, a new session can delete, and only creations fail`(
         isDisk: Bool
     ) {

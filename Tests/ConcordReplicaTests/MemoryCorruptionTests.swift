@@ -7,9 +7,6 @@ import Testing
 
 /// Memory corruption. The scrub detects it, and the member recovers the same way as one whose hash was outvoted.
 @Suite struct MemoryCorruptionTests {
-    private static let checks = StateCheckSettings(
-        reportMilliseconds: 100, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 5, pauseMilliseconds: 200)
-
     enum Place: CaseIterable {
         case value, history, outcome
     }
@@ -17,7 +14,7 @@ import Testing
     private func cluster(_ members: Int) -> (harness: MemberHarness, leader: Int) {
         var harness = MemberHarness(
             members: members, snapshots: SnapshotSettings(logBytes: 4000, chunkBytes: 100, windowBytes: 300),
-            stateChecks: MemoryCorruptionTests.checks)
+            stateChecks: .quick)
         let leader = harness.elect()
         for number in 0..<20 { harness.request(UInt64(1000 + number), at: leader, harness.put("/k\(number)", "value")) }
         harness.pass(milliseconds: 300)
@@ -51,45 +48,5 @@ import Testing
         harness.request(5, at: wrong, harness.get("/k7", .local))
         harness.settle()
         #expect(harness.reply(to: 5)?.value == "value")
-    }
-
-    @Test func `a leader with corrupt memory transfers leadership and recovers`() {
-        var (harness, leader) = cluster(3)
-        damage(.value, of: leader, in: &harness)
-        harness.pass(milliseconds: 2000)
-        #expect(!harness.replicas[leader].isLeader && !harness.replicas[leader].isStateDiverged)
-        #expect(harness.replicas[leader].state.recomputedHash() == harness.replicas[leader].state.stateHash)
-    }
-
-    @Test func `a sole voter with corrupt memory halts and recovers from disk on restart`() {
-        var (harness, _) = cluster(1)
-        damage(.value, of: 0, in: &harness)
-        harness.request(5, at: 0, timeout: 60_000, harness.get("/k7", minimum: 10_000))
-        harness.pass(milliseconds: 500)
-        #expect(harness.halts[0] == .corruptState)
-        #expect(harness.reply(to: 5)?.failure == .diverged)
-        harness.unreachable = []
-        harness.restart(0)
-        _ = harness.elect()
-        harness.request(6, at: 0, harness.get("/k7"))
-        harness.pass(milliseconds: 500)
-        #expect(harness.reply(to: 6)?.value == "value")
-        #expect(harness.halts.isEmpty)
-    }
-
-    /// Such a snapshot could not be restored on any member.
-    @Test func `a snapshot of corrupt memory is never published`() {
-        var (harness, leader) = cluster(3)
-        let wrong = (leader + 1) % 3
-        damage(.value, of: wrong, in: &harness)
-        let before = harness.snapshotIndices(of: wrong)
-        // Time does not advance, so no scrub runs and only the snapshot writer can detect the damage.
-        for number in 0..<300 where !harness.replicas[wrong].isStateDiverged {
-            harness.request(UInt64(5000 + number), at: leader, harness.put("/other", "value \(number)"))
-            harness.settle()
-        }
-        #expect(harness.replicas[wrong].isStateDiverged)
-        #expect(harness.snapshotIndices(of: wrong) == before)
-        #expect(harness.snapshotIndices(of: leader) != before)
     }
 }

@@ -8,52 +8,11 @@ import Testing
 
 /// Taking, loading and installing snapshots in a cluster of replicas.
 @Suite struct SnapshotReplicaTests {
-    private let settings = SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300)
-
-    /// Returns three members, with one follower cut off and the entries it needs compacted by the others.
-    private func clusterWithOneBehind() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: settings)
-        let leader = harness.elect()
-        let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.unreachable = [behind]
-        write(200, to: &harness, at: leader)
-        return (harness, leader, behind)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            harness.request(id, at: member, harness.put("/key-\(number % 50)", "value \(number)"))
-            harness.settle()
-        }
-    }
-
-    /// Whether all members hold the same state.
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash
-        }
-    }
-
-    @Test func `snapshots are taken as the log grows, and the log is compacted up to the older one`() {
-        var harness = MemberHarness(members: 1, snapshots: settings)
-        _ = harness.elect()
-        write(12, to: &harness, at: 0)
-        #expect(harness.snapshotIndices(of: 0).isEmpty)
-        write(150, to: &harness, at: 0)
-        let kept = harness.snapshotIndices(of: 0)
-        #expect(kept.count == 2)
-        #expect(harness[0].log.released.index.rawValue == kept.last)
-        #expect(harness.replicas[0].status.lastIndex == harness[0].log.lastIndex)
-    }
-
     @Test func `a member restarted from its snapshot still deduplicates retries`() {
-        var harness = MemberHarness(members: 1, snapshots: settings)
+        var harness = MemberHarness(members: 1, snapshots: .tiny)
         _ = harness.elect()
         harness.request(1, at: 0, harness.put("/once", "a", retry: .key([65])))
-        write(150, to: &harness, at: 0)
+        harness.write(150, at: 0)
         let (hash, applied) = (harness.replicas[0].state.stateHash, harness.replicas[0].appliedIndex)
         harness.restart(0)
         #expect(harness.replicas[0].appliedIndex > .zero && harness.replicas[0].appliedIndex <= applied)
@@ -68,92 +27,9 @@ import Testing
         #expect(outcome.replayed, "the state before the restart had hash \(hash)")
     }
 
-    @Test func `a member that needs compacted entries catches up from a snapshot`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        #expect(harness[leader].log.released.index > harness.replicas[behind].status.lastIndex)
-        harness.unreachable = []
-        harness.pass(milliseconds: 2000)
-        var allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(harness.notices.contains { if case .snapshotInstalled = $0 { true } else { false } })
-        harness.request(7, at: behind, harness.get("/key-49"))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 7)?.value == "value 199")
-        write(20, to: &harness, at: leader)
-        harness.pass(milliseconds: 100)
-        allAgree = agree(harness)
-        #expect(allAgree, "replication continues after the snapshot")
-    }
-
-    @Test func `an installed snapshot survives a restart`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        harness.unreachable = []
-        harness.pass(milliseconds: 2000)
-        harness.restart(behind)
-        #expect(harness.replicas[behind].appliedIndex > .zero)
-        harness.pass(milliseconds: 1000)
-        write(3, to: &harness, at: leader)
-        harness.pass(milliseconds: 500)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-    }
-
-    @Test func `a snapshot transfer resumes after chunks are lost`() {
-        var (harness, _, behind) = clusterWithOneBehind()
-        var sent = 0
-        var whole = 0
-        var lost = 0
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message else { return message }
-            sent += chunk.bytes.count
-            whole = Int(chunk.identity.bytes)
-            guard sent > whole / 2, lost < 4 else { return message }
-            lost += 1
-            return nil
-        }
-        harness.unreachable = []
-        harness.pass(milliseconds: 5000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(lost == 4 && sent < 2 * whole, "\(sent) of \(whole) bytes were sent")
-    }
-
-    @Test func `a snapshot corrupted in transit is rejected and resent`() {
-        var (harness, _, behind) = clusterWithOneBehind()
-        var isSpoiled = false
-        harness.intercept = { _, to, message in
-            guard to == behind, !isSpoiled, case .snapshotChunk(var chunk) = message, chunk.bytes.count > 50 else {
-                return message
-            }
-            isSpoiled = true
-            chunk.bytes[20] ^= 1
-            return .snapshotChunk(chunk)
-        }
-        harness.unreachable = []
-        harness.pass(milliseconds: 6000)
-        #expect(harness.notices.contains { if case .snapshotRefused = $0 { true } else { false } })
-        #expect(!harness.notices.contains { if case .snapshotUnusable = $0 { true } else { false } })
-        let allAgree = agree(harness)
-        #expect(allAgree)
-    }
-
-    @Test func `a snapshot chunk from a non-leader is ignored`() {
-        let (harness, leader, behind) = clusterWithOneBehind()
-        let other = 3 - leader - behind
-        let before = harness.replicas[behind].appliedIndex
-        let identity = SnapshotIdentity(index: LogIndex(100_000), term: Term(1), bytes: 10, checksum: 1)
-        harness.replicas[behind].step(
-            .peerMessage(
-                from: harness.replicas[other].record.id,
-                .snapshotChunk(SnapshotChunk(identity: identity, offset: 0, bytes: [1, 2, 3]))))
-        let effects = harness.replicas[behind].takeEffects()
-        #expect(effects.snapshotJobs.isEmpty && effects.messages.isEmpty)
-        #expect(harness.replicas[behind].appliedIndex == before)
-    }
-
     /// The follower never applies the write's entry itself, but must still answer its client.
     @Test func `a forwarded write covered by an installed snapshot gets its original outcome`() {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.pass(milliseconds: 100)
@@ -163,19 +39,18 @@ import Testing
         }
         harness.request(5, at: behind, timeout: 60_000, harness.put("/forwarded", "x"))
         harness.settle()
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         #expect(harness.reply(to: 5) == nil)
         harness.intercept = { $2 }
         harness.pass(milliseconds: 3000)
         #expect(harness.reply(to: 5)?.isApplied == true)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(harness.notices.contains { if case .snapshotInstalled = $0 { true } else { false } })
+        harness.expectAgreement()
+        #expect(harness.installedCount > 0)
     }
 
     /// Here the follower stays in contact with the leader, so nothing triggers a resend of the write.
     @Test func `a forwarded write covered by an installed snapshot is answered without a resend`() {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.pass(milliseconds: 100)
@@ -187,39 +62,12 @@ import Testing
         }
         harness.request(5, at: behind, timeout: 60_000, harness.put("/forwarded", "x"))
         harness.settle()
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         #expect(harness.reply(to: 5) == nil)
         isCutOff = false
         harness.pass(milliseconds: 1000)
-        #expect(harness.notices.contains { if case .snapshotInstalled = $0 { true } else { false } })
+        #expect(harness.installedCount > 0)
         #expect(harness.reply(to: 5)?.isApplied == true)
         #expect(handedOver == 1)
-    }
-
-    /// The snapshot arrives while committed entries are still waiting to be applied.
-    @Test func `installing a snapshot discards the apply backlog`() throws {
-        var harness = MemberHarness(members: 3, snapshots: settings, appliedCommandsPerTurn: 1)
-        let leader = harness.elect()
-        let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.pass(milliseconds: 100)
-        var appends: [PeerMessage] = []
-        harness.intercept = { from, to, message in
-            guard from == behind || to == behind else { return message }
-            if to == behind, case .raft(let raft) = message, case .append = raft.body { appends.append(message) }
-            return nil
-        }
-        write(200, to: &harness, at: leader)
-        let (snapshot, state) = try #require(harness.newestSnapshot(of: leader))
-        var member = harness.replicas[behind]
-        for append in appends.prefix(8) {
-            member.step(.peerMessage(from: MemberID(UInt128(leader + 1)), append))
-        }
-        for write in member.takeEffects().logWrites { member.step(.logDurable(write.sequence)) }
-        _ = member.takeEffects()
-        #expect(member.appliedIndex.rawValue + 1 < member.status.commitIndex.rawValue)
-        #expect(member.status.commitIndex < snapshot.identity.index)
-        member.step(.snapshot(.installed(snapshot, state)))
-        for _ in 0..<8 { _ = member.takeEffects() }
-        #expect(member.appliedIndex == snapshot.identity.index && member.state.stateHash == state.stateHash)
     }
 }

@@ -8,207 +8,6 @@ import Testing
 
 /// Snapshot transfers over a slow network and to slow or full disks.
 @Suite struct SnapshotTransferTests {
-    private let settings = SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300)
-
-    /// Returns three members, with one follower cut off and the entries it needs compacted by the others.
-    private func clusterWithOneBehind() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: settings)
-        let leader = harness.elect()
-        let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.unreachable = [behind]
-        write(200, to: &harness, at: leader)
-        return (harness, leader, behind)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            harness.request(id, at: member, harness.put("/key-\(number % 50)", "value \(number)"))
-            harness.settle()
-        }
-    }
-
-    /// Writes until `member` has taken `count` more snapshots.
-    private func write(snapshots count: Int, to harness: inout MemberHarness, at member: Int) {
-        var newest = harness.snapshotIndices(of: member).first
-        var made = 0
-        while made < count {
-            write(1, to: &harness, at: member)
-            guard harness.snapshotIndices(of: member).first != newest else { continue }
-            newest = harness.snapshotIndices(of: member).first
-            made += 1
-        }
-    }
-
-    /// Grows the log without growing the state, by deleting a missing key.
-    private func writeNothing(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        let missing = DeleteOperation(key: Key(text: "/" + String(repeating: "x", count: 200)))
-        for _ in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            for copy in 0..<3 {
-                harness.request(id * 10 + UInt64(copy), at: member, .write(.delete(missing), .none))
-            }
-            harness.settle()
-        }
-    }
-
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash
-        }
-    }
-
-    private func installed(_ harness: MemberHarness) -> Int {
-        harness.notices.count { if case .snapshotInstalled = $0 { true } else { false } }
-    }
-
-    // MARK: New snapshots during a transfer
-
-    @Test func `a transfer continues while the leader takes newer snapshots`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        var room = 0
-        var sent: [SnapshotIdentity: Int] = [:]
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message, !chunk.bytes.isEmpty else { return message }
-            guard room >= chunk.bytes.count else { return nil }
-            room -= chunk.bytes.count
-            sent[chunk.identity, default: 0] += chunk.bytes.count
-            return message
-        }
-        harness.unreachable = []
-        var seconds = 0
-        var made = 0
-        var newest = harness.snapshotIndices(of: leader).first
-        while installed(harness) == 0, seconds < 120 {
-            seconds += 1
-            room = 600
-            write(30, to: &harness, at: leader)
-            harness.pass(milliseconds: 1100)
-            if harness.snapshotIndices(of: leader).first != newest {
-                newest = harness.snapshotIndices(of: leader).first
-                made += 1
-            }
-        }
-        #expect(sent.count == 1, "\(sent) after \(seconds) s, \(made) snapshots")
-        #expect(made >= 2, "only \(made) snapshots were made in \(seconds) s")
-        harness.pass(milliseconds: 100)
-        let allAgree = agree(harness)
-        #expect(allAgree && installed(harness) == 1)
-    }
-
-    /// Otherwise the receiver would need another snapshot as soon as it had installed this one.
-    @Test func `the log after a snapshot is retained until the receiver has caught up`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        var identities: Set<SnapshotIdentity> = []
-        var losesEntries = true
-        var losesParts = true
-        harness.intercept = { _, to, message in
-            guard to == behind else { return message }
-            if case .snapshotChunk(let chunk) = message {
-                identities.insert(chunk.identity)
-                if losesParts, !chunk.bytes.isEmpty { return nil }
-            }
-            guard losesEntries, case .raft(let raft) = message, case .append(let append) = raft.body else {
-                return message
-            }
-            return append.entries.isEmpty ? message : nil
-        }
-        harness.unreachable = []
-        // Wait for a majority to confirm the state hash, so that the snapshot may be sent.
-        harness.pass(milliseconds: 1500)
-        write(snapshots: 2, to: &harness, at: leader)
-        losesParts = false
-        harness.pass(milliseconds: 2000)
-        #expect(installed(harness) == 1)
-        write(snapshots: 1, to: &harness, at: leader)
-        harness.pass(milliseconds: 300)
-        #expect(harness[leader].log.released.index <= harness.replicas[behind].appliedIndex)
-        losesEntries = false
-        harness.pass(milliseconds: 500)
-        let allAgree = agree(harness)
-        #expect(allAgree && identities.count == 1)
-        write(snapshots: 1, to: &harness, at: leader)
-        #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
-    }
-
-    @Test func `the log retained for a stalled transfer is bounded`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message else { return message }
-            return chunk.bytes.isEmpty ? message : nil
-        }
-        harness.unreachable = []
-        // Wait for a majority to confirm the state hash, so that the snapshot may be sent.
-        harness.pass(milliseconds: 1500)
-        let sent = harness.snapshotIndices(of: leader).first ?? 0
-        writeNothing(40, to: &harness, at: leader)
-        #expect(harness[leader].log.released.index.rawValue == sent)
-        #expect(sent < harness.snapshotIndices(of: leader).first ?? 0, "newer snapshots were taken")
-        writeNothing(100, to: &harness, at: leader)
-        #expect(harness[leader].log.released.index.rawValue > sent)
-        harness.intercept = { $2 }
-        harness.pass(milliseconds: 4000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-    }
-
-    // MARK: An unreachable receiver
-
-    /// Disconnects the receiver for three seconds, halfway through its snapshot.
-    private func interrupted(
-        _ meanwhile: (inout MemberHarness, _ leader: Int) -> Void
-    ) -> (harness: MemberHarness, leader: Int, identities: Set<SnapshotIdentity>, sent: Int) {
-        var (harness, leader, behind) = clusterWithOneBehind()
-        var identities: Set<SnapshotIdentity> = []
-        var sent = 0
-        var isCut = false
-        harness.intercept = { from, to, message in
-            guard !isCut || from != behind && to != behind else { return nil }
-            guard to == behind, case .snapshotChunk(let chunk) = message else { return message }
-            identities.insert(chunk.identity)
-            sent += chunk.bytes.count
-            if sent > Int(chunk.identity.bytes) / 2 { isCut = true }
-            return message
-        }
-        harness.unreachable = []
-        for _ in 0..<200 where !isCut { harness.pass(milliseconds: 1) }
-        harness.pass(milliseconds: 3000)
-        meanwhile(&harness, leader)
-        harness.pass(milliseconds: 50)
-        harness.intercept = { _, to, message in
-            guard to == behind, case .snapshotChunk(let chunk) = message else { return message }
-            identities.insert(chunk.identity)
-            sent += chunk.bytes.count
-            return message
-        }
-        harness.pass(milliseconds: 3000)
-        return (harness, leader, identities, sent)
-    }
-
-    @Test func `a transfer to an unreachable member pins neither snapshot nor log`() {
-        var held = 0
-        let (harness, _, _, _) = interrupted { harness, leader in
-            write(snapshots: 3, to: &harness, at: leader)
-            held = harness.snapshotIndices(of: leader).count
-            #expect(harness[leader].log.released.index.rawValue == harness.snapshotIndices(of: leader).last)
-        }
-        #expect(held == 2)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-    }
-
-    @Test func `a transfer resumes when the receiver returns, if its snapshot still exists`() {
-        let (harness, leader, identities, sent) = interrupted { harness, leader in
-            write(snapshots: 1, to: &harness, at: leader)
-        }
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(identities.count == 1, "\(identities)")
-        #expect(sent < 2 * Int(identities.first?.bytes ?? 0), "\(sent) bytes; the snapshots are of \(leader)")
-    }
-
     // MARK: The receiver
 
     private func chunk(_ identity: SnapshotIdentity, at offset: UInt64, _ count: Int) -> PeerMessage {
@@ -217,7 +16,7 @@ import Testing
 
     /// A new leader may offer a different snapshot, but the complete one may be enough to catch up.
     @Test func `a fully received snapshot is not discarded in favour of another`() {
-        var harness = MemberHarness(members: 3, snapshots: settings)
+        var harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (leader + 1) % 3
         harness.settle()
@@ -241,7 +40,7 @@ import Testing
     }
 
     @Test func `a receiver with a hung disk queues at most one window of chunks`() {
-        var (harness, _, behind) = clusterWithOneBehind()
+        var (harness, _, behind) = MemberHarness.withOneBehind()
         harness[behind].held = [.snapshots]
         harness[behind].snapshotJobs = []
         harness.unreachable = []
@@ -252,16 +51,15 @@ import Testing
             for case .receive(_, _, let bytes) in harness[behind].snapshotJobs { queued += bytes.count }
             most = max(most, queued)
         }
-        #expect(most == settings.windowBytes)
+        #expect(most == SnapshotSettings.tiny.windowBytes)
         harness[behind].held = []
         harness.pass(milliseconds: 3000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     /// The failure must not cause a second local snapshot to start alongside the first.
     @Test func `running out of space while receiving does not affect a snapshot being written`() {
-        var (harness, leader, behind) = clusterWithOneBehind()
+        var (harness, leader, behind) = MemberHarness.withOneBehind()
         harness.unreachable = []
         harness.pass(milliseconds: 2000)
         harness[behind].held = [.snapshots]
@@ -269,7 +67,7 @@ import Testing
         func made() -> Int {
             harness[behind].snapshotJobs.count { if case .write = $0 { true } else { false } }
         }
-        for _ in 0..<40 where made() == 0 { write(20, to: &harness, at: leader) }
+        for _ in 0..<40 where made() == 0 { harness.write(20, at: leader) }
         #expect(made() == 1)
         let identity = SnapshotIdentity(index: LogIndex(100_000), term: Term(1), bytes: 1000, checksum: 1)
         harness.replicas[behind].step(
@@ -277,14 +75,13 @@ import Testing
         harness.settle()
         harness.replicas[behind].step(.snapshot(.noSpaceToReceive(identity)))
         harness.pass(milliseconds: 1500)
-        write(400, to: &harness, at: leader)
+        harness.write(400, at: leader)
         harness.pass(milliseconds: 100)
         #expect(made() == 1)
         let before = harness.snapshotIndices(of: behind)
         harness[behind].held = []
         harness.pass(milliseconds: 100)
         #expect(harness.snapshotIndices(of: behind) != before)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 }

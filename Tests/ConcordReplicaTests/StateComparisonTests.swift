@@ -6,44 +6,25 @@ import Testing
 
 /// Detecting diverged states by comparing hashes, and recovering from them.
 @Suite struct StateComparisonTests {
-    private static let checks = StateCheckSettings(
-        reportMilliseconds: 100, disagreementTimeoutMilliseconds: 1000, stepMilliseconds: 5, pauseMilliseconds: 200)
-
     private func cluster(_ members: Int = 3) -> (harness: MemberHarness, leader: Int) {
         var harness = MemberHarness(
-            members: members, snapshots: SnapshotSettings(logBytes: 2000, chunkBytes: 100, windowBytes: 300),
-            stateChecks: StateComparisonTests.checks)
+            members: members, snapshots: .tiny,
+            stateChecks: .quick)
         let leader = harness.elect()
-        write(20, to: &harness, at: leader)
+        harness.write(20, at: leader)
         harness.pass(milliseconds: 300)
         return (harness, leader)
-    }
-
-    private func write(_ count: Int, to harness: inout MemberHarness, at member: Int) {
-        for number in 0..<count {
-            let id = UInt64(harness.replies.count + 1_000_000)
-            harness.request(id, at: member, harness.put("/key-\(number % 50)", "value \(number)"))
-            harness.settle()
-        }
     }
 
     /// Makes the member's state diverge as if `apply` were non-deterministic, then commits one more write.
     private func diverge(_ member: Int, in harness: inout MemberHarness, led leader: Int, at position: UInt64 = 3) {
         let isDamaged = harness.replicas[member].damageState { $0.damageHistory(at: position, isConsistent: true) }
         #expect(isDamaged)
-        write(1, to: &harness, at: leader)
+        harness.write(1, at: leader)
     }
 
     private func divergences(_ harness: MemberHarness) -> [DivergenceCause] {
         harness.notices.compactMap { if case .stateDiverged(_, let cause) = $0 { cause } else { nil } }
-    }
-
-    private func agree(_ harness: MemberHarness) -> Bool {
-        let first = harness.replicas[0]
-        return harness.replicas.allSatisfy {
-            $0.appliedIndex == first.appliedIndex && $0.state.stateHash == first.state.stateHash
-                && $0.state.recomputedHash() == first.state.stateHash && !$0.isStateDiverged
-        }
     }
 
     private func agreements(_ harness: MemberHarness) -> [StatusView.Agreement] {
@@ -53,71 +34,6 @@ import Testing
     private static func isChunk(_ message: PeerMessage) -> Bool {
         if case .snapshotChunk = message { return true }
         return false
-    }
-
-    @Test func `members with identical states report agreement`() {
-        var (harness, leader) = cluster()
-        #expect(agreements(harness) == [.agreed, .agreed, .agreed])
-        let compared = harness.replicas[leader].status.comparedIndex
-        #expect(compared == harness.replicas[leader].appliedIndex)
-        write(50, to: &harness, at: leader)
-        harness.pass(milliseconds: 300)
-        #expect(harness.replicas.allSatisfy { $0.status.comparedIndex > compared })
-        #expect(divergences(harness).isEmpty)
-    }
-
-    @Test func `a diverged member serves no requests until it receives the majority's state`() {
-        var (harness, leader) = cluster()
-        let (wrong, right) = ((leader + 1) % 3, (leader + 2) % 3)
-        harness.intercept = { StateComparisonTests.isChunk($2) ? nil : $2 }
-        harness.request(90, at: wrong, timeout: 60_000, harness.get("/key-1", minimum: 10_000))
-        diverge(wrong, in: &harness, led: leader)
-        harness.pass(milliseconds: 300)
-        #expect(divergences(harness).count == 1)
-        guard case .outvoted? = divergences(harness).first else {
-            Issue.record("\(divergences(harness))")
-            return
-        }
-        #expect(harness.reply(to: 90)?.failure == .diverged, "pending requests fail")
-        harness.request(100, at: wrong, harness.get("/key-1"))
-        harness.request(101, at: wrong, harness.get("/key-1", .local))
-        harness.request(102, at: wrong, harness.put("/key-1", "x"))
-        harness.request(103, at: wrong, .cluster)
-        harness.pass(milliseconds: 50)
-        for id in UInt64(100)...103 {
-            #expect(harness.reply(to: id)?.failure == .diverged, "request \(id)")
-            #expect(harness.reply(to: id)?.revision == .zero, "a diverged revision is not exposed")
-        }
-        #expect(harness.replicas[wrong].status.agreement == .diverged)
-        // The diverged member still replicates: with the third member cut off, this commit depends on it.
-        harness.unreachable = [right]
-        harness.request(110, at: leader, harness.put("/acknowledged", "by the log"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 110)?.isApplied == true)
-        harness.unreachable = []
-        harness.intercept = { $2 }
-        harness.pass(milliseconds: 1500)
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(agreements(harness) == [.agreed, .agreed, .agreed])
-        harness.request(120, at: wrong, harness.get("/acknowledged"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 120)?.value == "by the log")
-    }
-
-    @Test func `a diverged leader transfers leadership`() {
-        var (harness, leader) = cluster()
-        let term = harness.replicas[leader].status.raftStatus.term
-        diverge(leader, in: &harness, led: leader)
-        harness.pass(milliseconds: 200)
-        #expect(harness.replicas[leader].isLeader == false)
-        harness.pass(milliseconds: 1500)
-        let next = harness.elect()
-        #expect(next != leader)
-        #expect(harness.replicas[next].status.raftStatus.term.rawValue == term.rawValue + 1, "by one transfer")
-        let allAgree = agree(harness)
-        #expect(allAgree)
-        #expect(divergences(harness).count == 1)
     }
 
     @Test func `a diverged leader tries another member when a transfer fails`() {
@@ -172,8 +88,7 @@ import Testing
         harness.intercept = { $2 }
         harness.unreachable = []
         harness.pass(milliseconds: 3000)
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     @Test func `a diverged member stays diverged across restarts and ignores its own snapshots`() {
@@ -182,7 +97,7 @@ import Testing
         harness.intercept = { StateComparisonTests.isChunk($2) ? nil : $2 }
         diverge(wrong, in: &harness, led: leader)
         // The member snapshots its diverged state before the divergence is detected.
-        write(150, to: &harness, at: leader)
+        harness.write(150, at: leader)
         let own = harness.snapshotIndices(of: wrong)
         #expect(own.count == 2)
         harness.pass(milliseconds: 300)
@@ -199,14 +114,12 @@ import Testing
         }
         harness.intercept = { $2 }
         harness.pass(milliseconds: 2000)
-        var allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
         let kept = harness.snapshotIndices(of: wrong)
         #expect(kept.count == 1 && kept[0] >= own[0], "the diverged snapshots were deleted")
         harness.restart(wrong)
         harness.pass(milliseconds: 500)
-        allAgree = agree(harness)
-        #expect(allAgree, "the divergence mark was cleared")
+        harness.expectAgreement("the divergence mark was cleared")
     }
 
     @Test func `a snapshot of a diverged state is not sent to other members`() {
@@ -215,12 +128,11 @@ import Testing
         harness.unreachable = [behind]
         diverge(leader, in: &harness, led: leader)
         // Compact the entries that the cut-off member needs. All the leader's snapshots are now diverged.
-        write(200, to: &harness, at: leader)
+        harness.write(200, at: leader)
         harness.unreachable = []
         harness.pass(milliseconds: 6000)
         #expect(divergences(harness).count == 1, "\(divergences(harness))")
-        let allAgree = agree(harness)
-        #expect(allAgree)
+        harness.expectAgreement()
     }
 
     /// Simulator seed 621341: all members had agreed at the last index. The idle leader's state was then corrupted, and
@@ -228,7 +140,7 @@ import Testing
     @Test func `an agreement reached before a snapshot was taken does not confirm that snapshot`() {
         var (harness, leader) = cluster(5)
         if harness.snapshotIndices(of: leader).first == harness.replicas[leader].appliedIndex.rawValue {
-            write(1, to: &harness, at: leader)
+            harness.write(1, at: leader)
         }
         harness.pass(milliseconds: 300)
         #expect(agreements(harness) == Array(repeating: .agreed, count: 5))
@@ -247,34 +159,7 @@ import Testing
         harness.pass(milliseconds: 6000)
         #expect(chunks == 0)
         #expect(divergences(harness).count == 1, "\(divergences(harness))")
-        let allAgree = agree(harness)
-        #expect(allAgree)
-    }
-
-    @Test func `the cluster is read-only while no state has a majority`() {
-        var (harness, leader) = cluster(2)
-        let other = 1 - leader
-        diverge(other, in: &harness, led: leader)
-        harness.pass(milliseconds: 300)
-        #expect(agreements(harness) == [.divided, .divided])
-        #expect(divergences(harness).isEmpty)
-        for member in 0..<2 {
-            harness.request(UInt64(100 + member), at: member, harness.put("/a", "x"))
-            harness.request(UInt64(110 + member), at: member, harness.get("/key-1"))
-        }
-        harness.pass(milliseconds: 100)
-        for member in 0..<2 {
-            #expect(harness.reply(to: UInt64(100 + member))?.failure == .readOnly)
-            #expect(harness.reply(to: UInt64(110 + member))?.value == "value 1")
-        }
-        // A restart rebuilds the correct state from the snapshot and log.
-        harness.restart(other)
-        harness.pass(milliseconds: 3000)
-        #expect(agreements(harness) == [.agreed, .agreed])
-        #expect(harness.notices.contains { if case .statesAgreeAgain = $0 { true } else { false } })
-        harness.request(120, at: other, harness.put("/a", "x"))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 120)?.isApplied == true)
+        harness.expectAgreement()
     }
 
     @Test func `three members with three different states become read-only`() {
@@ -286,30 +171,5 @@ import Testing
         harness.request(100, at: leader, harness.put("/a", "x"))
         harness.pass(milliseconds: 50)
         #expect(harness.reply(to: 100)?.failure == .readOnly)
-    }
-
-    @Test func `disagreeing members wait for a tie-breaker before becoming read-only`() {
-        var (harness, leader) = cluster()
-        let (wrong, away) = ((leader + 1) % 3, (leader + 2) % 3)
-        harness.unreachable = [away]
-        diverge(wrong, in: &harness, led: leader)
-        harness.pass(milliseconds: 300)
-        #expect(harness.replicas[leader].status.agreement == .undecided)
-        harness.request(100, at: leader, harness.put("/a", "x"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 100)?.isApplied == true)
-        harness.pass(milliseconds: 1000)
-        #expect(harness.replicas[leader].status.agreement == .divided)
-        harness.request(101, at: leader, harness.put("/a", "y"))
-        harness.request(102, at: wrong, harness.put("/a", "z"))
-        harness.pass(milliseconds: 50)
-        #expect(harness.reply(to: 101)?.failure == .readOnly)
-        #expect(harness.reply(to: 102)?.failure == .readOnly)
-        harness.unreachable = []
-        harness.pass(milliseconds: 3000)
-        #expect(agreements(harness) == [.agreed, .agreed, .agreed])
-        #expect(divergences(harness).count == 1)
-        let allAgree = agree(harness)
-        #expect(allAgree)
     }
 }

@@ -44,7 +44,7 @@ extension HTTPScenario {
         check.host = nil
         try ask(check, .json(#"{"status":"ready"}"#))
         var status = cluster.status
-        let reason = pick("not formed yet", "no leader is known", "not applied here yet")
+        let reason = fork(among: ["not formed yet", "no leader is known", "not applied here yet"])
         switch reason {
         case "not formed yet": status.clusterID = nil
         case "no leader is known":
@@ -53,6 +53,7 @@ extension HTTPScenario {
         default: status.epoch = Epoch(status.epoch.rawValue - 1)
         }
         try pretend(status) { try ask(Request("GET /readyz"), .problem(503, "recovering", reason)) }
+        try pretend(status) { try ask(.live, .alive) }
         let unready = Reply(body: .containing(#""ready":false,"reason":"#), headers: Reply.alive.headers)
         try pretend(status) { try ask(Request("GET /v1/status"), unready) }
         let named = Request.version.with("Concord-Cluster: \(hexadecimal(1))")
@@ -69,7 +70,7 @@ extension HTTPScenario {
             ]
             return Reply(body: .containing(text), headers: headers, isUnrouted: true)
         }
-        let (method, root) = (pick("GET", "GET", "HEAD"), pick("/", "http://10.0.0.2"))
+        let (method, root) = (fork(among: ["GET", "GET", "HEAD"]), pick("/", "http://10.0.0.2"))
         try ask(Request("\(method) \(root)"), file("text/plain; charset=utf-8", "curl http://10.0.0.2/v1/kv/hello"))
         let page = Request("\(method) \(root)").with("Accept: a/b").with("Accept: text/html;q=1")
         let policy = try ask(page, file("text/html; charset=utf-8", "main.js")).headers["Content-Security-Policy"]
@@ -121,5 +122,7 @@ extension HTTPScenario {
             """
         try ask(traefik, answering: registry, Reply(body: .exact(servers), headers: Reply.alive.headers))
         try ask(traefik, answering: .answer(.coordination(.registry([]))), .json("{}"))
+        try ask(prometheus, answering: .answer(.coordination(.registry([]))), .json("[]"))
+        try ask(Request("GET /v1/services?format=consul"), .invalid("format"))
     }
 }

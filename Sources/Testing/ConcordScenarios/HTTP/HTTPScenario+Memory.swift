@@ -23,11 +23,11 @@ extension HTTPScenario {
         let (hog, link, taken) = (try connect(), try connect(), pick(100, 9000))
         try send(Request("PUT /v1/kv/a", filler(10_000)), on: hog, upTo: taken)
         try require(gateway.buffered.requests == taken, "\(taken) bytes count as \(gateway.buffered.requests)")
-        let (size, isUrgent, isOver) = (pick(4096, 4097, 4097, 6000), chance(40), chance(60))
+        let (size, isUrgent, isOver) = (fork(among: [4096, 4097, 4097, 6000]), fork(40), fork(60))
         let enough = isUrgent ? ((taken + size) * 2 + 2) / 3 : taken + size
         gateway.limits.requestBytesMax = enough - (isOver ? 1 : 0)
         let (line, isRefused) = (pick("GET ", "HEAD ") + (isUrgent ? "/livez" : "/v1/version"), isOver && size > 4096)
-        if chance(50) {
+        if fork(50) {
             let served: Reply = isUrgent ? .alive : .version
             try ask(link.padded(Request(line), to: size), isRefused ? .refused("request_bytes") : served, on: link)
         } else {
@@ -97,13 +97,13 @@ extension HTTPScenario {
 
     /// A response of more than 512 KiB is encoded beside the event loop, and counts as 1 MiB meanwhile.
     func readLargeValue() throws {
-        let (node, link) = (try store(pick(512 << 10 - 6, 512 << 10 - 5, 1 << 20)), try connect())
+        let (node, link) = (try store(fork(among: [512 << 10 - 6, 512 << 10 - 5, 1 << 20])), try connect())
         let isLarge = node.path.count + node.value.utf8.count > 512 << 10
         cluster.holdsJobs = true
         try send(Request("\(pick("GET", "GET", "HEAD")) /v1/kv\(node.path)"), .live, on: link)
         let counts = [gateway.jobs.count, gateway.buffered.responses]
         try require(counts == (isLarge ? [1, 1 << 20] : [0, 0]), "the jobs and the bytes of a read are \(counts)")
-        let leaves = isLarge && chance(20)
+        let leaves = isLarge && fork(20)
         if leaves { try leave(link) }
         cluster.holdsJobs = false
         try cluster.settle()
@@ -113,7 +113,7 @@ extension HTTPScenario {
 
     /// Each item of a list counts 256 bytes more. The first two fill a turn exactly.
     func readLargeList() throws {
-        let (count, at) = (pick(2, 3), Revision(3))
+        let (count, at) = (fork(among: [2, 3]), Revision(3))
         let nodes = [1000, 512 << 10 - 1000 - 2 * (256 + 6), 0].prefix(count).map {
             Stored(path: freshPath(), value: filler($0), revision: 3)
         }
@@ -278,7 +278,7 @@ extension HTTPScenario {
     func download() throws {
         _ = try store(400_000)
         // None of these keeps one of the two places.
-        let (request, gone) = (Request("GET /v1/snapshot", isHTTP10: chance(30)), try connect())
+        let (request, gone) = (Request("GET /v1/snapshot", isHTTP10: fork(30)), try connect())
         try ask(Request("HEAD /v1/snapshot"), backup)
         try ask(request, answering: .failed(.timeout), .timedOut)
         try leave(gone, abandoning: hold(request, on: gone))

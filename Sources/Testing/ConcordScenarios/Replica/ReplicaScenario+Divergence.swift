@@ -12,9 +12,13 @@ import ConcordStorage
 extension ReplicaScenario {
     var divergenceEpisodes: [Episode] {
         [
-            ("state reports", reportStates), ("diverged member", diverge), ("divided voters", divide),
-            ("undecided voters", leaveUndecided), ("corrupt single member", corruptSingleMember),
-            ("damage during a job", divergeDuringJob), ("request for a snapshot", requestSnapshot),
+            Episode("members with identical states report agreement", reportStates),
+            Episode("a diverged member serves no requests until it receives the majority's state", diverge),
+            Episode("the cluster is read-only while no state has a majority", divide),
+            Episode("disagreeing members wait for a tie-breaker before becoming read-only", leaveUndecided),
+            Episode("a sole voter with corrupt memory halts, and publishes no snapshot", corruptSingleMember),
+            Episode("no job, entry, hash or snapshot of a diverged state survives", divergeDuringJob),
+            Episode("a requested snapshot is sent once it is confirmed, and only while it is wanted", requestSnapshot),
         ]
     }
 
@@ -52,7 +56,7 @@ extension ReplicaScenario {
 
     private func diverge() throws {
         let (leader, followers) = try form { $0.stateChecks = Self.quickChecks }
-        let (member, isConsistent) = (random.draw(from: [leader, followers[0]]), random.chance(percent: 50))
+        let (member, isConsistent) = (fork(among: [leader, followers[0]]), fork(50))
         let (holder, waiter) = (try grant(at: leader), try grant(at: leader))
         try write(at: leader)
         try expect(cluster.send(claim(holder, wait: 0), to: leader), "applied")
@@ -64,20 +68,25 @@ extension ReplicaScenario {
             cluster.lose("barrier", "positionsRequest", "keepAliveRequest", "transferRequest", "forward")
             calls += (questions(holder) + [put()]).map { cluster.send($0, to: member) }
         }
-        let index = member.status.appliedIndex
+        let (index, term) = (member.status.appliedIndex, leader.replica.raftTerm)
         member.held = [.snapshots]
         try damage(member, isConsistent: isConsistent)
         try expect("the detection", in: 0...(isConsistent ? 200 : 330)) { member.status.agreement == .diverged }
         try expectNotices([.stateDiverged(index, isConsistent ? .outvoted(at: index) : .memory)], of: member)
         let kinds = calls.isEmpty ? [] : Array(repeating: "diverged", count: calls.count - 1) + ["outcomeUnknown"]
         try expect((waits + calls).map(\.kind), ["diverged", "outcomeUnknown"] + kinds, "the pending requests")
-        let refused = cluster.send(read("/a", .local), to: member)
-        try expect(refused, "diverged")
-        try expect(refused.reply?.revision, .zero, "the revision of a diverged member")
+        for refused in try sendSingly([read("/a", .local), read(), put(), .cluster], to: member) {
+            try expect(refused, "diverged")
+            try expect(refused.reply?.revision, .zero, "the revision of a diverged member")
+        }
         let next = try awaitLeader(within: 0)
         try require(next !== member, "a diverged member leads")
+        try expect(next.replica.raftTerm, member === leader ? term.next : term, "the term")
         cluster.lose()
+        // Its log still counts towards a quorum.
+        cluster.paused = cluster.members.filter { $0 !== member && $0 !== next }
         try write(at: next)
+        cluster.paused = []
         let start = cluster.now
         try cluster.pass(450)
         let requests = times(of: "snapshotRequest", from: member, to: next, since: start + 1)
@@ -109,10 +118,16 @@ extension ReplicaScenario {
             try expect(cluster.send(read(), to: member), "answer")
             try expectNotices([.statesDivided(index)], of: member)
         }
-        // The same damage again undoes it.
-        try damage(followers[0], isConsistent: true)
-        try expect("the agreement", in: 0...200) { cluster.members.allSatisfy { $0.status.agreement == .agreed } }
-        for member in cluster.members { try expectNotices([.statesAgreeAgain(index)], of: member) }
+        // The same damage again undoes it, and so does a restart.
+        if rotate(true, false) {
+            try damage(followers[0], isConsistent: true)
+        } else {
+            try followers[0].restart(now: cluster.now)
+        }
+        try expect("the agreement", in: 0...rotate(200, 1000)) {
+            cluster.members.allSatisfy { $0.status.agreement == .agreed }
+        }
+        for member in rotate(cluster.members, [leader]) { try expectNotices([.statesAgreeAgain(index)], of: member) }
         try write(at: leader)
     }
 
@@ -127,7 +142,8 @@ extension ReplicaScenario {
             try write(at: leader)
             try expect("the end of writes", in: 1000...1000) { leader.status.agreement == .divided }
             try expectNotices([.statesDivided(leader.status.appliedIndex)], of: leader)
-            try expect(cluster.send(put(), to: leader), "readOnly")
+            try cluster.pass(200)
+            for member in [leader, followers[0]] { try expect(cluster.send(put(), to: member), "readOnly") }
         } else {
             // A voter that finds the fault in its own memory ends the dispute.
             let isDamaged = followers[0].replica.damageState { $0.damageStoredNode(key("/a"), byte: 2) }
@@ -156,9 +172,10 @@ extension ReplicaScenario {
         try expect("the halt", in: 0...(isFoundBySnapshot ? 0 : 330)) { member.halt == .corruptState }
         try expect(waiting.kind, "diverged", "a pending request")
         try expect(member.disk.names.filter { $0.hasPrefix("snapshot") }, [], "the snapshots of a corrupt state")
+        try member.restart(now: cluster.now)
+        try expect(cluster.send(read(), to: member), "answer", after: 0...1000)
     }
 
-    /// Nothing of the diverged state survives: no job, entry, hash, comparison or snapshot.
     private func divergeDuringJob() throws {
         let (leader, followers) = try form {
             ($0.stateChecks, $0.snapshots, $0.jobThreshold) = (Self.quickChecks, SnapshotSettings(logBytes: 3000), 30)

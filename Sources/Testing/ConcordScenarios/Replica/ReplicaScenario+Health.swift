@@ -10,7 +10,12 @@ extension ReplicaScenario {
     private typealias Source = CheckDefinition.Source
 
     var healthEpisodes: [Episode] {
-        [("probes", probe), ("streaks", countStreaks), ("silent voter", skipSilentVoter), ("reports", reportChecks)]
+        [
+            Episode("voters confirm a failed probe in rotation, and a stalled or lost probe is void", probe),
+            Episode("a status changes after enough rounds in a row, and flapping doubles them", countStreaks),
+            Episode("a silent voter is skipped in the next rounds", skipSilentVoter),
+            Episode("a reported check fails after its TTL, and its instance is removed on time", reportChecks),
+        ]
     }
 
     private static func probe(timeout: UInt64) -> Probe {
@@ -80,6 +85,7 @@ extension ReplicaScenario {
         try expect(leader.replica.probeMetrics, metrics, "the metrics")
         try expect("a round", in: 0...1000) { !leader.probes.isEmpty }
         try expect("the end of a lost probe", in: 5400...5500) { leader.replica.probeMetrics.voidResults == 3 }
+        try expect("the round after it", in: 0...1000) { leader.probes.count == 2 }
     }
 
     /// Each fall soon after a recovery doubles the rounds of the next recovery. A sole voter needs no confirmation.

@@ -10,8 +10,11 @@ import ConcordState
 extension ReplicaScenario {
     var leaseEpisodes: [Episode] {
         [
-            ("leases", expireLease), ("many leases", expireManyLeases), ("TTLs", expireInOrder), ("renewal", renewLate),
-            ("paused lease", pauseLease),
+            Episode("a lease expires 3% after its TTL and no earlier", expireLease),
+            Episode("many leases that expire together take several entries", expireManyLeases),
+            Episode("leases and nodes expire in the order of their deadlines", expireInOrder),
+            Episode("a renewal holds an expiry back, or waits for one that is proposed", renewLate),
+            Episode("a stalled leader does not count the stall against leases", pauseLease),
         ]
     }
 
@@ -59,8 +62,9 @@ extension ReplicaScenario {
         try cluster.settle()
         let next = rotate(leader, followers[0])
         try makeLeader(next)
-        let last = next.status.lastIndex
+        let (last, revision) = (next.status.lastIndex, next.status.revision.rawValue)
         try expect("the expiry", in: 1031...1034) { next.replica.state.leasesCount == 0 }
+        try expect(next.status.revision.rawValue - revision, UInt64(count), "the revisions of the expiries")
         var sizes: [Int] = []
         for entry in next.log.entries where entry.index > last {
             for command in try CommandBatch.decode(entry.payload) {

@@ -12,9 +12,16 @@ import ConcordStorage
 extension ReplicaScenario {
     var membershipEpisodes: [Episode] {
         [
-            ("formation", formSlowly), ("different lists", listOtherMembers), ("new member", addMember),
-            ("removed member", removeMember), ("moved member", moveMember), ("late cancellation", cancelLate),
-            ("member info", recordInfo), ("strangers", meetStrangers),
+            Episode("a cluster forms once all have met, and refuses a member with a wiped volume", formSlowly),
+            Episode("members with different lists announce once, and form no cluster", listOtherMembers),
+            Episode(also: "an announcement counts until its sender is replaced", judgeAnnouncement),
+            Episode("a new member votes once it has caught up, and can be cancelled until then", addMember),
+            Episode("a removed member halts, and fails its pending requests", removeMember),
+            Episode("the leader learns a moved member's address from a follower", moveMember),
+            Episode("a cancellation in the log holds the joint configuration back", cancelLate),
+            Episode("an address in a handshake counts at once", learnAddress),
+            Episode(also: "the leader logs a new address once, and again if that entry is lost", recordInfo),
+            Episode("a member dials a bounded number of strangers, for a limited time", meetStrangers),
         ]
     }
 
@@ -25,8 +32,11 @@ extension ReplicaScenario {
         for body in [.cluster, .backup(.local, minimum: .zero), .transferLeadership(to: nil)] as [Body] {
             try expect(cluster.send(body, to: members[0]), "recovering")
         }
-        try expect(cluster.send(put(), to: members[0], timeout: 100), "recovering", after: 100...150)
-        let waiting = cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: members[0])
+        for body in [put(), read()] {
+            try expect(cluster.send(body, to: members[0], timeout: 100), "recovering", after: 100...150)
+        }
+        let grants = members.map { cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: $0) }
+        let renewals = members.map { cluster.send(renewal(LeaseID(9)), to: $0) }
         // A member is wiped before the cluster forms. Its late handshake must not bring its old id back.
         let wiped = add("m2", listed: members.map(\.name))
         cluster.paused = [wiped]
@@ -43,7 +53,8 @@ extension ReplicaScenario {
         members[0].start.record.initialConfiguration?.encode(into: &hashed)
         try expect(id.rawValue, SipHash128.hash(hashed.bytes), "the cluster's id")
         for member in members { try expectNotices([.formed(id)], of: member) }
-        try expect(waiting, "applied", after: 0...1500)
+        for call in grants { try expect(call, "applied", after: 0...1500) }
+        for call in renewals { try expect(call, "answer", after: 0...1500) }
         cluster.paused = []
         cluster.connect(wiped, members[1])
         try expect("the halt", in: 0...0) {
@@ -58,8 +69,12 @@ extension ReplicaScenario {
         for (member, other) in zip(cluster.members, cluster.members.reversed()) {
             try expectNotices([.listDiffers(peer: other.id)], of: member)
             try expect(times(of: "announce", from: member, since: 0).count, 1, "the announcements")
+            try require(!member.replica.isFormed, "different lists form a cluster")
         }
-        // An announcement is judged once all members are known, and no longer counts once its sender is replaced.
+    }
+
+    /// An announcement is judged once all members are known.
+    private func judgeAnnouncement() throws {
         try start(3) { if $0.record.name == "m1" { $0.listed[0].peerAddress = "other:2" } }
         let members = cluster.members
         cluster.connect(members[1])
@@ -79,10 +94,10 @@ extension ReplicaScenario {
 
     private func addMember() throws {
         let (leader, followers) = try form()
-        let joiner = add(random.draw(from: ["m3", followers[0].name]))
+        let joiner = add(fork(among: ["m3", followers[0].name]))
         let isReplacement = joiner.name != "m3"
         try joiner.restart(now: cluster.now) { $0.peerAddress = "new:2" }
-        try expect(cluster.send(put(), to: joiner), "recovering")
+        for body in [put(), Self.localBackup] { try expect(cluster.send(body, to: joiner), "recovering") }
         let addition = MemberAddition(id: joiner.id.rawValue, name: joiner.name, peerAddress: joiner.address)
         let change = ChangeMembersOperation(add: [addition], remove: isReplacement ? [followers[0].id.rawValue] : [])
         cluster.cutOff = [joiner]
@@ -92,6 +107,8 @@ extension ReplicaScenario {
         }
         try apply(.changeMembers(change), at: followers[1])
         try expect(try view(at: leader).changeWaitsFor, "\(joiner.name) to catch up", "what the change waits for")
+        let second = ChangeMembersOperation(remove: [leader.id.rawValue])
+        try expect(cluster.send(.write(.changeMembers(second), .none), to: leader), "memberChangeUnderWay")
         try require(
             cluster.members.dropLast().allSatisfy { $0.targets.contains("new:2") }, "the learner is not dialled")
         let refusal = isReplacement ? "ambiguousName" : "notVoter"
@@ -100,12 +117,15 @@ extension ReplicaScenario {
         guard rotate(true, true, false) else {
             try apply(.cancelMemberChange, at: leader)
             try expect(try view(at: leader).members.count, 3, "the members after the cancellation")
+            try expect(leader.replica.state.members.former, [joiner.id.rawValue], "the former members")
             return try expect("the last dial", in: 10_000...10_000 + Self.slack) { !leader.targets.contains("new:2") }
         }
         cluster.cutOff = []
         cluster.connect(joiner)
         try expect("the promotion", in: 0...500) { joiner.replica.isVoter }
         let after = try view(at: joiner)
+        try expect(joiner.status.stateHash, leader.status.stateHash, "the state of the new member")
+        try require(joiner.targets.contains(leader.address), "the new member does not dial")
         try expect(after.members.map(\.roleName), Array(repeating: "voter", count: isReplacement ? 3 : 4), "the roles")
         try expect(after.changeWaitsFor, "", "what no change waits for")
         let infos = joiner.replica.state.members.members.compactMap(\.info?.peerAddress)
@@ -114,10 +134,11 @@ extension ReplicaScenario {
 
     private func removeMember() throws {
         let (leader, followers) = try form()
-        let (member, isAway) = (random.draw(from: [leader, followers[0]]), rotate(false, true, true))
+        let (member, isAway) = (fork(among: [leader, followers[0]]), rotate(false, true, true))
         let waiting = cluster.send(poll(wait: 60_000), to: member, timeout: 60_000)
         try cluster.settle()
         if isAway { try isolate(member) }
+        let writes = try sendSingly(isAway ? [put()] : [], to: member, timeout: 60_000)
         let change = ChangeMembersOperation(remove: [member.id.rawValue])
         let call = cluster.send(.write(.changeMembers(change), .none), to: followers[1])
         try expect(call, "applied", after: 0...(isAway ? 2500 : 0))
@@ -129,7 +150,9 @@ extension ReplicaScenario {
         if reconnects { cluster.connect(member, followers[1]) }
         let limit: UInt64 = isAway && !reconnects ? 500 : 0
         try expect("the halt", in: 0...limit) { if case .removed = member.halt { true } else { false } }
-        try expect(waiting.kind, "noLeader", "a pending request")
+        for call in [waiting] + writes { try expect(call.kind, "noLeader", "a pending request") }
+        try write(at: try awaitLeader(within: 200))
+        try expect(followers[1].replica.votersCount, 2, "the voters")
         let isDialled = cluster.members.contains { $0.targets.contains(member.address) }
         try require(reconnects || isDialled, "a removed member gets no answers")
     }
@@ -188,13 +211,15 @@ extension ReplicaScenario {
         try expect(leader.replica.votersCount, cancels ? 3 : 4, "the voters")
     }
 
-    /// A handshake counts at once. The leader logs it in one entry, and again if that entry is lost.
-    private func recordInfo() throws {
+    private func learnAddress() throws {
         let (leader, followers) = try form()
         followers[0].inputs.append(.peerConnected(leader.movedIdentity))
         try cluster.turn(followers[0])
         try expect(followers[0].status.leaderClientURL, "http://moved:1", "the leader's URL")
         try require(followers[0].targets.contains("moved:2"), "the new address is not dialled")
+    }
+
+    private func recordInfo() throws {
         let (next, others) = try form()
         let last = next.status.lastNumber
         cluster.cutOff = [next]

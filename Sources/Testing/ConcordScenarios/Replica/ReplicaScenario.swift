@@ -18,7 +18,7 @@ final class ReplicaScenario: Scenario {
     typealias Times = ClosedRange<UInt64>
     typealias Body = ReplicaRequest.Body
 
-    private static let episodesPerSeed = 7
+    private static let stepsPerSeed = 7
     /// Overdue requests are looked for this often.
     static let slack: UInt64 = 50
     static let localBackup = Body.backup(.local, minimum: .zero)
@@ -26,9 +26,10 @@ final class ReplicaScenario: Scenario {
     var trace: ((String) -> Void)?
     private(set) var stepsCount = 0
     var random: SeededRandom
+    var paths: Paths?
     private let seed: UInt64
-    /// How often the seeds before this one have run the current episode.
-    private var round = 0
+    /// How often the seeds before this one have run the current episode. In a test, the first `rotate` forks.
+    private var round: Int?
     private(set) var cluster: ScriptedCluster
     private var configure: (inout ReplicaStart) -> Void = { _ in }
 
@@ -38,28 +39,33 @@ final class ReplicaScenario: Scenario {
         cluster = ScriptedCluster(now: 0)
     }
 
-    func run() throws {
-        let all =
-            requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
+    var episodes: [Episode] {
+        requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
             + workEpisodes + leaseEpisodes + healthEpisodes + watchEpisodes + accessEpisodes
-        for offset in 0..<ReplicaScenario.episodesPerSeed {
-            let number = Int(seed % 1_000_000_000) * ReplicaScenario.episodesPerSeed + offset
-            let (name, episode) = all[number % all.count]
-            round = number / all.count
+    }
+
+    func run() throws {
+        let steps = Episode.steps(episodes)
+        for offset in 0..<ReplicaScenario.stepsPerSeed {
+            let number = Int(seed % 1_000_000_000) * ReplicaScenario.stepsPerSeed + offset
+            round = number / steps.count
             stepsCount += 1
-            trace?(name)
-            defer { (cluster.filter, cluster.afterTurn) = ({ _ in true }, { _, _ in }) }
-            do {
-                try episode()
-                try checkRest()
-            } catch {
-                throw Violation("\(name): \(error)")
-            }
+            for episode in steps[number % steps.count] { try naming(episode) { try runAlone(episode) } }
         }
     }
 
+    func runAlone(_ episode: Episode) throws {
+        defer { (cluster.filter, cluster.afterTurn) = ({ _ in true }, { _, _ in }) }
+        try episode.run()
+        try checkRest()
+    }
+
     /// Returns the options in turn, so that any 30 consecutive seeds take each of up to three.
-    func rotate<Option>(_ options: Option...) -> Option { options[round % options.count] }
+    func rotate<Option>(_ options: Option...) -> Option {
+        let round = round ?? fork(among: Array(options.indices))
+        self.round = round
+        return options[round % options.count]
+    }
 
     private func checkRest() throws {
         try cluster.settle()
@@ -148,6 +154,10 @@ final class ReplicaScenario: Scenario {
         .poll(.node(NodeQuery(key: key(path))), .node(key(path)), after: nil, minimum: .zero, waitMilliseconds: wait)
     }
 
+    func pollLock() -> Body {
+        .poll(.coordination(.lock(key("/l"))), .lock(key("/l")), after: nil, minimum: .zero, waitMilliseconds: 9000)
+    }
+
     func claim(_ lease: LeaseID, wait: UInt64) -> Body {
         .write(.lock(.acquire(LockClaimRequest(lock: key("/l"), lease: lease, waitMilliseconds: wait))), .none)
     }
@@ -172,9 +182,9 @@ final class ReplicaScenario: Scenario {
 
     /// Sends each request in a turn of its own.
     @discardableResult
-    func sendSingly(_ bodies: [Body], to member: ScriptedMember) throws -> [Call] {
+    func sendSingly(_ bodies: [Body], to member: ScriptedMember, timeout: UInt64 = 5000) throws -> [Call] {
         try bodies.map { body in
-            let call = cluster.send(body, to: member)
+            let call = cluster.send(body, to: member, timeout: timeout)
             try cluster.settle()
             return call
         }
@@ -189,6 +199,12 @@ final class ReplicaScenario: Scenario {
         let call = cluster.send(.write(.lease(.grant(ttlMilliseconds: ttl)), .none), to: member)
         try expect(call, "applied")
         return LeaseID(call.reply?.revision.rawValue ?? 0)
+    }
+
+    func backUp(_ member: ScriptedMember) throws -> BackupSource {
+        let call = try sendSingly([Self.localBackup], to: member)[0]
+        guard case .backup(let source) = call.reply?.result else { throw Violation("there is no backup") }
+        return source
     }
 
     func leads(_ member: ScriptedMember) -> String { "\(member.name) at http://\(member.name):1 leads" }

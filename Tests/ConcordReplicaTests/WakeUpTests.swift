@@ -22,8 +22,9 @@ import Testing
         for _ in 0..<40 {
             cluster.members.replicas[0].step(.logDurable(written))
             written = cluster.members.replicas[0].takeEffects().logWrites.last?.sequence ?? written
-            let next = cluster.members.replicas[0].events(of: .subtree(.root), after: revision, limit: .max)
-            guard case .events(let events, let through) = next else { break }
+            let state = cluster.members.replicas[0].state
+            guard revision < state.revision, revision.next >= state.historyFloor else { continue }
+            let (events, through) = state.events(of: .subtree(.root), after: revision, limit: .max)
             (revision, seenCount) = (through, seenCount + events.count)
         }
         #expect(seenCount == 20)

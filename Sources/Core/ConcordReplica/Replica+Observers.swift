@@ -61,12 +61,6 @@ extension Replica {
     /// Whether a job is applying the next entry.
     package var appliesEntryInJob: Bool { entryJob != nil }
 
-    /// Returns whether a request on this member is waiting for the lock claim.
-    package func awaitsLock(_ claim: LockClaim) -> Bool { lockWaits.contains(claim) }
-
-    /// Returns whether a long poll has passed its read barrier and is waiting for a change.
-    package func awaitsChange(_ request: RequestID) -> Bool { polls.contains(request) }
-
     /// Simulates memory corruption so that tests and the simulator can exercise its detection.
     package mutating func damageState(_ body: (inout StateMachine) -> Bool) -> Bool {
         // A running job has an intact copy, which would undo the damage.

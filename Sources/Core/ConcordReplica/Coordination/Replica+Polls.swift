@@ -30,8 +30,6 @@ struct PollTable: Sendable {
         historyMark = state.historyMark
     }
 
-    func contains(_ request: RequestID) -> Bool { waiting[request] != nil }
-
     mutating func append(_ read: PendingRead, _ poll: Poll) {
         waiting[read.request] = (read, poll)
         bySubject[poll.subject, default: []].insert(read.request)

@@ -81,14 +81,6 @@ package struct ChangedSubjects: Sendable {
     package var mayBeEvicted: Bool
 }
 
-/// Events for a watcher.
-package enum WatchEvents: Sendable {
-    /// All matching events up to and including revision `through`. A revision is never split.
-    case events([Event], through: Revision)
-    /// The events the watcher needs have been evicted from the history.
-    case compacted
-}
-
 extension Replica {
     package var revision: Revision { state.revision }
 
@@ -111,20 +103,6 @@ extension Replica {
         tracksChanges && state.revision > polls.notifiedRevision && state.fillsHistory(since: polls.historyMark)
     }
 
-    /// Returns the next events of a watch, never splitting a revision. Call only between entries.
-    package func events(
-        of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max
-    ) -> WatchEvents {
-        guard revision < state.revision else { return .events([], through: revision) }
-        guard revision.next >= state.historyFloor else { return .compacted }
-        let (events, through) = state.events(of: subject, after: revision, limit: limit, bytesMax: bytesMax)
-        return .events(events, through: through)
-    }
-
-    /// Returns the current state of a subject that is watched as a whole, such as a lock or a service's instances.
-    package func watchedState(_ query: Query) -> QueryResult { state.answer(query) }
-
-    /// Returns the starting point of a watch whose read barrier has completed.
     func start(of request: WatchRequest) -> WatchStart {
         let after = request.after ?? state.revision
         var start = WatchStart(revision: after)

@@ -54,11 +54,6 @@ extension Replica {
         return gate
     }
 
-    /// Checks a watcher. Call this before sending it any events.
-    package func denial(watching subject: WatchSubject, to principal: Principal) -> AccessDenial? {
-        state.isAccessEnabled ? state.denial(watching: subject, to: principal, clock: accessClock) : nil
-    }
-
     // MARK: Time
 
     /// The cluster clock, extrapolated since the leader last reported it, so that tokens also expire on a member that
@@ -201,7 +196,7 @@ extension Replica {
         case .query(let query): return state.denial(of: query, to: principal, clock: clock)
         case .poll(let poll):
             return state.denial(of: poll.query, to: principal, clock: clock)
-                ?? denial(watching: poll.subject, to: principal)
+                ?? state.denial(watching: poll.subject, to: principal, clock: clock)
         case .watch(let watches):
             let caller = state.access.identify(principal, clock: clock)
             for watch in watches { if let denial = state.denial(watching: watch.subject, to: caller) { return denial } }

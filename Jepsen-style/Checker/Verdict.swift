@@ -1,13 +1,13 @@
 /// The result of checking a history.
 package enum Verdict: Equatable, Sendable {
     case valid
-    case violation(Violation)
+    case violation(HistoryViolation)
     /// The check was inconclusive for the given reason, such as a timeout. This never counts as a pass.
     case unknown(String)
 }
 
 /// A violated guarantee with a minimized counterexample.
-package struct Violation: Equatable, Sendable {
+package struct HistoryViolation: Equatable, Sendable {
     /// One human-readable sentence on what was expected and what was observed.
     package var explanation: String
     /// The counterexample, in invocation order. These operations are invalid on their own and, if the checker had time

@@ -5,7 +5,7 @@ import Foundation
 
 let arguments = Program.arguments
 // Trials launch this program again for the clients that they freeze or kill.
-if let holder = LockHolder(arguments) { exit(holder.run()) }
+if let holder = HolderProgram(arguments) { exit(holder.run()) }
 if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
 if let job = LibraryJob(arguments) { exit(await job.run()) }
 if let worker = QueueWorker(arguments) { exit(await worker.run()) }

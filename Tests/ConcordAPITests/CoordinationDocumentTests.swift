@@ -140,15 +140,15 @@ import Testing
 
     @Test func `watch requests round-trip and invalid options are refused`() throws {
         let text = #"{"watches":[{"id":"a","path":"/a","scope":"subtree","after":7,"progress":"5s","values":false}]}"#
-        var watch = WatchRequest.Watch(id: "a", path: "/a")
+        var watch = WatchListRequest.Watch(id: "a", path: "/a")
         watch.scope = .subtree
         watch.after = 7
         watch.progressMilliseconds = 5000
         watch.values = false
-        #expect(try request(WatchRequest.self, text).watches == [watch])
-        #expect(try request(WatchRequest.self, self.text(WatchRequest(watches: [watch]))).watches == [watch])
+        #expect(try request(WatchListRequest.self, text).watches == [watch])
+        #expect(try request(WatchListRequest.self, self.text(WatchListRequest(watches: [watch]))).watches == [watch])
         expectRefused(
-            WatchRequest.self,
+            WatchListRequest.self,
             [
                 "{}", #"{"watches":[{"id":"a"}]}"#, #"{"watches":[{"id":"a","path":"/a","scope":"all"}]}"#,
                 #"{"watches":[{"id":"a","path":"/a","from":1,"after":1}]}"#,

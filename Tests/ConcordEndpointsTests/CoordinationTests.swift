@@ -11,7 +11,7 @@ extension EndpointFixture {
     static func answer(to query: CoordinationQuery) -> CoordinationAnswer {
         let lease = LeaseView(
             id: LeaseID(0x3E8), ttlMilliseconds: 10_000, isRenewable: true, changeRevision: Revision(5), ownedCount: 2)
-        let holder = LockHolder(lease: LeaseID(0x3E8), token: Revision(1001), value: Array("me".utf8))
+        let holder = LockTenure(lease: LeaseID(0x3E8), token: Revision(1001), value: Array("me".utf8))
         func lock(_ path: Key) -> LockView {
             LockView(lock: path, holder: holder, queue: [LeaseID(9)], waitersCount: 1, changeRevision: Revision(1002))
         }
@@ -125,7 +125,7 @@ extension EndpointFixture {
                 == "{\"lease\":\"\(id)\",\"revision\":1000,\"ttl_ms\":10000}")
         let held = Refusal(
             .lockHeld, key: key("/x"), number: 2,
-            holder: LockHolder(lease: LeaseID(9), token: Revision(7), value: Array("me".utf8)))
+            holder: LockTenure(lease: LeaseID(9), token: Revision(7), value: Array("me".utf8)))
         let answer = try #require(
             api.answer("POST /v1/locks/x", body: "{\"lease\":\"\(id)\"}", when: EndpointFixture.refused(held)))
         #expect(answer.status == 409 && answer.problem?.code == .lockHeld)

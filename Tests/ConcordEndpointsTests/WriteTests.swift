@@ -30,11 +30,11 @@ import Testing
     }
 
     @Test func `write preconditions follow HTTP semantics`() throws {
-        func condition(_ headers: [String]) -> Condition? {
+        func condition(_ headers: [String]) -> WriteCondition? {
             guard case .put(let put) = api.ask("PUT /v1/kv/a", headers, body: "v")?.operation else { return nil }
             return put.condition
         }
-        #expect(condition([]) == Condition.none)
+        #expect(condition([]) == WriteCondition.none)
         #expect(condition(["If-Match: *"]) == .exists)
         #expect(condition(["If-None-Match: *"]) == .absent)
         #expect(condition(["If-Match: \"5\""]) == .modifiedAt([Revision(5)]))

@@ -73,7 +73,7 @@ import Testing
 
     @Test func `a revision condition stays valid across the batches of a delete`() {
         var machine = family(3)
-        let condition = Condition.modifiedAt([Revision(1)])
+        let condition = WriteCondition.modifiedAt([Revision(1)])
         #expect(machine.delete("/a", condition: condition, recursive: true, batch: 2).result?.number == 2)
         #expect(machine.delete("/a", condition: condition, recursive: true, batch: 2).result?.number == 2)
         #expect(machine.node("/a") == nil)

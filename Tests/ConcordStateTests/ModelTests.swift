@@ -197,7 +197,7 @@ struct ModelRun {
         return Key(Array(text.utf8))
     }
 
-    private mutating func randomCondition(_ key: Key) -> Condition {
+    private mutating func randomCondition(_ key: Key) -> WriteCondition {
         switch random.below(10) {
         case 0: .exists
         case 1: .absent

@@ -90,7 +90,7 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         guard case .acquire(let request) = operation else {
             return applied(OperationResult(status: .lockReleased, key: .root, node: nil))
         }
-        let holder = LockHolder(lease: request.lease, token: Revision(7), value: request.value)
+        let holder = LockTenure(lease: request.lease, token: Revision(7), value: request.value)
         let refusal = Refusal(.lockHeld, key: request.lock, number: 2, holder: holder)
         return .outcome(Outcome(revision: Revision(71), verdict: .refused(refusal)))
     case .write(.transaction, _, _): return applied(OperationResult(status: .comparisonsHeld, key: .root, node: nil))
@@ -136,7 +136,7 @@ private func answer(_ query: CoordinationQuery) -> CoordinationAnswer {
         lease: lease.id, revision: Revision(8))
     func lock(_ key: Key) -> LockView {
         LockView(
-            lock: key, holder: LockHolder(lease: lease.id, token: Revision(8), value: nil), queue: [LeaseID(6)],
+            lock: key, holder: LockTenure(lease: lease.id, token: Revision(8), value: nil), queue: [LeaseID(6)],
             waitersCount: 1, changeRevision: Revision(9))
     }
     switch query {

@@ -22,7 +22,7 @@ func fuzz(_ input: [UInt8]) {
     checkRequest(RegistrationRequest.self, input, isJSON: isJSON != nil)
     checkRequest(RetentionRequest.self, input, isJSON: isJSON != nil)
     checkRequest(DrainRequest.self, input, isJSON: isJSON != nil)
-    checkRequest(WatchRequest.self, input, isJSON: isJSON != nil)
+    checkRequest(WatchListRequest.self, input, isJSON: isJSON != nil)
     if let leases = KeepAliveScan.leases(in: input) {
         let document = try? JSONDocument.decodeRequest(KeepAliveRequest.self, from: input)
         let decoded: [UInt64]? = document?.leases.compactMap { UInt64($0, radix: 16) }

@@ -7,7 +7,7 @@ struct MalformedHistory: Error {
 
 extension Verdict {
     /// Runs `check` and converts its result to a verdict; `nil` means valid.
-    static func of(_ check: () throws(MalformedHistory) -> Violation?) -> Verdict {
+    static func of(_ check: () throws(MalformedHistory) -> HistoryViolation?) -> Verdict {
         do {
             return try check().map { .violation($0) } ?? .valid
         } catch {
@@ -16,13 +16,13 @@ extension Verdict {
     }
 }
 
-extension Violation {
+extension HistoryViolation {
     /// Creates a violation with the operations deduplicated and sorted by invocation.
-    static func of(_ explanation: String, _ operations: [RecordedOperation]) -> Violation {
+    static func of(_ explanation: String, _ operations: [RecordedOperation]) -> HistoryViolation {
         var ordered: [RecordedOperation] = []
         for operation in operations.sorted(by: { ($0.invoked, $0.returned) < ($1.invoked, $1.returned) })
         where ordered.last != operation { ordered.append(operation) }
-        return Violation(explanation, ordered)
+        return HistoryViolation(explanation, ordered)
     }
 }
 

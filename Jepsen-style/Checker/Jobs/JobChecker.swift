@@ -67,7 +67,7 @@ extension JobHistory {
     }
 
     /// Finds the earliest time at which too many jobs of a lock worked without an exception.
-    fileprivate func overlap() -> Violation? {
+    fileprivate func overlap() -> HistoryViolation? {
         var crowds: [[Stretch]] = []
         for lock in locks {
             var working: [Stretch] = []
@@ -104,13 +104,13 @@ extension JobHistory {
         strikes(on: job).compactMap { exception($0, for: job) }.sorted { $0.lowerBound < $1.lowerBound }
     }
 
-    fileprivate func fencingViolation() -> Violation? {
+    fileprivate func fencingViolation() -> HistoryViolation? {
         var newest: [HistoryValue: Write] = [:]
         var succeeded: Set<Int> = []
         for write in writes where write.operation.outcome == .ok {
             let job = jobs[write.job]
             let before = newest[job.lock]
-            func found(_ sentence: String) -> Violation {
+            func found(_ sentence: String) -> HistoryViolation {
                 let pair = (before.flatMap { $0.job == write.job ? nil : [$0] } ?? []) + [write]
                 return violation(
                     "At \(seconds(write.time)), the resource of \(job.lock.label) \(sentence).", pair.map(\.job),
@@ -137,7 +137,7 @@ extension JobHistory {
     /// Adds the jobs and the fault to the sentence that states a violation.
     private func violation(
         _ sentence: String, _ indices: [Int], at time: Int64, _ writes: [RecordedOperation] = []
-    ) -> Violation {
+    ) -> HistoryViolation {
         let involved = indices.map { jobs[$0] }.sorted { $0.first < $1.first }
         var sentences = [sentence] + involved.map(\.description)
         var causes: [RecordedOperation] = []

@@ -101,7 +101,7 @@ private struct ScheduleHistory {
 
     // MARK: Safety
 
-    func repetition(retries: Bool) -> Violation? {
+    func repetition(retries: Bool) -> HistoryViolation? {
         if !retries, let (first, second) = Self.pair(among: starts) {
             return .of("Period \(first.period) had two starts.", [first.operation, second.operation])
         }
@@ -135,7 +135,7 @@ private struct ScheduleHistory {
         return nil
     }
 
-    func falseRecord() -> Violation? {
+    func falseRecord() -> HistoryViolation? {
         if let success = successes.first(where: { !completed.contains($0.token) }) {
             return .of(
                 "The run of token \(success.token) is recorded as a success, but its job did not finish.",
@@ -178,7 +178,7 @@ private struct ScheduleHistory {
         }
     }
 
-    func omission(retries: Bool) -> Violation? {
+    func omission(retries: Bool) -> HistoryViolation? {
         for (period, span) in undisturbed {
             let asking = attempts.filter {
                 $0.argument["period"] == .int(period) && $0.argument["punctual"] == .bool(true)

@@ -47,7 +47,7 @@ struct AppendHistory {
     private(set) var transactions: [Transaction] = []
     private(set) var lists: [List] = []
     /// The first completion whose steps differ from those of its invocation.
-    private(set) var mismatchedCompletion: Violation?
+    private(set) var mismatchedCompletion: HistoryViolation?
     private var numbersOfKeys: [HistoryValue: Int] = [:]
     private var numbersOfProcesses: [HistoryValue: Int] = [:]
 
@@ -113,7 +113,8 @@ struct AppendHistory {
             }
         }
         guard let difference else { return }
-        mismatchedCompletion = Violation("T1's completion does not match its invocation: \(difference)", [operation])
+        mismatchedCompletion = HistoryViolation(
+            "T1's completion does not match its invocation: \(difference)", [operation])
     }
 
     private mutating func parse(

@@ -32,7 +32,7 @@ enum CounterChecker {
             let upperBound = bounds.upperBound(for: read)
             if value < lowerBound || value > upperBound {
                 return .violation(
-                    Violation(
+                    HistoryViolation(
                         "A read returned \(value); between \(lowerBound) and \(upperBound) is possible.",
                         bounds.evidence(against: read, value: value)))
             }

@@ -42,7 +42,7 @@ enum CycleAnomalies {
         return name + (kinds.contains(.realTime) ? "-realtime" : kinds.contains(.process) ? "-process" : "")
     }
 
-    static func violation(_ cycle: [DependencyGraph.Edge], in history: AppendHistory) -> Violation {
+    static func violation(_ cycle: [DependencyGraph.Edge], in history: AppendHistory) -> HistoryViolation {
         var transactions: [Int] = []
         for edge in cycle { transactions += [edge.from] + witnesses(of: edge, in: history) }
         let named = NamedTransactions(transactions, history)

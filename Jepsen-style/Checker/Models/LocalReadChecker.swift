@@ -25,7 +25,7 @@ package enum LocalReadChecker {
         }
     }
 
-    private static func wrongValue(_ read: RecordedOperation, _ writes: [RecordedOperation]) -> Violation? {
+    private static func wrongValue(_ read: RecordedOperation, _ writes: [RecordedOperation]) -> HistoryViolation? {
         let source = writes.first { $0.argument == read.result && $0.outcome != .fail && $0.invoked < read.returned }
         guard source != nil || read.result == .null else {
             return .of("a local read returned \(read.result.label), which nobody had written", [read])

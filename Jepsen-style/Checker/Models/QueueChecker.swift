@@ -36,7 +36,7 @@ struct QueueHistory {
     private(set) var dequeues: [Dequeue] = []
     /// Unanswered dequeues. Each may have removed any one value.
     private(set) var unknown: [RecordedOperation] = []
-    private(set) var outOfOrderDrain: Violation?
+    private(set) var outOfOrderDrain: HistoryViolation?
 
     init(_ operations: [RecordedOperation]) throws(InvalidOperation) {
         for operation in operations where operation.outcome != .fail {
@@ -125,7 +125,7 @@ struct QueueHistory {
                 continue
             }
             if outOfOrderDrain == nil, let latest, source.returned < latest.invoked {
-                outOfOrderDrain = Violation(
+                outOfOrderDrain = HistoryViolation(
                     "\(source.argument) was enqueued before \(latest.argument), and drained after it.",
                     [source, latest, dequeue.operation])
             }
@@ -218,7 +218,7 @@ struct QueueSearch {
             let kept = minimalCounterexample(stuck: stuck, limits: limits).map { operations[$0] }
                 .filter { seen.insert($0.invoked).inserted }
             return .violation(
-                Violation(
+                HistoryViolation(
                     "These operations on an initially empty queue are not linearizable.",
                     kept.sorted { $0.invoked < $1.invoked }))
         }

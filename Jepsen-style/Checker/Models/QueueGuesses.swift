@@ -26,7 +26,8 @@ struct QueueGuesses {
         switch isExplained(limits) {
         case true?: return .valid
         case false?:
-            return .violation(Violation("A non-empty queue was reported as empty.", minimalCounterexample(limits)))
+            return .violation(
+                HistoryViolation("A non-empty queue was reported as empty.", minimalCounterexample(limits)))
         case nil: return .unknown("out of time while enumerating the results of unanswered dequeues")
         }
     }

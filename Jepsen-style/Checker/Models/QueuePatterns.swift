@@ -13,7 +13,7 @@ struct QueuePatterns {
     private let history: QueueHistory
     private var items: [Item] = []
     private var places: [HistoryValue: Int] = [:]
-    private var invalidDequeue: Violation?
+    private var invalidDequeue: HistoryViolation?
     private let firstUnknown: Int
 
     init(_ history: QueueHistory) {
@@ -28,17 +28,18 @@ struct QueuePatterns {
             guard let place = places[dequeue.value] else {
                 invalidDequeue =
                     invalidDequeue
-                    ?? Violation("\(dequeue.value) was dequeued but never enqueued.", [operation])
+                    ?? HistoryViolation("\(dequeue.value) was dequeued but never enqueued.", [operation])
                 continue
             }
             let enqueue = items[place].enqueue
             if let other = items[place].dequeue {
                 invalidDequeue =
-                    invalidDequeue ?? Violation("\(dequeue.value) was dequeued twice.", [enqueue, other, operation])
+                    invalidDequeue
+                    ?? HistoryViolation("\(dequeue.value) was dequeued twice.", [enqueue, other, operation])
             } else if operation.returned < enqueue.invoked {
                 invalidDequeue =
                     invalidDequeue
-                    ?? Violation("\(dequeue.value) was dequeued before it was enqueued.", [operation, enqueue])
+                    ?? HistoryViolation("\(dequeue.value) was dequeued before it was enqueued.", [operation, enqueue])
             }
             items[place].dequeue = operation
         }
@@ -53,17 +54,17 @@ struct QueuePatterns {
         return .valid
     }
 
-    func violation() -> Violation? {
+    func violation() -> HistoryViolation? {
         violationOfValues() ?? notEmpty()
     }
 
     /// Checks every pattern except the one for dequeues that found the queue empty.
-    func violationOfValues() -> Violation? {
+    func violationOfValues() -> HistoryViolation? {
         invalidDequeue ?? overtaking() ?? notTaken()
     }
 
     /// Finds a value that was enqueued before another but dequeued after it.
-    private func overtaking() -> Violation? {
+    private func overtaking() -> HistoryViolation? {
         let before = items.filter { $0.dequeue != nil && $0.enqueue.outcome == .ok }
             .sorted { $0.enqueue.returned < $1.enqueue.returned }
         var next = 0
@@ -77,7 +78,7 @@ struct QueuePatterns {
                 next += 1
             }
             guard let latest, dequeue.returned < latest.dequeue.invoked else { continue }
-            return Violation(
+            return HistoryViolation(
                 "\(latest.item.enqueue.argument) was enqueued before \(item.enqueue.argument), and dequeued after it.",
                 [latest.item.enqueue, item.enqueue, dequeue, latest.dequeue])
         }
@@ -86,7 +87,7 @@ struct QueuePatterns {
 
     /// Finds lost values: no dequeue returned them, although a later value was dequeued or a later drain emptied the
     /// queue. Each such value must be explained by a separate unanswered dequeue that began early enough.
-    private func notTaken() -> Violation? {
+    private func notTaken() -> HistoryViolation? {
         var missing: [Item] = []
         let drains = LaterDrains(history.dequeues.filter { $0.value == .null && $0.isOfDrain }.map(\.operation))
         let taken = items.filter { $0.dequeue != nil }.sorted { $0.enqueue.invoked > $1.enqueue.invoked }
@@ -118,7 +119,7 @@ struct QueuePatterns {
         return nil
     }
 
-    private func lost(_ missing: ArraySlice<Item>, unknown: Int, last: Item) -> Violation {
+    private func lost(_ missing: ArraySlice<Item>, unknown: Int, last: Item) -> HistoryViolation {
         let begun = history.unknown.filter { $0.invoked < last.deadline ?? 0 }
         var operations = begun
         var named = Set(begun.map(\.invoked))
@@ -132,14 +133,14 @@ struct QueuePatterns {
             where named.insert(operation.invoked).inserted { operations.append(operation) }
         }
         let what = last.reason?.function == "drain" ? "the queue was drained" : "a later one was dequeued"
-        return Violation(
+        return HistoryViolation(
             "\(last.enqueue.argument) was enqueued and never dequeued, though \(what).",
             operations.sorted { $0.invoked < $1.invoked })
     }
 
     /// Finds an empty result although, throughout the operation, some value was certainly present (enqueued, with no
     /// dequeue of it begun). A drain finds the queue empty only after it has removed its values.
-    private func notEmpty() -> Violation? {
+    private func notEmpty() -> HistoryViolation? {
         let empties = history.dequeues.filter { $0.value == .null }.map { ($0.operation, emptyFrom($0)) }
         guard !empties.isEmpty else { return nil }
         let surely = items.filter { $0.enqueue.outcome == .ok && $0.enqueue.returned < presentUntil($0) }
@@ -150,7 +151,7 @@ struct QueuePatterns {
             guard begun > 0, stretches[begun - 1].end > empty.returned else { continue }
             let covering = chain(surely[stretches[begun - 1].items], from: from, to: empty.returned)
             let what = empty.function == "drain" ? "a drain found it empty" : "it was found empty"
-            return Violation("The queue was not empty, but \(what).", evidence(covering, empty, from: from))
+            return HistoryViolation("The queue was not empty, but \(what).", evidence(covering, empty, from: from))
         }
         return nil
     }

@@ -1,12 +1,12 @@
 /// Finds the anomalies that need no dependency graph: reads of values that were never appended, aborted reads,
 /// duplicates, incompatible orders, intermediate reads and internally inconsistent transactions.
 enum ReadAnomalies {
-    static func violation(of history: AppendHistory) -> Violation? {
+    static func violation(of history: AppendHistory) -> HistoryViolation? {
         invalidElement(history) ?? incompatibleOrders(history) ?? reversedAppends(history)
             ?? intermediateRead(history) ?? internalInconsistency(history)
     }
 
-    private static func invalidElement(_ history: AppendHistory) -> Violation? {
+    private static func invalidElement(_ history: AppendHistory) -> HistoryViolation? {
         for list in history.lists {
             let order = list.order
             for read in list.reads where read.list == order || !order.starts(with: read.list) {
@@ -18,7 +18,7 @@ enum ReadAnomalies {
 
     private static func invalidElement(
         in read: AppendHistory.Read, of list: AppendHistory.List, _ history: AppendHistory
-    ) -> Violation? {
+    ) -> HistoryViolation? {
         var seen: Set<HistoryValue> = []
         let name = list.name.label
         for value in read.list {
@@ -42,7 +42,7 @@ enum ReadAnomalies {
         return nil
     }
 
-    private static func incompatibleOrders(_ history: AppendHistory) -> Violation? {
+    private static func incompatibleOrders(_ history: AppendHistory) -> HistoryViolation? {
         for list in history.lists {
             guard let longest = list.longest else { continue }
             let order = list.order
@@ -60,7 +60,7 @@ enum ReadAnomalies {
         return nil
     }
 
-    private static func reversedAppends(_ history: AppendHistory) -> Violation? {
+    private static func reversedAppends(_ history: AppendHistory) -> HistoryViolation? {
         for list in history.lists {
             guard let longest = list.longest else { continue }
             for (value, next) in zip(list.order, list.order.dropFirst()) {
@@ -77,7 +77,7 @@ enum ReadAnomalies {
         return nil
     }
 
-    private static func intermediateRead(_ history: AppendHistory) -> Violation? {
+    private static func intermediateRead(_ history: AppendHistory) -> HistoryViolation? {
         for list in history.lists {
             let isMiddle = list.order.map { list.appends[$0].map { !$0.isLast } ?? false }
             for read in list.reads {
@@ -101,7 +101,7 @@ enum ReadAnomalies {
         case end([HistoryValue])
     }
 
-    private static func internalInconsistency(_ history: AppendHistory) -> Violation? {
+    private static func internalInconsistency(_ history: AppendHistory) -> HistoryViolation? {
         for (index, transaction) in history.transactions.enumerated() where transaction.outcome == .ok {
             var known: [Int: Known] = [:]
             for step in transaction.steps {
@@ -164,7 +164,7 @@ struct NamedTransactions {
 
     func name(_ transaction: Int) -> String { "T\(names[transaction] ?? 0)" }
 
-    func violation(_ explanation: String) -> Violation { Violation(explanation, operations) }
+    func violation(_ explanation: String) -> HistoryViolation { HistoryViolation(explanation, operations) }
 }
 
 extension AppendHistory {

@@ -57,7 +57,7 @@ extension CheckLimits {
 extension RegisterHistory {
     /// Shrinks the contradiction at which the search stopped. If the result is still large, this tries a time window of
     /// the history and uses the smaller counterexample.
-    func violation(at stuck: Int, limits: CheckLimits) -> Violation {
+    func violation(at stuck: Int, limits: CheckLimits) -> HistoryViolation {
         let end = calls[stuck].returned
         let whole = RegisterWindow(self, from: -1, to: end)
         let kept = RegisterDependencies(whole).minimalCounterexample(stuck: stuck, limits: limits)
@@ -68,22 +68,22 @@ extension RegisterHistory {
         return violation(of: isBetter ? fewer : kept, isWhole: !isBetter)
     }
 
-    func impossibleAnswer(limits: CheckLimits) -> Violation? {
+    func impossibleAnswer(limits: CheckLimits) -> HistoryViolation? {
         let whole = RegisterWindow(self, from: -1, to: .max - 1)
         return RegisterDependencies(whole).impossibleAnswer(limits: limits).map { violation(of: $0, isWhole: true) }
     }
 
-    func violation(in window: RegisterWindow, limits: CheckLimits) -> Violation {
+    func violation(in window: RegisterWindow, limits: CheckLimits) -> HistoryViolation {
         violation(
             of: RegisterDependencies(window).minimalCounterexample(stuck: nil, limits: limits), isWhole: window.isWhole)
     }
 
-    private func violation(of kept: [Int], isWhole: Bool) -> Violation {
+    private func violation(of kept: [Int], isWhole: Bool) -> HistoryViolation {
         let operations = kept.map { self.operations[$0] }
         let beginning = isWhole ? "from the initial value \(initialValue)" : "from any starting value"
         if operations.allSatisfy(\.isOfMutex) {
             let held = isWhole ? "starts free" : "starts either free or held"
-            return Violation("These operations are not linearizable if the mutex \(held).", operations)
+            return HistoryViolation("These operations are not linearizable if the mutex \(held).", operations)
         }
         let object = operations.first?.key.map { " on \($0)" } ?? ""
         var explanation =
@@ -98,7 +98,7 @@ extension RegisterHistory {
                 explanation += "which was already overwritten or not yet written."
             }
         }
-        return Violation(explanation, operations)
+        return HistoryViolation(explanation, operations)
     }
 }
 

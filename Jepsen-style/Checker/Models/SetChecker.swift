@@ -29,18 +29,19 @@ enum SetChecker {
             if let add = failed[unexpected] {
                 let order = [add, last].sorted { $0.invoked < $1.invoked }
                 return .violation(
-                    Violation("The last read returned \(unexpected), whose addition failed.", order))
+                    HistoryViolation("The last read returned \(unexpected), whose addition failed.", order))
             }
-            return .violation(Violation("The last read returned \(unexpected), which nobody added.", [last]))
+            return .violation(HistoryViolation("The last read returned \(unexpected), which nobody added.", [last]))
         }
         let found = Set(elements)
         if let missing = initial.list?.first(where: { !found.contains($0) }) {
-            return .violation(Violation("\(missing) was in the initial set and is not in the last read.", [last]))
+            return .violation(
+                HistoryViolation("\(missing) was in the initial set and is not in the last read.", [last]))
         }
         let lost = added.filter { !found.contains($0.argument) }
         guard let first = lost.first else { return .valid }
         return .violation(
-            Violation(
+            HistoryViolation(
                 "\(first.argument) was added and is not in the last read; \(lost.count) elements are lost.",
                 [first, last]))
     }
@@ -77,7 +78,7 @@ private struct FullSetHistory {
     private var elements: [HistoryValue: Element] = [:]
     private var failed: [HistoryValue: RecordedOperation] = [:]
     private var reads: [(operation: RecordedOperation, observed: [HistoryValue])] = []
-    private(set) var duplicateElement: Violation?
+    private(set) var duplicateElement: HistoryViolation?
 
     init(initial: [HistoryValue]) {
         for element in initial { elements[element] = Element(begun: -1, known: -1) }
@@ -104,7 +105,7 @@ private struct FullSetHistory {
             reads.append((operation, observed))
             var seen: Set<HistoryValue> = []
             if duplicateElement == nil, let twice = observed.first(where: { !seen.insert($0).inserted }) {
-                duplicateElement = Violation("A read returned \(twice) twice.", [operation])
+                duplicateElement = HistoryViolation("A read returned \(twice) twice.", [operation])
             }
         default: throw InvalidOperation(operation, "the model set-full supports only add and read")
         }
@@ -114,21 +115,21 @@ private struct FullSetHistory {
         reads.contains { read in read.observed.contains { elements[$0] != nil } }
     }
 
-    func unexpectedElement() -> Violation? {
+    func unexpectedElement() -> HistoryViolation? {
         for (read, observed) in reads {
             for value in observed where (elements[value]?.begun ?? .max) > read.returned {
                 if let add = failed[value], add.invoked < read.returned {
                     let order = [add, read].sorted { $0.invoked < $1.invoked }
-                    return Violation("A read returned \(value), whose addition failed.", order)
+                    return HistoryViolation("A read returned \(value), whose addition failed.", order)
                 }
-                return Violation("A read returned \(value), which nobody had begun to add.", [read])
+                return HistoryViolation("A read returned \(value), which nobody had begun to add.", [read])
             }
         }
         return nil
     }
 
     /// Finds a read that misses a known element. It compares counts first, which is cheaper than comparing sets.
-    mutating func missed() -> Violation? {
+    mutating func missed() -> HistoryViolation? {
         for (read, observed) in reads {
             for value in observed where read.returned < (elements[value]?.known ?? -1) {
                 elements[value]?.known = read.returned
@@ -144,7 +145,7 @@ private struct FullSetHistory {
         return nil
     }
 
-    private func firstMissed(by read: RecordedOperation, observed: Set<HistoryValue>) -> Violation? {
+    private func firstMissed(by read: RecordedOperation, observed: Set<HistoryValue>) -> HistoryViolation? {
         let missed = elements.filter { $0.value.known < read.invoked && !observed.contains($0.key) }
         let first = missed.min { one, other in
             if one.value.known != other.value.known { return one.value.known < other.value.known }
@@ -155,7 +156,7 @@ private struct FullSetHistory {
         let last = reads.map(\.operation.invoked).max() ?? 0
         let returns = reads.contains { $0.operation.invoked > read.invoked && $0.observed.contains(first.key) }
         let what = returns ? "stale" : read.invoked == last ? "lost" : "lost or stale"
-        return Violation(
+        return HistoryViolation(
             "\(first.key) was known to be in the set and is not in a read that began later: it is \(what).",
             [first.value.witness, read].compactMap { $0 })
     }

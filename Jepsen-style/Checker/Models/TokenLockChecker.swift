@@ -8,7 +8,7 @@ enum TokenLockChecker {
     ) throws(InvalidOperation) -> Verdict {
         let history = try TokenLockHistory(operations)
         if let stray = history.releaseOfNothing {
-            return .violation(Violation("A process released the lock without having requested it.", [stray]))
+            return .violation(HistoryViolation("A process released the lock without having requested it.", [stray]))
         }
         let search = LinearizabilitySearch(
             TokenLock(), initial: TokenLock.State(), calls: history.calls, limits: limits)
@@ -17,7 +17,7 @@ enum TokenLockChecker {
         case .unknown(let reason): return .unknown(reason)
         case .contradiction(let stuck):
             return .violation(
-                Violation(
+                HistoryViolation(
                     "No order of these operations respects real time and gives the lock to one holder at a time with "
                         + "rising tokens.", history.minimalCounterexample(stuck: stuck, limits: limits)))
         }

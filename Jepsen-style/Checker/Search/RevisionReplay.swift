@@ -92,7 +92,7 @@ extension RevisionReplay {
         if case .unknownChange = steps[index].kind { true } else { false }
     }
 
-    private func revisionOutOfRange() -> Violation? {
+    private func revisionOutOfRange() -> HistoryViolation? {
         for index in steps.indices where !isUnknown(index) {
             guard let revision = revision(index) else { continue }
             let first = isChange(index) && Object.ownsAllRevisions ? base + 1 : base
@@ -104,7 +104,7 @@ extension RevisionReplay {
     }
 
     /// Checks that revisions respect real time, and records the highest revision seen before each invocation.
-    private func realTimeViolation(_ lowerBounds: inout [Int64]) -> Violation? {
+    private func realTimeViolation(_ lowerBounds: inout [Int64]) -> HistoryViolation? {
         let invoked = sorted(Array(steps.indices)) { operations[steps[$0].position].invoked }
         let answered = steps.indices.filter { !isUnknown($0) && revision($0) != nil }
         let returned = sorted(answered) { operations[steps[$0].position].returned }
@@ -171,7 +171,7 @@ extension RevisionReplay {
     }
 
     /// Checks that each acknowledged write matches the log entry at its revision.
-    private func compareWithLog(_ timeline: ReplayTimeline<Object.Action>) -> Violation? {
+    private func compareWithLog(_ timeline: ReplayTimeline<Object.Action>) -> HistoryViolation? {
         guard !committed.isEmpty else { return nil }
         let log = Dictionary(committed.map { ($0.revision, Invocation($0)) }) { first, _ in first }
         for change in timeline.changes {
@@ -227,15 +227,15 @@ extension RevisionReplay {
         operations[steps[index].position].summary
     }
 
-    private func violation(_ explanation: String, _ indices: [Int]) -> Violation {
+    private func violation(_ explanation: String, _ indices: [Int]) -> HistoryViolation {
         let positions = Set(indices.map { steps[$0].position }).sorted {
             (operations[$0].invoked, $0) < (operations[$1].invoked, $1)
         }
-        return Violation(explanation, positions.map { operations[$0] })
+        return HistoryViolation(explanation, positions.map { operations[$0] })
     }
 
     private func violation(_ failure: RevisionGapSearch<Object>.Failure, _ timeline: ReplayTimeline<Object.Action>)
-        -> Violation
+        -> HistoryViolation
     {
         guard let index = failure.index else {
             return unexplained(failure.revision, failure.contradiction, timeline)
@@ -250,7 +250,7 @@ extension RevisionReplay {
     /// Reports an unexplained gap, together with the acknowledged writes around it.
     private func unexplained(
         _ revision: Int64, _ contradiction: Contradiction, _ timeline: ReplayTimeline<Object.Action>
-    ) -> Violation {
+    ) -> HistoryViolation {
         let before = timeline.changes.last { $0.revision < revision }
         let after = timeline.changes.first { $0.revision > revision }?.index
         let seen = steps.indices.first { !isUnknown($0) && (self.revision($0) ?? 0) >= revision }
@@ -259,7 +259,7 @@ extension RevisionReplay {
             "nothing explains revision \(revision): \(contradiction.expectation)", contradiction.authors + around)
     }
 
-    private func tooManyGaps(_ timeline: ReplayTimeline<Object.Action>) -> Violation {
+    private func tooManyGaps(_ timeline: ReplayTimeline<Object.Action>) -> HistoryViolation {
         var last = base
         for (revision, isTaken) in stops(of: timeline) {
             if revision - last > (isTaken ? 1 : 0) { break }

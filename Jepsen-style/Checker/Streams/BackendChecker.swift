@@ -40,7 +40,7 @@ private struct Backend {
         firstCalm = nil
     }
 
-    mutating func look(_ lookup: RecordedOperation) throws(MalformedHistory) -> Violation? {
+    mutating func look(_ lookup: RecordedOperation) throws(MalformedHistory) -> HistoryViolation? {
         guard case .bool(let isFound) = lookup.result["listed"], let began = lookup.invokedTime else {
             throw MalformedHistory("backend-lookup at \(lookup.invoked) has no time or no \"listed\"")
         }

@@ -108,7 +108,7 @@ struct KnownChanges {
     }
 
     /// Records an event, or returns a violation if it contradicts the known changes.
-    mutating func learn(_ event: WatchEvent) -> Violation? {
+    mutating func learn(_ event: WatchEvent) -> HistoryViolation? {
         let changeKey = ChangeKey(revision: event.revision, path: event.path)
         if let write = acknowledged[event.revision] {
             guard write.explains(event) else {
@@ -137,7 +137,7 @@ struct KnownChanges {
     }
 
     /// Checks that a write of unknown outcome explains an event whose revision has no acknowledged write.
-    private func unexplained(_ event: WatchEvent) -> Violation? {
+    private func unexplained(_ event: WatchEvent) -> HistoryViolation? {
         var failed: [RecordedOperation] = []
         for write in others {
             guard write.explains(event) || write.mayHaveNumbered(event) else { continue }
@@ -166,7 +166,7 @@ struct KnownChanges {
     }
 
     /// Finds an event whose `previous_revision` does not match the preceding change to its path.
-    func wrongPrevious() -> Violation? {
+    func wrongPrevious() -> HistoryViolation? {
         var before: Change?
         for change in byPath {
             if before?.path != change.path { before = nil }
@@ -188,7 +188,7 @@ struct KnownChanges {
     }
 
     /// Finds a change that a stream skipped.
-    func missing(in streams: [WatchStream]) -> Violation? {
+    func missing(in streams: [RecordedStream]) -> HistoryViolation? {
         let changes = inOrder
         let deletions = acknowledged.filter { $0.value.operation.function == "delete" }.sorted { $0.key < $1.key }
         for stream in streams {
@@ -199,7 +199,7 @@ struct KnownChanges {
     }
 
     /// Finds a node of the initial listing that had changed again by the revision of `synced`.
-    private func outdatedListing(in stream: WatchStream, of changes: [Change]) -> Violation? {
+    private func outdatedListing(in stream: RecordedStream, of changes: [Change]) -> HistoryViolation? {
         guard stream.from == nil, let first = stream.first else { return nil }
         let known = changes.prefix(changes.prefixCount { $0.revision < first })
         for case (.initial(let path, let revision?), let operation) in stream.documents {
@@ -212,7 +212,7 @@ struct KnownChanges {
         return nil
     }
 
-    private func missing(in stream: WatchStream, of changes: [Change], _ deletions: Deletions) -> Violation? {
+    private func missing(in stream: RecordedStream, of changes: [Change], _ deletions: Deletions) -> HistoryViolation? {
         guard let first = stream.first, let horizon = stream.progressMarks.max(by: { $0.revision < $1.revision }) else {
             return nil
         }
@@ -233,9 +233,9 @@ struct KnownChanges {
 
     /// Checks that a stream covering a deleted subtree has one event for each node that the delete counted.
     private func incomplete(
-        _ deletions: Deletions, in stream: WatchStream, from first: Int64, to horizon: WatchStream.ProgressMark
+        _ deletions: Deletions, in stream: RecordedStream, from first: Int64, to horizon: RecordedStream.ProgressMark
     )
-        -> Violation?
+        -> HistoryViolation?
     {
         guard stream.scope.kind == .subtree, first <= horizon.revision else { return nil }
         var delivered: [Int64: Int] = [:]

@@ -31,7 +31,7 @@ package enum LeaseChecker {
 
 extension LeaseHistory {
     /// Finds an expiry observed before the deadline that an acknowledged keep-alive guaranteed.
-    fileprivate func early() -> Violation? {
+    fileprivate func early() -> HistoryViolation? {
         var next = 0
         var until: (time: Int64, renewal: Renewal)?
         // A keep-alive sent after the lease was known to be dead is reported by `useAfterTermination` instead.
@@ -55,7 +55,7 @@ extension LeaseHistory {
     }
 
     /// Finds evidence that the lease was alive after it should have expired.
-    fileprivate func missedExpiry(_ bounds: LeaseBounds) -> Violation? {
+    fileprivate func missedExpiry(_ bounds: LeaseBounds) -> HistoryViolation? {
         let stretched = Int64(Double(ttl) * (1 + 2 * bounds.clockDriftMax)) + bounds.lateNanosecondsMax
         var next = 0
         var deadline: (time: Int64, renewal: Renewal)?
@@ -77,7 +77,7 @@ extension LeaseHistory {
     }
 
     /// Finds a successful use of the lease after its termination, in revision order or in real time.
-    fileprivate func useAfterTermination() -> Violation? {
+    fileprivate func useAfterTermination() -> HistoryViolation? {
         guard let firstSeen = terminations.min(by: { $0.operation.returned < $1.operation.returned }) else {
             return nil
         }

@@ -40,7 +40,7 @@ private struct NodeLife {
         start = isContainer ? nil : creation
     }
 
-    mutating func apply(_ operation: RecordedOperation) throws(MalformedHistory) -> Violation? {
+    mutating func apply(_ operation: RecordedOperation) throws(MalformedHistory) -> HistoryViolation? {
         guard operation.refusal == nil else { return try noteRemoval(operation) }
         if let removal { return .of("\(name) was there again after its removal", [removal, operation]) }
         if let start, isContainer, milliseconds == 0 {
@@ -62,7 +62,7 @@ private struct NodeLife {
         return nil
     }
 
-    private mutating func noteRemoval(_ operation: RecordedOperation) throws(MalformedHistory) -> Violation? {
+    private mutating func noteRemoval(_ operation: RecordedOperation) throws(MalformedHistory) -> HistoryViolation? {
         removal = removal ?? operation
         guard let start else {
             let state = childrenCount > 0 ? "while it had a child" : "before it had a child"

@@ -33,7 +33,7 @@ package enum LockChecker {
 
 /// An external resource that remembers the highest token it has accepted.
 private enum FencedResource {
-    static func violation(_ writes: [RecordedOperation]) throws(MalformedHistory) -> Violation? {
+    static func violation(_ writes: [RecordedOperation]) throws(MalformedHistory) -> HistoryViolation? {
         var taken: [(operation: RecordedOperation, token: Int64)] = []
         for write in writes where write.isAcknowledged {
             taken.append((write, try write.requireInteger("token", write.argument["token"])))
@@ -60,7 +60,7 @@ private enum FencedResource {
 
     private static func stale(
         _ before: (operation: RecordedOperation, token: Int64), _ after: (operation: RecordedOperation, token: Int64)
-    ) -> Violation {
+    ) -> HistoryViolation {
         .of(
             "a write with token \(after.token) was taken after one with token \(before.token)",
             [before.operation, after.operation])

@@ -62,7 +62,7 @@ struct LockHistory {
                 token: token, holder: Holder(operation.result, or: operation.argument), operation: operation))
     }
 
-    func violation() throws(MalformedHistory) -> Violation? {
+    func violation() throws(MalformedHistory) -> HistoryViolation? {
         let found = twoHoldersOfAToken() ?? tokenNotRisen() ?? grantToTerminatedLease() ?? twoHoldersAtOnce()
         if let found { return found }
         if let found = try refusedHolder() { return found }
@@ -73,7 +73,7 @@ struct LockHistory {
         return forgotten()
     }
 
-    private func twoHoldersOfAToken() -> Violation? {
+    private func twoHoldersOfAToken() -> HistoryViolation? {
         var known: [Int64: Grant] = [:]
         for grant in grants {
             guard let other = known[grant.token] else {
@@ -89,7 +89,7 @@ struct LockHistory {
     }
 
     /// Finds a grant whose token is lower than one known before its request. An equal token is the same grant.
-    private func tokenNotRisen() -> Violation? {
+    private func tokenNotRisen() -> HistoryViolation? {
         let done = grants.sorted { $0.operation.returned < $1.operation.returned }
         var next = 0
         var highest: Grant?
@@ -108,7 +108,7 @@ struct LockHistory {
         return nil
     }
 
-    private func grantToTerminatedLease() -> Violation? {
+    private func grantToTerminatedLease() -> HistoryViolation? {
         for grant in grants {
             guard let history = leases[grant.holder.lease],
                 let death = history.terminations.first(where: { ($0.revision ?? .max) < grant.token })
@@ -121,7 +121,7 @@ struct LockHistory {
     }
 
     /// Finds a grant made while the previous holder's lease was certainly alive and its release had not begun.
-    private func twoHoldersAtOnce() -> Violation? {
+    private func twoHoldersAtOnce() -> HistoryViolation? {
         var earliest: Grant?
         for grant in grants.sorted(by: { $0.token > $1.token }) {
             if let later = earliest, later.token > grant.token, later.holder != grant.holder,
@@ -153,7 +153,7 @@ struct LockHistory {
 
     /// Finds a guarded write that was refused although its sender certainly held the lock throughout the request. Other
     /// refusals may be correct, because a release or lease expiry may have come first.
-    private func refusedHolder() throws(MalformedHistory) -> Violation? {
+    private func refusedHolder() throws(MalformedHistory) -> HistoryViolation? {
         for write in guardedWrites {
             guard let refusal = write.refusal, ["stale_token", "guarded"].contains(refusal) else { continue }
             let token = try write.requireInteger("token", write.argument["token"])
@@ -167,7 +167,7 @@ struct LockHistory {
         return nil
     }
 
-    private func twoHoldersRead(_ read: RecordedOperation) throws(MalformedHistory) -> Violation? {
+    private func twoHoldersRead(_ read: RecordedOperation) throws(MalformedHistory) -> HistoryViolation? {
         let holders = (read.result["holders"]?.list ?? []).filter { $0["shared"] != .bool(true) }
         if holders.count > 1 { return .of("the lock had \(holders.count) holders at once", [read]) }
         guard let holder = holders.first else { return nil }
@@ -182,7 +182,7 @@ struct LockHistory {
     }
 
     /// Finds a waiter that was granted the lock while another one ahead of it in the queue was still waiting.
-    private func overtaken(_ read: RecordedOperation) throws(MalformedHistory) -> Violation? {
+    private func overtaken(_ read: RecordedOperation) throws(MalformedHistory) -> HistoryViolation? {
         let revision = try read.requireRevision()
         var latest: (holder: Holder, operation: RecordedOperation, token: Int64)?
         for value in read.result["queue"]?.list ?? [] {
@@ -209,7 +209,7 @@ struct LockHistory {
     }
 
     /// Finds an acquire that timed out although the lock was free.
-    private func forgotten() -> Violation? {
+    private func forgotten() -> HistoryViolation? {
         for wait in acquires {
             guard let revision = wait.timedOutAt,
                 !acquires.contains(where: { $0.outcome == .unknown && $0.invoked < wait.returned }),

@@ -26,7 +26,9 @@ package enum MachineChecker {
     }
 
     /// An agent may have kept a reply that its caller never got, so each unanswered lookup explains one unknown reply.
-    private static func checkStaleReplies(_ operations: [RecordedOperation], _ coverage: inout Coverage) -> Violation? {
+    private static func checkStaleReplies(_ operations: [RecordedOperation], _ coverage: inout Coverage)
+        -> HistoryViolation?
+    {
         let lookups = operations.filter { $0.argument["agent"] != nil && $0.argument["query"] != nil }
         var waiting = lookups[...]
         var known: [HistoryValue: Set<HistoryValue?>] = [:]
@@ -103,7 +105,7 @@ private struct ListingJudge {
 
     init(_ machines: [MachineContacts]) { self.machines = machines }
 
-    mutating func judge(_ listing: Listing, _ coverage: inout MachineChecker.Coverage) -> Violation? {
+    mutating func judge(_ listing: Listing, _ coverage: inout MachineChecker.Coverage) -> HistoryViolation? {
         for machine in machines {
             if let found = judgeLife(of: machine, listing, &coverage) { return found }
         }
@@ -119,7 +121,7 @@ private struct ListingJudge {
 
     private func judgeLife(
         of machine: MachineContacts, _ listing: Listing, _ coverage: inout MachineChecker.Coverage
-    ) -> Violation? {
+    ) -> HistoryViolation? {
         let state = listing.state(of: machine.name)
         guard state != "unowned" else {
             return .of("the instance on \(machine.name) did not name its machine", [listing.operation])
@@ -134,7 +136,7 @@ private struct ListingJudge {
 
     private mutating func judgeSilence(
         of machine: MachineContacts, _ listing: Listing, _ coverage: inout MachineChecker.Coverage
-    ) -> Violation? {
+    ) -> HistoryViolation? {
         guard let calm = listing.calm, let last = machine.last(before: listing.span.end),
             last.silentSince < listing.span.start
         else { return nil }
@@ -166,7 +168,7 @@ private struct ListingJudge {
     /// Machines fell silent together if each was late, by half a TTL, before the lease of another could end.
     private func judgeDoubt(
         about machine: MachineContacts, _ listing: Listing, _ coverage: inout MachineChecker.Coverage
-    ) -> Violation? {
+    ) -> HistoryViolation? {
         let ttl = machine.ttlNanoseconds
         guard let last = machine.last(before: listing.span.end), last.isAcknowledged,
             let since = listing.calm.flatMap({ calmSince[$0] }), since < last.span.start,
@@ -184,7 +186,9 @@ private struct ListingJudge {
             together.map(\.operation) + [listing.operation])
     }
 
-    private mutating func judgeReturns(_ listing: Listing, _ coverage: inout MachineChecker.Coverage) -> Violation? {
+    private mutating func judgeReturns(_ listing: Listing, _ coverage: inout MachineChecker.Coverage)
+        -> HistoryViolation?
+    {
         let served = (listing.operation.result["served"]?.list ?? []).compactMap(\.text)
         returns = returns.filter { served.contains($0.key) }
         for machine in machines where listing.state(of: machine.name) == nil { missing.insert(machine.name) }

@@ -68,7 +68,8 @@ private struct WatchingSession {
         lastNotification = nil
     }
 
-    mutating func receive(_ operation: RecordedOperation, _ log: WriteLog) throws(MalformedHistory) -> Violation? {
+    mutating func receive(_ operation: RecordedOperation, _ log: WriteLog) throws(MalformedHistory) -> HistoryViolation?
+    {
         let revision = try operation.requireRevision()
         if let lastNotification, let announced = lastNotification.revision, announced > revision {
             return .of(
@@ -101,7 +102,7 @@ private struct WatchingSession {
     }
 
     private mutating func fire(_ operation: RecordedOperation, at revision: Int64, _ log: WriteLog)
-        throws(MalformedHistory) -> Violation?
+        throws(MalformedHistory) -> HistoryViolation?
     {
         let path = try operation.requirePath()
         let type = operation.result["type"]?.text ?? ""
@@ -124,7 +125,9 @@ private struct WatchingSession {
         return .of("no watch was due for the notification '\(type)' of \(path) at revision \(revision)", [operation])
     }
 
-    private func missed(_ change: WriteLog.Change, by watch: SessionWatch, before: RecordedOperation) -> Violation {
+    private func missed(_ change: WriteLog.Change, by watch: SessionWatch, before: RecordedOperation)
+        -> HistoryViolation
+    {
         .of(
             "the \(watch.kind.rawValue) watch of \(watch.path) had not fired for \(change.path), "
                 + "\(change.kind.rawValue) at \(change.revision), when a packet of revision \(before.revision ?? 0) came"

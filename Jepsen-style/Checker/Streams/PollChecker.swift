@@ -20,20 +20,20 @@ package enum PollChecker {
 private struct Poll {
     private let operation: RecordedOperation
     private let log: WriteLog
-    private let scope: WatchScope
+    private let scope: WatchedPart
     private let wait: Int64
 
     init(_ operation: RecordedOperation, _ log: WriteLog) throws(MalformedHistory) {
-        guard let kind = WatchScope.Kind(rawValue: operation.argument["scope"]?.text ?? "node") else {
+        guard let kind = WatchedPart.Kind(rawValue: operation.argument["scope"]?.text ?? "node") else {
             throw MalformedHistory("poll at \(operation.invoked) has an unknown scope")
         }
         self.operation = operation
         self.log = log
-        scope = WatchScope(path: try operation.requirePath(), kind: kind)
+        scope = WatchedPart(path: try operation.requirePath(), kind: kind)
         wait = try operation.requireInteger("wait_ms", operation.argument["wait_ms"])
     }
 
-    func late() throws(MalformedHistory) -> Violation? {
+    func late() throws(MalformedHistory) -> HistoryViolation? {
         var pending: [(observation: Observation, revision: Int64)] = []
         for read in operation.result["pending"]?.list ?? [] {
             let observation = Observation(calm: read["calm"], time: try operation.requireInteger("time", read["time"]))
@@ -51,7 +51,7 @@ private struct Poll {
             [change.operation, operation])
     }
 
-    func wrongState(at revision: Int64) -> Violation? {
+    func wrongState(at revision: Int64) -> HistoryViolation? {
         if let newest = log.newest(before: operation), newest.revision > revision {
             return .of(
                 "a poll was answered from revision \(revision), though \(newest.revision) was acknowledged before it",
@@ -70,7 +70,7 @@ private struct Poll {
         return nil
     }
 
-    func early(at revision: Int64) throws(MalformedHistory) -> Violation? {
+    func early(at revision: Int64) throws(MalformedHistory) -> HistoryViolation? {
         let after = operation.argument["after"]?.int ?? log.newest(before: operation)?.revision ?? 0
         let horizon = try operation.requireInteger("horizon", operation.argument["horizon"])
         guard operation.result["undisturbed"] == .bool(true), try operation.isAnswered(within: wait, of: operation),

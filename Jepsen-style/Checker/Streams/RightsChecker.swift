@@ -16,7 +16,7 @@ package enum RightsChecker {
     }
 
     private static func judge(_ use: RecordedOperation, _ changes: [RecordedOperation]) throws(MalformedHistory)
-        -> Violation?
+        -> HistoryViolation?
     {
         let begun = changes.filter { $0.invoked < use.returned }
         guard !begun.contains(where: { $0.outcome == .unknown }) else { return nil }
@@ -48,7 +48,7 @@ package enum RightsChecker {
         return level == "write" || level == "read" && use.argument["action"] != .text("write") ? nil : "forbidden"
     }
 
-    private static func refusedWriteThatWasRead(_ uses: [RecordedOperation]) -> Violation? {
+    private static func refusedWriteThatWasRead(_ uses: [RecordedOperation]) -> HistoryViolation? {
         let refused = Dictionary(grouping: uses.filter { $0.refusal != nil }) { $0.argument["value"] }
         for use in uses {
             for value in use.result["values"]?.list ?? [] {
@@ -59,7 +59,7 @@ package enum RightsChecker {
         return nil
     }
 
-    private static func missedExpiry(_ changes: [RecordedOperation], _ uses: [RecordedOperation]) -> Violation? {
+    private static func missedExpiry(_ changes: [RecordedOperation], _ uses: [RecordedOperation]) -> HistoryViolation? {
         let served = Dictionary(grouping: uses.filter { $0.refusal == nil && $0.result["calm"] != nil }, by: \.key)
         for change in changes {
             let reads = (served[change.key] ?? []).sorted { $0.returned < $1.returned }

@@ -57,14 +57,14 @@ private struct SessionCheck {
 // MARK: Lifetime
 
 extension SessionCheck {
-    func lifetimeViolation(healed: RecordedOperation?) -> Violation? {
+    func lifetimeViolation(healed: RecordedOperation?) -> HistoryViolation? {
         if let found = partialLoss() { return found }
         if let end = firstEnd(), let found = lifeAfter(end) ?? early(end) { return found }
         return healed.flatMap(overstay)
     }
 
     /// Finds a listing that lacks one node and shows another. Nodes go only with their session, in one revision.
-    private func partialLoss() -> Violation? {
+    private func partialLoss() -> HistoryViolation? {
         let proofs = session.nodes.map(\.proof)
         for sighting in sightings {
             for (index, proof) in proofs.enumerated() where !sighting.shown.contains(index) {
@@ -89,7 +89,7 @@ extension SessionCheck {
         return ends.min { $0.operation.returned < $1.operation.returned }
     }
 
-    private func lifeAfter(_ end: End) -> Violation? {
+    private func lifeAfter(_ end: End) -> HistoryViolation? {
         let known = end.operation.returned
         if let sighting = sightings.first(where: { $0.list.invoked > known }) {
             return .of(
@@ -104,7 +104,7 @@ extension SessionCheck {
     }
 
     /// Finds an end within two thirds of the timeout after an answered request was sent.
-    private func early(_ end: End) -> Violation? {
+    private func early(_ end: End) -> HistoryViolation? {
         let before = session.requests.filter { $0.invoked < end.operation.returned }
         guard !before.contains(where: { $0.function == "session-close" }),
             let last = before.last(where: \.provesSessionAlive), let sent = last.invokedTime,
@@ -120,7 +120,7 @@ extension SessionCheck {
 
     /// Finds a node that outlasts the session's silence. Faults may delay both packets and expiry, so the silence
     /// counts only from their end.
-    private func overstay(healed: RecordedOperation) -> Violation? {
+    private func overstay(healed: RecordedOperation) -> HistoryViolation? {
         for sighting in sightings where sighting.list.invoked > healed.invoked {
             guard let last = session.requests.last(where: { $0.invoked < sighting.list.returned }),
                 let began = sighting.list.invokedTime,
@@ -139,9 +139,9 @@ extension SessionCheck {
 // MARK: Order
 
 extension SessionCheck {
-    func disorder() -> Violation? { fallingRevision() ?? misplacedRead() ?? gap() ?? writeAfterMove() }
+    func disorder() -> HistoryViolation? { fallingRevision() ?? misplacedRead() ?? gap() ?? writeAfterMove() }
 
-    private func fallingRevision() -> Violation? {
+    private func fallingRevision() -> HistoryViolation? {
         let acknowledged = session.nodes.filter { $0.revision != nil }
         for (earlier, later) in zip(acknowledged, acknowledged.dropFirst()) {
             guard let first = earlier.revision, let second = later.revision, second <= first else { continue }
@@ -153,7 +153,7 @@ extension SessionCheck {
     }
 
     /// Finds a read within a pipeline that does not show exactly the writes before it.
-    private func misplacedRead() -> Violation? {
+    private func misplacedRead() -> HistoryViolation? {
         for create in session.requests where create.function == "session-create" {
             guard let read = create.result["read"]?.list, let names = create.argument["names"]?.list,
                 let count = create.argument["read_after"]?.int,
@@ -167,7 +167,7 @@ extension SessionCheck {
     }
 
     /// Finds a listing that shows a node without the one before it in the same pipeline.
-    private func gap() -> Violation? {
+    private func gap() -> HistoryViolation? {
         for sighting in sightings {
             for index in sighting.shown.sorted() where index > 0 && !sighting.shown.contains(index - 1) {
                 let (missing, shown) = (session.nodes[index - 1], session.nodes[index])
@@ -181,7 +181,7 @@ extension SessionCheck {
     }
 
     /// Finds a write that took effect after a later connection of the session had been answered.
-    private func writeAfterMove() -> Violation? {
+    private func writeAfterMove() -> HistoryViolation? {
         let moves = session.requests.filter { $0.function == "session-resume" && $0.isAcknowledged }
         for (index, node) in session.nodes.enumerated() {
             guard let proof = node.proof,

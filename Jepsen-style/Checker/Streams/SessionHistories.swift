@@ -44,7 +44,7 @@ struct SessionHistories {
     /// The time from which the cluster was healthy until the end of the history.
     private(set) var healed: RecordedOperation?
     /// The first listing of a node that nobody had tried to create.
-    private(set) var phantom: Violation?
+    private(set) var phantom: HistoryViolation?
     private var indices: [HistoryValue: Int] = [:]
     /// By directory and name.
     private var owners: [[HistoryValue]: (session: Int, node: Int)] = [:]

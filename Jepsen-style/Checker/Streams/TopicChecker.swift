@@ -46,7 +46,7 @@ private struct TopicHistory {
     private var positions: [Position] = []
     private var streams: [Stream] = []
     /// A violation found while parsing the streams.
-    private var early: Violation?
+    private var early: HistoryViolation?
 
     init(_ operations: [RecordedOperation]) throws(MalformedHistory) {
         var streamOf: [HistoryValue: Int] = [:]
@@ -113,12 +113,12 @@ private struct TopicHistory {
         return Message(sender: sender, sequence: try operation.requireInteger("sequence", value["sequence"]))
     }
 
-    func violation() throws(MalformedHistory) -> Violation? {
+    func violation() throws(MalformedHistory) -> HistoryViolation? {
         if let early { return early }
         return unpublished() ?? disagreement() ?? duplicate() ?? gap() ?? outOfOrderInTime() ?? outOfOrderOfSender()
     }
 
-    private func unpublished() -> Violation? {
+    private func unpublished() -> HistoryViolation? {
         for position in positions where position.source.function == "message" {
             let attempts = publications[position.message] ?? []
             guard let first = attempts.first, attempts.contains(where: { $0.outcome != .fail }) else {
@@ -136,7 +136,7 @@ private struct TopicHistory {
         return nil
     }
 
-    private func disagreement() -> Violation? {
+    private func disagreement() -> HistoryViolation? {
         var known: [Int64: Position] = [:]
         for position in positions {
             guard let other = known[position.offset] else {
@@ -152,7 +152,7 @@ private struct TopicHistory {
         return nil
     }
 
-    private func duplicate() -> Violation? {
+    private func duplicate() -> HistoryViolation? {
         var known: [Message: Position] = [:]
         for position in positions {
             guard let other = known[position.message] else {
@@ -167,7 +167,7 @@ private struct TopicHistory {
         return nil
     }
 
-    private func gap() -> Violation? {
+    private func gap() -> HistoryViolation? {
         for stream in streams {
             var next = stream.next
             var last = stream.opening
@@ -200,7 +200,7 @@ private struct TopicHistory {
         }
     }
 
-    private func outOfOrderInTime() -> Violation? {
+    private func outOfOrderInTime() -> HistoryViolation? {
         let placed = placed
         let begun = placed.sorted { $0.first.invoked < $1.first.invoked }
         let done = placed.compactMap { place in
@@ -222,7 +222,7 @@ private struct TopicHistory {
         return nil
     }
 
-    private func outOfOrderOfSender() -> Violation? {
+    private func outOfOrderOfSender() -> HistoryViolation? {
         var latest: [HistoryValue: (first: RecordedOperation, position: Position)] = [:]
         for place in placed.sorted(by: { $0.position.offset < $1.position.offset }) {
             let message = place.position.message

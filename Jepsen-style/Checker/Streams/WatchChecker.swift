@@ -5,7 +5,7 @@ package enum WatchChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in
             let ordered = operations.sorted { ($0.invoked, $0.returned) < ($1.invoked, $1.returned) }
-            let streams = try WatchStream.all(ordered)
+            let streams = try RecordedStream.all(ordered)
             for stream in streams {
                 if let found = stream.orderViolation() { return found }
             }
@@ -22,11 +22,11 @@ package enum WatchChecker {
     }
 
     /// Finds a read that began after an event had arrived but was served from an older revision.
-    private static func staleRead(_ operations: [RecordedOperation], _ streams: [WatchStream]) -> Violation? {
+    private static func staleRead(_ operations: [RecordedOperation], _ streams: [RecordedStream]) -> HistoryViolation? {
         let reading: Set<String> = ["get", "list", "count"]
         let heard = streams.flatMap(\.progressMarks).sorted { $0.operation.returned < $1.operation.returned }
         var next = 0
-        var highest: WatchStream.ProgressMark?
+        var highest: RecordedStream.ProgressMark?
         for read in operations where reading.contains(read.function) && read.outcome == .ok {
             if read.argument["local"] == .bool(true) || read.argument["at"] != nil { continue }
             while next < heard.count && heard[next].operation.returned < read.invoked {

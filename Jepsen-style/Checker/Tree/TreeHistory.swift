@@ -32,15 +32,15 @@ extension Checker {
         switch (replayed, history.search(limits)) {
         case (.violation(let violation), .linearizable):
             return .violation(
-                Violation(
+                HistoryViolation(
                     violation.explanation + "; the results are linearizable, so the revisions are wrong",
                     violation.operations))
         case (.violation, _): return replayed
         case (.valid, .contradiction(let operations)):
             return .violation(
-                Violation("the replay by revision passed, but the search found no linearization", operations))
+                HistoryViolation("the replay by revision passed, but the search found no linearization", operations))
         case (.unknown, .contradiction(let operations)):
-            return .violation(Violation("no order of these operations explains their answers", operations))
+            return .violation(HistoryViolation("no order of these operations explains their answers", operations))
         case (.valid, .linearizable), (.valid, .unknown): return .valid
         case (.unknown, .linearizable) where !history.hasRevisions: return .valid
         case (.unknown, .linearizable), (.unknown, .unknown): return replayed
@@ -107,13 +107,13 @@ struct TreeHistory {
     }
 
     /// Checks that `future_revision` is returned if and only if the read asks for a future revision.
-    private func checkReadRevision(_ action: TreeAction, _ operation: RecordedOperation) -> Violation? {
+    private func checkReadRevision(_ action: TreeAction, _ operation: RecordedOperation) -> HistoryViolation? {
         guard action.answer != nil, let revision = operation.revision else { return nil }
         var isRefused = false
         if case .refused(.futureRevision) = action.answer { isRefused = true }
         let isFuture = (action.at ?? .min) > revision
         if isFuture == isRefused { return nil }
-        return Violation(
+        return HistoryViolation(
             isFuture
                 ? "\(operation.summary) was answered as of revision \(action.at ?? 0), which is beyond \(revision)"
                 : "\(operation.summary) was wrongly refused with future_revision at revision \(revision)",

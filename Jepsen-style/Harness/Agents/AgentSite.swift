@@ -48,7 +48,7 @@ final class AgentSite: Sendable {
 
     /// Whether a build has the agent.
     static func isOffered(by program: String) -> Bool {
-        (try? Machine.run(program, ["agent", "--help"]))?.contains("--members") == true
+        (try? HostTools.run(program, ["agent", "--help"]))?.contains("--members") == true
     }
 
     static func name(_ agent: Int) -> String { "a\(agent + 1)" }
@@ -117,7 +117,7 @@ final class AgentSite: Sendable {
     /// Whether the kernel reports an agent's process as stopped.
     func isStopped(_ agent: Int) -> Bool {
         state.withLock { $0.agents[agent].process?.processIdentifier }
-            .map { Machine.text(of: "/proc/\($0)/stat").contains(") T ") } ?? false
+            .map { HostTools.text(of: "/proc/\($0)/stat").contains(") T ") } ?? false
     }
 
     func heldCount(of agents: [Int]) -> Int {

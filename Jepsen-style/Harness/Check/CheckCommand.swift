@@ -47,7 +47,7 @@ package struct CheckCommand {
         let chosen = arguments[JepsenDeclaration.model].flatMap { Model(rawValue: $0) }
         let initial = arguments[JepsenDeclaration.initial]
         let seconds = arguments[JepsenDeclaration.seconds]
-        let result: CheckResult
+        let result: CheckedHistory
         do throws(CheckError) {
             if let name = arguments[JepsenDeclaration.workload] {
                 guard chosen == nil, initial == nil else {
@@ -57,9 +57,9 @@ package struct CheckCommand {
                 do { workload = try Workloads.named(name, on: RunCommand.adapter(arguments)) } catch {
                     return refusal("\(error)".printable)
                 }
-                result = try CheckResult(file: file, workload: workload, name: name, seconds: seconds)
+                result = try CheckedHistory(file: file, workload: workload, name: name, seconds: seconds)
             } else {
-                result = try CheckResult(file: file, model: chosen, initial: initial, seconds: seconds)
+                result = try CheckedHistory(file: file, model: chosen, initial: initial, seconds: seconds)
             }
         } catch {
             return refusal("\(file): \(error.message)")
@@ -89,7 +89,7 @@ package struct CheckCommand {
             let start = ContinuousClock.now
             let found: String
             do throws(CheckError) {
-                let result = try CheckResult(
+                let result = try CheckedHistory(
                     file: "\(directory)/\(entry.file)", model: entry.model, initial: entry.initial,
                     seconds: arguments[JepsenDeclaration.seconds])
                 found = result.verdict.label

@@ -4,7 +4,7 @@ import Foundation
 
 /// Formats a verdict as human-readable text.
 enum Report {
-    static func text(_ result: CheckResult, file: String) -> String {
+    static func text(_ result: CheckedHistory, file: String) -> String {
         let history = result.history
         let processes = Set(history.operations.map(\.process)).count
         let what = "\(history.operations.count) operations of \(processes) processes, \(history.format.rawValue)"
@@ -26,11 +26,11 @@ enum Report {
     }
 
     /// Formats the counterexample and its location in the history.
-    static func text(_ violation: Violation, in history: History?) -> String {
+    static func text(_ violation: HistoryViolation, in history: History?) -> String {
         "\(violation.explanation.printable)\n\n" + table(violation) + (history.map { place(violation, in: $0) } ?? "")
     }
 
-    private static func table(_ violation: Violation) -> String {
+    private static func table(_ violation: HistoryViolation) -> String {
         let hasMembers = violation.operations.contains { $0.member != nil }
         var columns: [(title: String, alignment: TextTable.Alignment)] = [
             ("begins", .right), ("ends", .right), ("process", .right), ("operation", .left), ("answer", .left),
@@ -67,7 +67,7 @@ enum Report {
         return text.count <= 100 ? text : "\(text.prefix(60)) … \(text.suffix(35))"
     }
 
-    private static func place(_ violation: Violation, in history: History) -> String {
+    private static func place(_ violation: HistoryViolation, in history: History) -> String {
         guard let span = violation.span else { return "" }
         var text = "\nEvents \(span.lowerBound) to \(span.upperBound) of \(history.eventCount)"
         let times = violation.operations.flatMap { [$0.invokedTime, $0.returnedTime] }.compactMap { $0 }

@@ -214,7 +214,7 @@ package final class LocalCluster: Sendable {
         }
         for fault in faults.keys { member.allowances[fault]?.wasUsed = true }
         guard faults.isEmpty else { return }
-        let lines = Machine.text(of: logFile(index), from: Machine.size(of: logFile(index)) - 16_384).split(
+        let lines = HostTools.text(of: logFile(index), from: HostTools.size(of: logFile(index)) - 16_384).split(
             separator: "\n")
         let line = lines.last { $0.contains("Fatal error") || $0.contains("Precondition failed") } ?? lines.last
         member.unexpectedEnds.append(

@@ -28,14 +28,14 @@ package final class MemberDisk: Sendable {
         control = data + ".disk"
     }
 
-    static var compiler: String? { ["cc", "clang"].first { Machine.program($0) != nil } }
+    static var compiler: String? { ["cc", "clang"].first { HostTools.program($0) != nil } }
 
-    static var source: String? { Machine.bundled("disk/faults.c") }
+    static var source: String? { HostTools.bundled("disk/faults.c") }
 
     /// Compiles the library.
     package static func buildLibrary(at path: String) throws {
         guard let compiler, let source else { throw RunError("disk faults need a C compiler and their source") }
-        try Machine.run(compiler, ["-O1", "-shared", "-fPIC", "-o", path, source])
+        try HostTools.run(compiler, ["-O1", "-shared", "-fPIC", "-o", path, source])
     }
 
     /// The variables that tell the library which files to affect.
@@ -52,7 +52,7 @@ package final class MemberDisk: Sendable {
     }
 
     /// The number of system calls that an active fault has affected.
-    package func hits(_ fault: Fault) -> Int { Machine.size(of: path(fault)) }
+    package func hits(_ fault: Fault) -> Int { HostTools.size(of: path(fault)) }
 
     /// - Returns: the fault's final `hits`.
     @discardableResult
@@ -80,7 +80,7 @@ package final class MemberDisk: Sendable {
                 guard facts[.type] as? FileAttributeType == .typeRegular, let inode = facts[.systemFileNumber] else {
                     continue
                 }
-                lost += try Self.undo(Machine.contents(of: "\(control)/undo-\(inode)"), "\(data)/\(name)", survives)
+                lost += try Self.undo(HostTools.contents(of: "\(control)/undo-\(inode)"), "\(data)/\(name)", survives)
             }
             try removeUndoFiles()
             return lost
@@ -120,7 +120,7 @@ package final class MemberDisk: Sendable {
         try users.withLock { _ in
             let blockBytes = 4096
             let zeros = Data(count: blockBytes)
-            for name in Machine.names(in: data).reversed() where name.hasPrefix(prefix) && !name.hasSuffix(".new") {
+            for name in HostTools.names(in: data).reversed() where name.hasPrefix(prefix) && !name.hasSuffix(".new") {
                 let file = try FileHandle(forUpdating: URL(fileURLWithPath: "\(data)/\(name)"))
                 defer { try? file.close() }
                 var blocks: [Data] = []
@@ -149,7 +149,7 @@ package final class MemberDisk: Sendable {
     }
 
     private func removeUndoFiles() throws {
-        for name in Machine.names(in: control) where name.hasPrefix("undo-") {
+        for name in HostTools.names(in: control) where name.hasPrefix("undo-") {
             try FileManager.default.removeItem(atPath: "\(control)/\(name)")
         }
     }

@@ -37,7 +37,7 @@ enum SocketOwner {
 
     /// The fallback for kernels without sock_diag. Listing all sockets stalls the proxy for milliseconds.
     private static func listedInode(from local: UInt16, to remote: UInt16) -> String? {
-        let table = Machine.contents(of: "/proc/net/tcp")
+        let table = HostTools.contents(of: "/proc/net/tcp")
         let ends = String(format: ":%04X 0100007F:%04X", Int(local), Int(remote))
         guard let found = table.range(of: Data(ends.utf8)) else { return nil }
         let columns = String(decoding: table[found.upperBound...].prefix(120), as: UTF8.self).split(separator: " ")

@@ -2,7 +2,7 @@ import Foundation
 
 /// Delays the syncs of all members of a cluster, through the launcher built from Jepsen-style/disk/slow-syncs.c.
 package struct SyncDelay: Sendable {
-    static var source: String? { Machine.bundled("disk/slow-syncs.c") }
+    static var source: String? { HostTools.bundled("disk/slow-syncs.c") }
 
     private let launcher: String
     private let control: String
@@ -14,8 +14,8 @@ package struct SyncDelay: Sendable {
         guard let compiler = MemberDisk.compiler, let source = Self.source else {
             throw RunError("slow syncs need a C compiler and their source")
         }
-        try Machine.run(compiler, ["-O1", "-o", launcher, source])
-        try Machine.run(launcher, [control, "true"])
+        try HostTools.run(compiler, ["-O1", "-o", launcher, source])
+        try HostTools.run(launcher, [control, "true"])
     }
 
     /// The words that precede a member's command.
@@ -31,7 +31,7 @@ package struct SyncDelay: Sendable {
     package func end() -> Int {
         try? FileManager.default.removeItem(atPath: control)
         defer { try? FileManager.default.removeItem(atPath: control + ".hits") }
-        return Machine.size(of: control + ".hits")
+        return HostTools.size(of: control + ".hits")
     }
 
     func removeFiles() {

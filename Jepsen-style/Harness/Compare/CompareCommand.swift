@@ -9,7 +9,7 @@ package struct CompareCommand: Sendable {
         "time", short: "t", .duration(in: .seconds(3)...(.seconds(3600))), default: "60s",
         help: "How long each condition lasts.")
     private static let only = OptionalFlag(
-        "only", .list(of: .name(of: Condition.all.map(\.name))), help: "The rows to run; by default all.")
+        "only", .list(of: .name(of: ComparedCondition.all.map(\.name))), help: "The rows to run; by default all.")
     private static let jobs = Flag(
         "jobs", short: "j", .integer(in: 1...16), default: "5", help: "How many rows at a time; 'starved' runs alone.")
     private static let secure = Switch("secure", help: "Give Concord TLS between its members, and access tokens.")
@@ -23,7 +23,7 @@ package struct CompareCommand: Sendable {
             above 1.25 times etcd's plus 250 ms, by failures above etcd's plus 1 % of the requests, or by two more \
             changes of leader. A lost row runs twice more, and the medians decide. The exit code is 1 if a row is lost.
 
-            The rows are \(Condition.all.map(\.name).joined(separator: ", ")).
+            The rows are \(ComparedCondition.all.map(\.name).joined(separator: ", ")).
             """,
         flags: [etcd, RunDeclaration.program, time, only, jobs, secure, tool, RunDeclaration.store],
         examples: [
@@ -33,7 +33,7 @@ package struct CompareCommand: Sendable {
 
     /// The runs of both systems under one condition.
     private struct Row {
-        let condition: Condition
+        let condition: ComparedCondition
         var runs: [ComparedSystem.Kind: [Figures]] = [:]
 
         func figures(_ kind: ComparedSystem.Kind) -> Figures { Figures(medianOf: runs[kind] ?? []) }
@@ -47,7 +47,7 @@ package struct CompareCommand: Sendable {
 
     package func run() -> CheckCommand.Outcome {
         do {
-            guard let etcd = arguments[Self.etcd] ?? Machine.program("etcd") else {
+            guard let etcd = arguments[Self.etcd] ?? HostTools.program("etcd") else {
                 throw RunError("etcd is not installed: say where its server is with --etcd")
             }
             let setup = Setup(
@@ -58,7 +58,7 @@ package struct CompareCommand: Sendable {
             // Ten clusters need more than the usual 1,024 descriptors.
             LoopbackSocket.raiseLimit()
             let caption = try setup.caption
-            var rows = Condition.all.filter { arguments[Self.only]?.contains($0.name) ?? true }.map {
+            var rows = ComparedCondition.all.filter { arguments[Self.only]?.contains($0.name) ?? true }.map {
                 Row(condition: $0)
             }
             try measure(Array(rows.indices), of: &rows, setup)
@@ -123,7 +123,7 @@ private struct Setup {
 
     var caption: String {
         get throws {
-            let versions = try [concord, etcd].map { try Machine.run($0, ["--version"]).prefix { $0 != "\n" } }
+            let versions = try [concord, etcd].map { try HostTools.run($0, ["--version"]).prefix { $0 != "\n" } }
             let security = tool == nil ? "" : " with TLS between members and tokens"
             return "\(versions[0])\(security), and \(versions[1].replacingOccurrences(of: " Version:", with: "")); "
                 + "\(DecimalText.text(time)) a row, a put every \(DecimalText.text(ScheduledLoad.interval)), "
@@ -132,13 +132,13 @@ private struct Setup {
     }
 
     /// Measures clusters side by side. All are prepared first, so that no preparation disturbs a measurement.
-    func measure(_ sides: [(condition: Condition, kind: ComparedSystem.Kind)]) throws -> [Figures] {
+    func measure(_ sides: [(condition: ComparedCondition, kind: ComparedSystem.Kind)]) throws -> [Figures] {
         var clusters: [(cluster: ComparedCluster, tool: String?)] = []
         defer { for (cluster, _) in clusters { cluster.end() } }
         for (condition, kind) in sides {
             let system = ComparedSystem(kind: kind, program: kind == .concord ? concord : etcd)
             let name = "\(condition.name)-\(kind)-"
-            let number = Machine.names(in: directory).count { $0.hasPrefix(name) } + 1
+            let number = HostTools.names(in: directory).count { $0.hasPrefix(name) } + 1
             let cluster = try ComparedCluster(system, condition, directory: "\(directory)/\(name)\(number)")
             clusters.append((cluster, kind == .concord ? tool : nil))
         }

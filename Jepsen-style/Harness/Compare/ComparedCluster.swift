@@ -11,12 +11,12 @@ final class ComparedCluster: Sendable {
     private static let ballastMegabytes = 40
 
     private let system: ComparedSystem
-    private let condition: Condition
+    private let condition: ComparedCondition
     private let directory: String
     private let cluster: LocalCluster
-    private let client = EtcdClient()
+    private let client = EtcdCaller()
 
-    init(_ system: ComparedSystem, _ condition: Condition, directory: String) throws {
+    init(_ system: ComparedSystem, _ condition: ComparedCondition, directory: String) throws {
         self.system = system
         self.condition = condition
         self.directory = try RunCommand.newDirectory(directory)
@@ -48,7 +48,7 @@ final class ComparedCluster: Sendable {
     /// The harness's client has no TLS, so the client port takes plain connections too.
     private func issueCertificates(_ tool: String) throws {
         let hosts = cluster.addresses.map { "\($0.name)=127.0.0.1" }.joined(separator: ",")
-        try Machine.run(tool, ["tls", "init", directory + "/pki", "--member", hosts])
+        try HostTools.run(tool, ["tls", "init", directory + "/pki", "--member", hosts])
         for member in members {
             cluster.configure(member) { launch in
                 launch.arguments = [
@@ -62,10 +62,10 @@ final class ComparedCluster: Sendable {
     private func createToken(_ tool: String) throws {
         let file = directory + "/admin.token"
         try require("a token was created") {
-            (try? Machine.run(tool, ["token", "init", "--socket", cluster.addresses[0].adminSocket, "--out", file]))
+            (try? HostTools.run(tool, ["token", "init", "--socket", cluster.addresses[0].adminSocket, "--out", file]))
                 != nil
         }
-        let secret = Machine.text(of: file).trimmingCharacters(in: .whitespacesAndNewlines)
+        let secret = HostTools.text(of: file).trimmingCharacters(in: .whitespacesAndNewlines)
         for client in [client, system.control] { client.authenticate(with: secret) }
     }
 
@@ -159,7 +159,7 @@ final class ComparedCluster: Sendable {
         cluster.hold([leader() == 0 ? 1 : 0])
         load.wait(until: load.time + ScheduledLoad.deadline)
         let hasCaughtUp = system.isReady(port: ports[Self.laggard])
-        guard !hasCaughtUp || Machine.text(of: cluster.logFile(Self.laggard)).contains(system.snapshotMessage) else {
+        guard !hasCaughtUp || HostTools.text(of: cluster.logFile(Self.laggard)).contains(system.snapshotMessage) else {
             throw RunError("\(directory): the follower caught up without a snapshot")
         }
         return cluster.proxy.heal(fault)

@@ -9,7 +9,7 @@ struct ComparedSystem: Target {
     let kind: Kind
     let program: String
     /// The client of everything but the measured requests.
-    let control = EtcdClient()
+    let control = EtcdCaller()
     let storageExits: Set<Int32> = []
 
     var name: String { kind.rawValue }

@@ -17,14 +17,14 @@ final class ScheduledLoad: Sendable {
     }
 
     let time: Duration
-    private let client: EtcdClient
-    private let observer: EtcdClient
+    private let client: EtcdCaller
+    private let observer: EtcdCaller
     private let ports: [UInt16]
     private let began = ContinuousClock.now
     private let threads = RunThreads()
     private let state = Mutex(State())
 
-    init(client: EtcdClient, observer: EtcdClient, ports: [UInt16], time: Duration) {
+    init(client: EtcdCaller, observer: EtcdCaller, ports: [UInt16], time: Duration) {
         self.client = client
         self.observer = observer
         self.ports = ports

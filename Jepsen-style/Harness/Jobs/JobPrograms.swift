@@ -72,24 +72,24 @@ struct JobPrograms: Sendable {
     private let directory: String
     private let concord: String
     private let harness: String
-    private let python = Machine.bundled("../docs/examples/python/lock.py")
+    private let python = HostTools.bundled("../docs/examples/python/lock.py")
 
     init(_ options: RunOptions, directory: String) throws {
         self.directory = directory
         concord = try RunCommand.program("concord", at: options.tool)
         harness = try RunCommand.besideThisProgram("concord-jepsen")
-        let go = Machine.bundled("../docs/examples/go/lock.go")
+        let go = HostTools.bundled("../docs/examples/go/lock.go")
         var obstacles: [JobShape: String] = [:]
         for (shape, program, source) in [(JobShape.python, "python3", python), (.go, "go", go)] {
             if source == nil { obstacles[shape] = "needs docs/examples/\(shape)" }
-            if Machine.program(program) == nil { obstacles[shape] = "needs \(program)" }
+            if HostTools.program(program) == nil { obstacles[shape] = "needs \(program)" }
         }
         let wanted = JobShape.allCases.filter { options.shapes?.contains($0.rawValue) ?? true }
         shapes = wanted.filter { obstacles[$0] == nil }
         skipped = wanted.compactMap { shape in obstacles[shape].map { "the shape \(shape): \($0)" } }
         guard !shapes.isEmpty else { throw RunError("no job can run: " + skipped.joined(separator: "; ")) }
         try Self.script.write(toFile: "\(directory)/job", atomically: false, encoding: .utf8)
-        if shapes.contains(.go), let go { try Machine.run("go", ["build", "-o", "\(directory)/lock-go", go]) }
+        if shapes.contains(.go), let go { try HostTools.run("go", ["build", "-o", "\(directory)/lock-go", go]) }
     }
 
     /// The command runs in the directory of the run.

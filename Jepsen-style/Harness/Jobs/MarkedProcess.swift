@@ -35,7 +35,7 @@ final class MarkedProcess: Sendable {
     var exitCode: Int32? { !isRunning && process.terminationReason == .exit ? process.terminationStatus : nil }
 
     /// Whether the kernel reports the first process as stopped.
-    var isStopped: Bool { Machine.text(of: "/proc/\(process.processIdentifier)/stat").contains(") T ") }
+    var isStopped: Bool { HostTools.text(of: "/proc/\(process.processIdentifier)/stat").contains(") T ") }
 
     /// Signals only the first process, and returns whether it was still there.
     @discardableResult
@@ -71,8 +71,8 @@ final class MarkedProcess: Sendable {
 
     private static func processes(marked prefix: String) -> [Int32] {
         let wanted = Data("\(marker)=\(prefix)".utf8)
-        return Machine.names(in: "/proc").compactMap { Int32($0) }.filter {
-            Machine.contents(of: "/proc/\($0)/environ").range(of: wanted) != nil
+        return HostTools.names(in: "/proc").compactMap { Int32($0) }.filter {
+            HostTools.contents(of: "/proc/\($0)/environ").range(of: wanted) != nil
         }
     }
 }

@@ -140,7 +140,7 @@ final class ScheduleSite: Sendable {
     /// Records what the jobs have logged, and the attempts that have ended.
     private func follow() {
         state.withLock { state in
-            let text = Machine.text(of: "\(directory)/runs.log", from: state.logBytes)
+            let text = HostTools.text(of: "\(directory)/runs.log", from: state.logBytes)
             for line in text.split(separator: "\n", omittingEmptySubsequences: false).dropLast() {
                 state.logBytes += line.utf8.count + 1
                 if !take(line.split(separator: " ").map(String.init), &state) {

@@ -47,7 +47,7 @@ struct ClockNemesis: Nemesis {
 
     private static func effect(on member: Int, of cluster: LocalCluster) -> String? {
         guard cluster.target is ConcordTarget else {
-            let maps = cluster.processID(member).map { Machine.text(of: "/proc/\($0)/maps") }
+            let maps = cluster.processID(member).map { HostTools.text(of: "/proc/\($0)/maps") }
             return maps?.contains("libfaketime") == true ? "libfaketime was loaded" : nil
         }
         let formatter = DateFormatter()

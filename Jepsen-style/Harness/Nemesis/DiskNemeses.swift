@@ -155,7 +155,7 @@ struct RotNemesis: Nemesis {
             try cluster.release([target])
             return nil
         }
-        let logged = Machine.size(of: cluster.logFile(target))
+        let logged = HostTools.size(of: cluster.logFile(target))
         cluster.allowExit(target, with: [ConcordTarget.Exit.corrupt], for: Self.name)
         return InjectedFault(
             members: [target], description: "flipped a bit of \(cluster.names([target])) in \(place)",
@@ -172,7 +172,7 @@ struct RotNemesis: Nemesis {
                     try context.joinAgain(target)
                     return "it refused to start, and was replaced"
                 }
-                let log = Machine.text(of: cluster.logFile(target), from: logged)
+                let log = HostTools.text(of: cluster.logFile(target), from: logged)
                 return log.contains("\"recovered\"") ? "it reported the damage and recovered" : nil
             })
     }

@@ -112,7 +112,7 @@ struct NemesisKind: Sendable {
             case .faultyDisk where MemberDisk.compiler == nil, .slowSyncs where MemberDisk.compiler == nil:
                 return "needs a C compiler (apt install gcc)"
             case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
-            case .prlimit where Machine.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
+            case .prlimit where HostTools.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
             case .concord where adapter != nil, .jobs where adapter != nil, .agents where adapter != nil,
                 .schedules where adapter != nil:
                 return "works only with Concord"

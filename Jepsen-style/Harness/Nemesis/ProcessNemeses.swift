@@ -66,18 +66,18 @@ struct DescriptorNemesis: Nemesis {
         /// Fails if another fault has killed the process.
         func prlimit(_ arguments: String...) -> String? {
             guard cluster.processID(target) == process else { return nil }
-            return try? Machine.run("prlimit", ["--pid", "\(process)"] + arguments)
+            return try? HostTools.run("prlimit", ["--pid", "\(process)"] + arguments)
         }
         guard let original = prlimit("--nofile", "--output=SOFT", "--noheadings") else { return nil }
         // This suffices for the member's own files, so it must survive unless it gives them to connections.
-        let limit = Machine.names(in: table).count + 16 + random.below(16)
+        let limit = HostTools.names(in: table).count + 16 + random.below(16)
         let isLimited = prlimit("--nofile=\(limit):") != nil
         var idle = (0..<48).compactMap { _ in try? LoopbackSocket.connecting(to: cluster.addresses[target].clientPort) }
         let isFull =
             isLimited
             && eventually(within: .seconds(1)) {
                 // An idle connection becomes readable when the member closes it.
-                Machine.names(in: table).count >= limit
+                HostTools.names(in: table).count >= limit
                     || idle.last?.wait(reading: true, until: .now + .milliseconds(20)) == true
             }
         return InjectedFault(
@@ -97,6 +97,6 @@ struct DescriptorNemesis: Nemesis {
 extension LocalCluster {
     /// Whether the kernel reports a member's process as stopped.
     fileprivate func isStopped(_ index: Int) -> Bool {
-        processID(index).map { Machine.text(of: "/proc/\($0)/stat").contains(") T ") } ?? false
+        processID(index).map { HostTools.text(of: "/proc/\($0)/stat").contains(") T ") } ?? false
     }
 }

@@ -84,7 +84,7 @@ enum RebuildNemesis: String, Nemesis {
         guard isReady else { throw RunError("the empty member to restore from did not start") }
         // The old cluster grants some more tokens before it is stopped.
         let raise = site.ledger.withLock { $0.highestToken } + 1_000_000
-        try Machine.run(
+        try HostTools.run(
             program,
             [
                 "restore", "--from", empty, "--data", restored, "--name", cluster.addresses[0].name, "--raise",

@@ -61,14 +61,14 @@ struct RollbackNemesis: Nemesis {
     private func heal(_ target: Int, _ context: FaultContext) throws -> String {
         let cluster = context.cluster
         let name = cluster.names([target])
-        var logged = Machine.size(of: cluster.logFile(target))
+        var logged = HostTools.size(of: cluster.logFile(target))
         cluster.allowExit(target, with: Self.exitStatuses, for: Self.name)
         defer { cluster.forbidExit(target, for: Self.name) }
         try cluster.release([target])
         aimClients(at: target, context)
         func hasExited() -> Bool { cluster.processID(target) == nil }
         func hasRefused() -> Bool {
-            hasExited() && Machine.text(of: cluster.logFile(target), from: logged).contains(Self.event)
+            hasExited() && HostTools.text(of: cluster.logFile(target), from: logged).contains(Self.event)
         }
         let patience = FaultConditions().patience
         let isSettled = eventually(within: patience) { hasExited() || cluster.isServing(target) }
@@ -82,7 +82,7 @@ struct RollbackNemesis: Nemesis {
         } else if !hasRefused() {
             problem = "\(name) exited after its directory was rolled back, but did not log \(Self.event)"
         } else {
-            logged = Machine.size(of: cluster.logFile(target))
+            logged = HostTools.size(of: cluster.logFile(target))
             cluster.hold([target])
             try cluster.release([target])
             if !eventually(within: patience, hasRefused) {

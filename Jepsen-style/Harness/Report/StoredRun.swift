@@ -27,7 +27,7 @@ struct StoredRun {
 
     init(directory: String) throws {
         let fields: HistoryValue
-        do { fields = try HistoryValue(json: CheckResult.bytes(of: "\(directory)/run.json")) } catch {
+        do { fields = try HistoryValue(json: CheckedHistory.bytes(of: "\(directory)/run.json")) } catch {
             throw RunError("run.json: \((error as? CheckError)?.message ?? "\(error)")")
         }
         self.directory = directory
@@ -74,7 +74,7 @@ struct StoredRun {
     func readOperations() throws -> [TimedOperation] {
         let stride = fields["process_stride"]?.int
         do {
-            return try HistoryReader.read(CheckResult.bytes(of: "\(directory)/history.jsonl")).operations
+            return try HistoryReader.read(CheckedHistory.bytes(of: "\(directory)/history.jsonl")).operations
                 .map { TimedOperation($0, stride: stride) }
         } catch {
             throw RunError("history.jsonl: \((error as? CheckError)?.message ?? "\(error)")")

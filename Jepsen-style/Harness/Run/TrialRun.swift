@@ -138,7 +138,7 @@ struct TrialRun {
                     "\(cluster.names(silent)) accepted no write within \(FaultContext.recoveryTime) after the last fault"
                 )
                 for member in silent {
-                    let lines = Machine.text(of: cluster.logFile(member)).split(separator: "\n")
+                    let lines = HostTools.text(of: cluster.logFile(member)).split(separator: "\n")
                     guard let line = lines.last(where: { $0.contains("error") }) ?? lines.last else { continue }
                     report.problems.append("\(cluster.names([member])) logged \(line.prefix(400))")
                 }
@@ -221,7 +221,7 @@ extension RunReport {
         }
         if !recorder.finish() { failures.append("the history could not be written") }
         do throws(CheckError) {
-            let result = try CheckResult(
+            let result = try CheckedHistory(
                 file: directory + "/history.jsonl", workload: workload, name: options.workload,
                 seconds: options.checkSeconds)
             verdict = result.verdict

@@ -69,12 +69,12 @@ final class SuiteRunner: Sendable {
                 state.processes.append(process)
             }
             process.waitUntilExit()
-            let record = try? HistoryValue(json: Array(Machine.contents(of: store + "/run.json")))
+            let record = try? HistoryValue(json: Array(HostTools.contents(of: store + "/run.json")))
             if record?["verdict"] == .text("violated") { verdict = "VIOLATED" }
             if record?["verdict"] == .text("valid"), process.terminationStatus == 0 { verdict = "valid" }
             details =
                 "\(record?["operations"]?["ok"]?.int ?? 0) operations, \(record?["faults"]?.list?.count ?? 0) faults"
-            details += verdict == "valid" ? "\n" + run.options.command : "\n" + Machine.text(of: store + ".txt")
+            details += verdict == "valid" ? "\n" + run.options.command : "\n" + HostTools.text(of: store + ".txt")
         } catch {
             details = "\(error)"
         }

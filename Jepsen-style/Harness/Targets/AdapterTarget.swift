@@ -16,7 +16,7 @@ final class AdapterTarget: Target {
 
     /// - Parameter target: the name of a bundled adapter, or a path.
     init(_ target: String) throws {
-        let path = target.contains("/") ? URL(fileURLWithPath: target).path : Machine.bundled("targets/\(target)")
+        let path = target.contains("/") ? URL(fileURLWithPath: target).path : HostTools.bundled("targets/\(target)")
         guard let path, FileManager.default.isExecutableFile(atPath: path) else {
             throw RunError(
                 "there is no target '\(target)': use concord, etcd, consul or the path of an executable adapter")
@@ -87,7 +87,7 @@ final class AdapterDriver: Driver {
         self.workload = workload
     }
 
-    func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
+    func invoke(_ call: AbstractCall, _ client: WorkloadClient) -> WorkloadClient.Completion {
         let port = client.anyPort()
         let request = HistoryValue.object([
             "workload": .text(workload), "f": .text(call.function), "key": call.key.map { .text($0) },

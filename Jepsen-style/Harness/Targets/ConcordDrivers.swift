@@ -3,7 +3,7 @@ import ConcordChecker
 // Counters, sets, queues and lists on Concord's tree. Each object is a child of the client's root.
 
 struct CounterDriver: Driver {
-    func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
+    func invoke(_ call: AbstractCall, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "read" else {
             let body = HistoryValue.object(["increment": call.argument])
             // A key would hide the duplicates that members can cause when they forward a write again.
@@ -16,7 +16,7 @@ struct CounterDriver: Driver {
 
 /// Each element is a child node.
 struct SetDriver: Driver {
-    func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
+    func invoke(_ call: AbstractCall, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "read" else {
             return client.put("\(client.node(call))/\(call.argument.json)?parents", call.argument.json).unconditional
         }
@@ -28,7 +28,7 @@ struct SetDriver: Driver {
 
 /// Each element is a sequential node. The client that deletes the first node has dequeued it.
 struct QueueDriver: Driver {
-    func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
+    func invoke(_ call: AbstractCall, _ client: WorkloadClient) -> WorkloadClient.Completion {
         guard call.function == "dequeue" else {
             return client.sendIdempotent("POST", client.node(call) + "?sequential=&parents", text: call.argument.json)
                 .unconditional
@@ -48,7 +48,7 @@ struct QueueDriver: Driver {
 /// Each list is the value of a node. A transaction rewrites the lists that it appends to, if they have not changed
 /// since the client read them. Its steps must have distinct keys.
 struct AppendDriver: Driver {
-    func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion {
+    func invoke(_ call: AbstractCall, _ client: WorkloadClient) -> WorkloadClient.Completion {
         let steps = (call.argument.list ?? []).compactMap(\.list)
         var (tests, actions): ([HistoryValue], [HistoryValue]) = ([], [])
         for step in steps {
@@ -78,7 +78,7 @@ struct AppendDriver: Driver {
 }
 
 extension WorkloadClient {
-    fileprivate func node(_ call: Call) -> String { "/v1/kv\(root)/\(call.key ?? "")" }
+    fileprivate func node(_ call: AbstractCall) -> String { "/v1/kv\(root)/\(call.key ?? "")" }
 }
 
 /// Clients write only numbers, so anything else is recorded verbatim for the checker to flag.

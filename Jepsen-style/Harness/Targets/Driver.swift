@@ -1,7 +1,7 @@
 import ConcordChecker
 
 /// An operation on an abstract object, such as a counter or a queue.
-struct Call {
+struct AbstractCall {
     var function: String
     var key: String?
     var argument = HistoryValue.null
@@ -9,14 +9,14 @@ struct Call {
 
 /// Carries out one client's calls on the system under test.
 protocol Driver {
-    func invoke(_ call: Call, _ client: WorkloadClient) -> WorkloadClient.Completion
+    func invoke(_ call: AbstractCall, _ client: WorkloadClient) -> WorkloadClient.Completion
 }
 
 extension Driver {
     /// Carries out a call and records it.
     /// - Returns: its result, if it completed.
     @discardableResult
-    func perform(_ call: Call, _ client: WorkloadClient, isPaced: Bool = true) -> HistoryValue? {
+    func perform(_ call: AbstractCall, _ client: WorkloadClient, isPaced: Bool = true) -> HistoryValue? {
         client.perform(call.function, key: call.key, call.argument, isPaced: isPaced) {
             switch invoke(call, client) {
             // A read has no effect, so an unknown outcome can be recorded as a failure.

@@ -53,7 +53,7 @@ struct ConcordTarget: Target {
 
     /// Whether a build has health checks. Older ones do not know the flag.
     static func canProbe(_ program: String) -> Bool {
-        (try? Machine.run(program, ["serve", "--help"]))?.contains("--probe-allow") == true
+        (try? HostTools.run(program, ["serve", "--help"]))?.contains("--probe-allow") == true
     }
 
     func command(for member: MemberLaunch) -> [String] {

@@ -22,7 +22,7 @@ struct AdapterLockWorkload: Workload {
             }
         }
         return .violation(
-            Violation(
+            HistoryViolation(
                 "two holders of one lock wrote to its resource: " + violation.explanation,
                 (grants + violation.operations).sorted { $0.invoked < $1.invoked }))
     }
@@ -33,12 +33,14 @@ struct AdapterLockWorkload: Workload {
 
         func step(_ client: WorkloadClient) {
             let lock = "lock-\(number)"
-            let request = Call(function: "acquire", key: lock, argument: .object(["ttl_ms": .int(ttlMilliseconds)]))
+            let request = AbstractCall(
+                function: "acquire", key: lock, argument: .object(["ttl_ms": .int(ttlMilliseconds)]))
             guard let token = driver.perform(request, client)?["token"] else { return }
             let argument = HistoryValue.object(["token": token])
             if client.random.oneIn(20) { client.wait(.milliseconds(2 * ttlMilliseconds)) }
-            driver.perform(Call(function: "fenced-write", key: "resource-\(number)", argument: argument), client)
-            driver.perform(Call(function: "release", key: lock, argument: argument), client)
+            driver.perform(
+                AbstractCall(function: "fenced-write", key: "resource-\(number)", argument: argument), client)
+            driver.perform(AbstractCall(function: "release", key: lock, argument: argument), client)
         }
     }
 }

@@ -11,7 +11,7 @@ final class GRPCWorkload: Workload {
     func prepare(_ client: WorkloadClient) throws {
         for member in 0..<client.membersCount {
             _ = try client.prepare("etcd's API") {
-                EtcdClient().range("ready", at: [client.port(member)], within: WorkloadClient.answerTime).message
+                EtcdCaller().range("ready", at: [client.port(member)], within: WorkloadClient.answerTime).message
             }
         }
     }
@@ -36,7 +36,7 @@ final class GRPCWorkload: Workload {
         }
         let sent = puts.count { $0.outcome != .fail }
         let what = read.result.int ?? 0 > sent ? "a write was applied twice" : "an acknowledged write is missing"
-        return .violation(Violation("\(what): \(sent) puts gave the key version \(read.result)", puts + [read]))
+        return .violation(HistoryViolation("\(what): \(sent) puts gave the key version \(read.result)", puts + [read]))
     }
 }
 
@@ -45,7 +45,7 @@ private final class GRPCActor: WorkloadActor {
     private static let putsOfKey = 4
 
     private let workload: GRPCWorkload
-    private let etcd = EtcdClient()
+    private let etcd = EtcdCaller()
     private var keysCount = 1
     private var putsCount = 0
 

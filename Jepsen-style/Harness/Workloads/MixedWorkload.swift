@@ -26,7 +26,8 @@ struct MixedWorkload: Workload {
             switch workload.check(part, limits: limits) {
             case .valid: continue
             case .unknown(let reason): verdict = .unknown("\(name): \(reason)")
-            case .violation(let found): return .violation(Violation("\(name): \(found.explanation)", found.operations))
+            case .violation(let found):
+                return .violation(HistoryViolation("\(name): \(found.explanation)", found.operations))
             }
         }
         return verdict

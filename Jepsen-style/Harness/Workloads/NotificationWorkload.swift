@@ -19,16 +19,16 @@ final class NotificationWorkload: Workload {
 }
 
 private final class SessionWatcher: WorkloadActor {
-    private typealias Request = ZooKeeperConnection.Request
-    private typealias Response = ZooKeeperConnection.Response
+    private typealias Request = ZooKeeperSocket.Request
+    private typealias Response = ZooKeeperSocket.Response
 
     /// The kinds of watches, in the order of the lists of `setWatches2`.
     private static let kinds = ["data", "absent", "children", "persistent", "recursive"]
-    private static let fresh = ZooKeeperConnection.Credentials(timeoutMilliseconds: 10_000)
+    private static let fresh = ZooKeeperSocket.Credentials(timeoutMilliseconds: 10_000)
 
     private let workload: NotificationWorkload
     private var credentials = fresh
-    private var connection: ZooKeeperConnection?
+    private var connection: ZooKeeperSocket?
     private var member: UInt16 = 0
     /// The paths of the watches that have not fired, by kind.
     private var watches: [String: Set<String>] = [:]
@@ -68,7 +68,7 @@ private final class SessionWatcher: WorkloadActor {
         member = client.anyPort()
         let deadline = ContinuousClock.now + WorkloadClient.answerTime
         do {
-            let opened = try ZooKeeperConnection(port: client.zooKeeperPort(of: member), until: deadline)
+            let opened = try ZooKeeperSocket(port: client.zooKeeperPort(of: member), until: deadline)
             credentials = try opened.handshake(credentials, zxidSeen: zxid, until: deadline)
             connection = opened
         } catch {
@@ -124,7 +124,7 @@ private final class SessionWatcher: WorkloadActor {
 
     private func lose(_ error: any Error, _ client: WorkloadClient) {
         connection = nil
-        switch error as? ZooKeeperConnection.Failure {
+        switch error as? ZooKeeperSocket.Failure {
         case .expired: abandonSession()
         case .wrong(let reason): workload.wrongReply.withLock { $0 = $0 ?? "in a ZooKeeper session, \(reason)" }
         case .lost, nil: client.note(member, hasAnswered: false)

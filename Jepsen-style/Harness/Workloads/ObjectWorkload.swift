@@ -107,11 +107,11 @@ final class ObjectWorkload: Workload {
 
     private func key(_ number: Int) -> String { "\(kind.rawValue)-\(number)" }
 
-    private func reading(_ key: String) -> Call {
+    private func reading(_ key: String) -> AbstractCall {
         switch kind {
-        case .register, .counter, .set: Call(function: "read", key: key)
-        case .queue: Call(function: "dequeue", key: key)
-        case .append: Call(function: "txn", argument: .list([.list([.text("r"), .text(key), .null])]))
+        case .register, .counter, .set: AbstractCall(function: "read", key: key)
+        case .queue: AbstractCall(function: "dequeue", key: key)
+        case .append: AbstractCall(function: "txn", argument: .list([.list([.text("r"), .text(key), .null])]))
         }
     }
 }

@@ -51,7 +51,7 @@ private final class ReadsActor: WorkloadActor {
     private let workload: ReadsWorkload
     private let dialect: ReadsWorkload.Dialect
     /// Each member has a session of its own, because a member that is cut off cannot take one over.
-    private var sessions: [Int: ZooKeeperConnection] = [:]
+    private var sessions: [Int: ZooKeeperSocket] = [:]
 
     init(_ workload: ReadsWorkload, _ dialect: ReadsWorkload.Dialect) {
         self.workload = workload
@@ -103,7 +103,7 @@ private final class ReadsActor: WorkloadActor {
         switch dialect {
         case .zookeeper:
             return call(.read(.data, path: "/\(key)", setsWatch: false), at: member, client) {
-                (response) throws(ZooKeeperConnection.Failure) in
+                (response) throws(ZooKeeperSocket.Failure) in
                 var body = response.body
                 return .ok(Self.value(try body?.buffer()), revision: response.zxid)
             }
@@ -146,13 +146,13 @@ private final class ReadsActor: WorkloadActor {
     }
 
     private func call(
-        _ request: ZooKeeperConnection.Request, at member: Int, _ client: WorkloadClient,
-        result: (ZooKeeperConnection.Response) throws(ZooKeeperConnection.Failure) -> Completion
+        _ request: ZooKeeperSocket.Request, at member: Int, _ client: WorkloadClient,
+        result: (ZooKeeperSocket.Response) throws(ZooKeeperSocket.Failure) -> Completion
     ) -> Completion {
         let deadline = ContinuousClock.now + Self.patience
         client.askedPort = client.port(member)
         if sessions[member] == nil,
-            let opened = try? ZooKeeperConnection(port: client.addresses[member].zooKeeperPort, until: deadline),
+            let opened = try? ZooKeeperSocket(port: client.addresses[member].zooKeeperPort, until: deadline),
             (try? opened.handshake(.init(timeoutMilliseconds: Self.sessionMilliseconds), zxidSeen: 0, until: deadline))
                 != nil
         {

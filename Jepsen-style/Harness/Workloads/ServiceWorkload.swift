@@ -56,7 +56,7 @@ final class ServiceWorkload: Workload {
                 access.result = operation.result["port"] ?? .null
             } else if let listed = operation.argument["listed"] {
                 guard operation.result["refused"] == nil else {
-                    return .violation(Violation("the owner of an instance was refused a change", [operation]))
+                    return .violation(HistoryViolation("the owner of an instance was refused a change", [operation]))
                 }
                 access.function = "write"
                 access.argument = listed
@@ -65,7 +65,8 @@ final class ServiceWorkload: Workload {
                 let before = history.operations.filter {
                     $0.key == operation.key && $0.function == "register" && $0.invoked < operation.invoked
                 }
-                return .violation(Violation("a replaced lease removed its successor's instance", before + [operation]))
+                return .violation(
+                    HistoryViolation("a replaced lease removed its successor's instance", before + [operation]))
             } else {
                 continue
             }
@@ -80,7 +81,7 @@ final class ServiceWorkload: Workload {
         let changes = accesses.filter { $0.key == last.key && $0.function == "write" && $0.invoked < last.returned }
         let positions = Set((violation.operations + changes.suffix(3)).map(\.invoked))
         return .violation(
-            Violation(
+            HistoryViolation(
                 "a lookup of an instance returned another port than its changes had left listed",
                 history.operations.filter { positions.contains($0.invoked) }))
     }

@@ -41,11 +41,11 @@ private final class ZooKeeperActor: WorkloadActor {
     private static let silentMax = 4
 
     private let workload: ZooKeeperWorkload
-    private var session: ZooKeeperSession?
+    private var session: OpenSession?
     /// The session ends at this time or at this value of `nodesCount`.
     private var limit = (time: ContinuousClock.now, nodesCount: 0)
     private var nodesCount = 0
-    private var silent: [ZooKeeperSession] = []
+    private var silent: [OpenSession] = []
 
     init(_ workload: ZooKeeperWorkload) { self.workload = workload }
 
@@ -98,7 +98,7 @@ private final class ZooKeeperActor: WorkloadActor {
     }
 
     private func open(_ client: WorkloadClient) {
-        session = ZooKeeperSession(client, workload, timeout: client.random.duration(ZooKeeperWorkload.timeouts))
+        session = OpenSession(client, workload, timeout: client.random.duration(ZooKeeperWorkload.timeouts))
         guard let session, let link = session.link else {
             list(anyDirectory(client), client)
             return
@@ -108,7 +108,7 @@ private final class ZooKeeperActor: WorkloadActor {
     }
 
     private func create(
-        _ session: ZooKeeperSession, on link: ZooKeeperSession.Link, patience: Duration? = nil, _ client: WorkloadClient
+        _ session: OpenSession, on link: OpenSession.Link, patience: Duration? = nil, _ client: WorkloadClient
     ) {
         let count = 1 + client.random.below(Self.pipelineMax)
         let names = (1...count).map { "n\(nodesCount + $0)" }
@@ -117,12 +117,12 @@ private final class ZooKeeperActor: WorkloadActor {
     }
 
     /// The listing shows which writes of the earlier connections took effect. No other may follow.
-    private func resume(_ session: ZooKeeperSession, _ client: WorkloadClient) {
+    private func resume(_ session: OpenSession, _ client: WorkloadClient) {
         session.resume()
         list(ZooKeeperWorkload.directory(of: client.index), client)
     }
 
-    private func leave(_ session: ZooKeeperSession, _ client: WorkloadClient) {
+    private func leave(_ session: OpenSession, _ client: WorkloadClient) {
         switch client.random.below(4) {
         case 0: session.close()
         case 1:
@@ -138,7 +138,7 @@ private final class ZooKeeperActor: WorkloadActor {
     }
 
     /// Once a session is reported ended, its nodes must be gone and it must not come back.
-    private func confirmEnd(_ session: ZooKeeperSession, _ client: WorkloadClient) {
+    private func confirmEnd(_ session: OpenSession, _ client: WorkloadClient) {
         resume(session, client)
         self.session = nil
     }

@@ -2,7 +2,7 @@ import ConcordHarness
 import Foundation
 import Glibc
 
-/// The parsed log of a `LockHolder`.
+/// The parsed log of a `HolderProgram`.
 struct HolderLog {
     /// The holder's token, once it has the lock.
     var token: Int64?
@@ -26,7 +26,7 @@ struct HolderLog {
     }
 }
 
-/// A running `LockHolder` process that can be frozen and resumed.
+/// A running `HolderProgram` process that can be frozen and resumed.
 final class HolderProcess {
     let path: String
     private let process: Process
@@ -41,7 +41,7 @@ final class HolderProcess {
         guard FileManager.default.createFile(atPath: logPath, contents: nil) else {
             throw RunError("\(logPath) could not be created")
         }
-        let holder = LockHolder(path: path, ttl: ttl, showsToken: showsToken, log: logPath, ports: cluster.ports)
+        let holder = HolderProgram(path: path, ttl: ttl, showsToken: showsToken, log: logPath, ports: cluster.ports)
         process = try cluster.members.startClient(RunCommand.besideThisProgram("concord-jepsen"), holder.arguments)
     }
 

@@ -13,7 +13,7 @@ struct DelayMeasurement {
     let path: String
     /// The idle watcher asks for the history after this revision.
     let firstRevision: Int64
-    let watchers: [Watcher]
+    let watchers: [SubtreeWatcher]
 
     func run(pairs: Int, on cluster: TrialCluster, _ random: RunRandom, _ report: inout TrialReport) throws {
         var random = random

@@ -8,7 +8,7 @@ final class IdleWatcher {
 
     init(_ path: String, after revision: Int64, port: UInt16) throws {
         let socket = try LoopbackSocket.connecting(to: port)
-        let request = "GET \(Watcher.target(path, after: revision)) HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"
+        let request = "GET \(SubtreeWatcher.target(path, after: revision)) HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"
         guard socket.wait(writing: true, until: .now + .seconds(5)), socket.connectionError == nil,
             socket.send(Array(request.utf8)) == .moved([])
         else { throw RunError("a watcher could not connect") }

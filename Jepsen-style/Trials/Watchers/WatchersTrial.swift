@@ -15,7 +15,8 @@ struct WatchersTrial {
         let client = MemberClient(cluster.ports)
         let before = try client.answer(to: .directory(Self.root)).revision ?? 0
         let watchers = (0..<watchersCount).map { number in
-            Watcher(Self.root, after: before, ports: cluster.ports.indices.map { cluster.ports[($0 + number) % 3] })
+            SubtreeWatcher(
+                Self.root, after: before, ports: cluster.ports.indices.map { cluster.ports[($0 + number) % 3] })
         }
         let watching = RunThreads()
         let end = RunSignal()
@@ -47,7 +48,8 @@ struct WatchersTrial {
     }
 
     private func checkSequences(
-        _ watchers: [Watcher], _ writer: TreeWriter, after before: Int64, through last: Int64, _ cluster: TrialCluster,
+        _ watchers: [SubtreeWatcher], _ writer: TreeWriter, after before: Int64, through last: Int64,
+        _ cluster: TrialCluster,
         _ report: inout TrialReport
     ) throws {
         let history = try cluster.changes(of: Self.root, after: before, through: last)
@@ -57,7 +59,7 @@ struct WatchersTrial {
         report.addViolations("writes were refused", writer.refusals)
 
         // Add one late watcher per member, which reads the whole history at once.
-        let late = cluster.ports.map { Watcher(Self.root, after: before, ports: [$0]) }
+        let late = cluster.ports.map { SubtreeWatcher(Self.root, after: before, ports: [$0]) }
         let threads = RunThreads()
         let end = RunSignal()
         for watcher in late { threads.start("late watcher") { watcher.run(until: end) } }
@@ -82,7 +84,7 @@ struct WatchersTrial {
     }
 }
 
-func waitUntilDelivered(_ revision: Int64, _ watchers: [Watcher]) throws {
+func waitUntilDelivered(_ revision: Int64, _ watchers: [SubtreeWatcher]) throws {
     try waitUntil("all watchers reached revision \(revision)") {
         if let problem = watchers.compactMap(\.problem).first { throw GuaranteeViolation(problem) }
         return watchers.allSatisfy { $0.revision >= revision }

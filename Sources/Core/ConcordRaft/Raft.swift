@@ -21,7 +21,7 @@ package struct Raft: Sendable {
     /// What this follower's latest acknowledgement told its leader.
     var acknowledged: (term: Term, index: LogIndex, round: UInt64) = (.zero, .zero, 0)
     var campaign = Campaign()
-    var contest = Contest()
+    var contest = ContestedElection()
     /// The leader of this term, even if its silence has set `leader` to `nil`, unless it is known to be gone.
     var termLeader: MemberID?
     /// Why this member last lost its leader, or its leadership.

@@ -1,4 +1,4 @@
-package import ConcordModel
+import ConcordModel
 package import ConcordRaft
 package import ConcordState
 import ConcordStorage

@@ -78,7 +78,7 @@ extension StateMachine {
     /// The same in any form, for a caller that needs no copies of the values.
     func changes<Change>(
         of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max,
-        as form: (HistoryEvent) -> Change
+        as form: (RetainedEvent) -> Change
     ) -> ([Change], through: Revision) {
         var found: [Change] = []
         var number = tree.history.firstNumber(after: revision.rawValue)

@@ -120,8 +120,8 @@ extension StateMachine {
         return view
     }
 
-    private func holder(_ record: LockRecord) -> LockHolder {
-        var holder = LockHolder(lease: record.lease, token: Revision(record.token), value: record.value)
+    private func holder(_ record: LockRecord) -> LockTenure {
+        var holder = LockTenure(lease: record.lease, token: Revision(record.token), value: record.value)
         holder.grantedAt = record.grantedAt
         if let lease = tree.leases.record(record.lease) {
             holder.process = lease.process

@@ -8,11 +8,11 @@ import ConcordState
 
 /// One request of a Consul client. The files in `Calls` are extensions of it.
 ///
-/// A call waits for one thing at a time, and goes on in a closure. A `Reply` that a step throws ends the call.
+/// A call waits for one thing at a time, and goes on in a closure. A `ConsulReply` that a step throws ends the call.
 final class ConsulCall {
     let frontEnd: ConsulFrontEnd
     let request: HTTPRequest
-    let target: Target
+    let target: ConsulTarget
     let exchange: HTTPExchange
     let principal: Principal
     /// Set if an agent has passed the request on.
@@ -23,13 +23,16 @@ final class ConsulCall {
     private(set) var waitsUntil: UInt64 = 0
     private var isAudited = false
 
-    init(_ request: HTTPRequest, _ route: Route, _ target: Target, _ exchange: HTTPExchange, _ frontEnd: ConsulFrontEnd)
-        throws(Reply)
+    init(
+        _ request: HTTPRequest, _ route: Route, _ target: ConsulTarget, _ exchange: HTTPExchange,
+        _ frontEnd: ConsulFrontEnd
+    )
+        throws(ConsulReply)
     {
         do throws(Problem) {
             machine = try request.headers.first("concord-machine").map(MachineHeader.init(parsing:))
         } catch {
-            throw Reply(400, error.detail)
+            throw ConsulReply(400, error.detail)
         }
         self.frontEnd = frontEnd
         self.request = request
@@ -79,14 +82,14 @@ final class ConsulCall {
 
     func start() {
         gateway.count(on: exchange.channel) { (principal, subject) }
-        attempt { () throws(Reply) in
+        attempt { () throws(ConsulReply) in
             try admit()
-            if let missing = route.missing, name.isEmpty { throw Reply(400, missing) }
+            if let missing = route.missing, name.isEmpty { throw ConsulReply(400, missing) }
             try dispatch(route.action)
         }
     }
 
-    private func admit() throws(Reply) {
+    private func admit() throws(ConsulReply) {
         if let token = gateway.trackedToken(of: principal, on: exchange.channel),
             gateway.delay(for: token, isRenewal: route.action == .renewSession) != nil
         {
@@ -94,7 +97,8 @@ final class ConsulCall {
             entry.result = "overloaded"
             entry.isDenial = true
             gateway.audit(entry)
-            throw Reply(429, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second")
+            throw ConsulReply(
+                429, "nothing happened: this token is limited to \(token.requestsPerSecond) requests a second")
         }
         if gateway.member.awaitsFirstToken, request.method != .get {
             // A member that has just started may not know yet that the cluster has tokens.
@@ -107,7 +111,7 @@ final class ConsulCall {
     }
 
     /// Answering from this cluster's own data would be wrong.
-    private func refuseOtherScopes() throws(Reply) {
+    private func refuseOtherScopes() throws(ConsulReply) {
         guard target["ns"]?.isEmpty ?? true, request.headers.first("x-consul-namespace")?.isEmpty ?? true else {
             throw .unsupported("namespaces")
         }
@@ -118,81 +122,84 @@ final class ConsulCall {
         }
     }
 
-    func checkConsistency() throws(Reply) {
+    func checkConsistency() throws(ConsulReply) {
         guard target.has("consistent"), target.has("stale") || target.has("cached") else { return }
         let other = target.has("stale") ? "stale" : "cached"
-        throw Reply(400, "Cannot specify ?\(other) with ?consistent, conflicting semantics.")
+        throw ConsulReply(400, "Cannot specify ?\(other) with ?consistent, conflicting semantics.")
     }
 
-    func readWait() throws(Reply) {
+    func readWait() throws(ConsulReply) {
         let wait = target["wait"].flatMap { $0.isEmpty ? nil : $0 }.map(GoDuration.nanoseconds) ?? 0
-        guard let asked = wait.map(GoDuration.milliseconds) else { throw Reply(400, "Invalid wait time") }
-        guard let index = target["index"].flatMap({ $0.isEmpty ? nil : $0[...] }).map(DecimalText.number) ?? 0 else {
-            throw Reply(400, "Invalid index")
+        guard let asked = wait.map(GoDuration.milliseconds) else { throw ConsulReply(400, "Invalid wait time") }
+        guard let index = target["index"].flatMap({ $0.isEmpty ? nil : $0[...] }).map(DecimalDigits.number) ?? 0 else {
+            throw ConsulReply(400, "Invalid index")
         }
         guard index > 0 else { return }
-        let milliseconds = asked == 0 ? CallLimits.waitMillisecondsMax : min(asked, CallLimits.waitMillisecondsMax)
+        let milliseconds =
+            asked == 0 ? ConsulCallLimits.waitMillisecondsMax : min(asked, ConsulCallLimits.waitMillisecondsMax)
         knownIndex = index
         waitsUntil = gateway.now + milliseconds + gateway.randomNumber() % (milliseconds / 16 + 1)
     }
 
-    private static let lacksFirstToken = Reply(
+    private static let lacksFirstToken = ConsulReply(
         403, "Permission denied: the cluster has no token yet; run 'concord token init' on a member's machine")
 
-    func refusal(ofDatacenter name: [UInt8]) -> Reply? {
+    func refusal(ofDatacenter name: [UInt8]) -> ConsulReply? {
         guard !name.isEmpty, !name.elementsEqual(settings.datacenter.utf8) else { return nil }
-        return Reply(
+        return ConsulReply(
             500, "No path to datacenter: Concord does not support other datacenters than \(settings.datacenter)")
     }
 
     /// Consul notices another datacenter only when it passes a call on, so every other fault comes first.
-    var datacenterRefusal: Reply? { route.action.takesDatacenter ? refusal(ofDatacenter: target["dc"] ?? []) : nil }
+    var datacenterRefusal: ConsulReply? {
+        route.action.takesDatacenter ? refusal(ofDatacenter: target["dc"] ?? []) : nil
+    }
 
     // MARK: Steps
 
     /// Runs one step of the call.
-    func attempt(_ step: () throws(Reply) -> Void) {
+    func attempt(_ step: () throws(ConsulReply) -> Void) {
         do { try step() } catch { respond(error) }
     }
 
     /// Goes on with a state that includes every write that was complete before now.
-    func afterBarrier(isPatient: Bool = false, _ body: @escaping (StateMachine) throws(Reply) -> Void) {
+    func afterBarrier(isPatient: Bool = false, _ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         let isOptional = request.method == .get && allowsStale
-        let step = { [self] (state: StateMachine) in attempt { () throws(Reply) in try body(state) } }
+        let step = { [self] (state: StateMachine) in attempt { () throws(ConsulReply) in try body(state) } }
         if isOptional, !gateway.member.isReady { return frontEnd.barriers.appendReady(self, step) }
         if gateway.member.isInOutage { return respond(.noLeader) }
         frontEnd.barriers.append(self, isOptional: isOptional, isPatient: isPatient, step)
     }
 
     /// - Parameter right: `nil` if any right will do.
-    func require(_ right: Right?, in state: StateMachine) throws(Reply) {
+    func require(_ right: Right?, in state: StateMachine) throws(ConsulReply) {
         if gateway.member.awaitsFirstToken { throw ConsulCall.lacksFirstToken }
         guard let denial = state.denial(ofConsul: right, to: principal, clock: gateway.member.access.clock) else {
             return
         }
-        throw Reply(denial, of: principal)
+        throw ConsulReply(denial, of: principal)
     }
 
     /// Does some work here if it is small, and otherwise beside the event loop.
     func compute<Value: Sendable>(
-        isLarge: Bool, _ work: @escaping @Sendable () throws(Reply) -> Value,
-        then finish: @escaping (Value) throws(Reply) -> Void
-    ) throws(Reply) {
+        isLarge: Bool, _ work: @escaping @Sendable () throws(ConsulReply) -> Value,
+        then finish: @escaping (Value) throws(ConsulReply) -> Void
+    ) throws(ConsulReply) {
         guard isLarge else { return try finish(work()) }
         guard !frontEnd.jobs.isFull else { throw .overloaded }
         frontEnd.jobs.append(while: { [self] in isOpen }, { _ in { Result(catching: work) } }) { [self] result in
-            attempt { () throws(Reply) in try finish(result.get()) }
+            attempt { () throws(ConsulReply) in try finish(result.get()) }
         }
     }
 
     /// Answers from the state, without an index and without blocking.
     /// - Parameter isRead: whether the reply has the headers of a read.
-    func respond(from state: StateMachine, isRead: Bool = true, _ render: @escaping Rendering) throws(Reply) {
-        let finish = { [self] (reply: Reply) in isRead ? respond(read: reply) : respond(reply) }
+    func respond(from state: StateMachine, isRead: Bool = true, _ render: @escaping Rendering) throws(ConsulReply) {
+        let finish = { [self] (reply: ConsulReply) in isRead ? respond(read: reply) : respond(reply) }
         if let reply = settings.attempt({ try render(state, &$0) }) { return finish(reply) }
         guard !frontEnd.jobs.isFull else { throw .overloaded }
-        let prepare: (StateMachine) -> @Sendable () -> Reply = { [settings] state in
+        let prepare: (StateMachine) -> @Sendable () -> ConsulReply = { [settings] state in
             { settings.run(on: state) { try render(state, &$0) } ?? .tooMuchWork }
         }
         frontEnd.jobs.append(while: { [self] in isOpen }, prepare, then: finish)
@@ -200,51 +207,52 @@ final class ConsulCall {
 
     /// Parses the body, and goes on with what `read` makes of it.
     func withBody<Value: Sendable>(
-        _ read: @escaping @Sendable (JSON) throws(Reply) -> Value, then finish: @escaping (Value) throws(Reply) -> Void
-    ) throws(Reply) {
+        _ read: @escaping @Sendable (GoJSON) throws(ConsulReply) -> Value,
+        then finish: @escaping (Value) throws(ConsulReply) -> Void
+    ) throws(ConsulReply) {
         let body = request.body.isEmpty && route.action == .createSession ? Array("{}".utf8) : request.body
-        let work: @Sendable () throws(Reply) -> Value = { () throws(Reply) in
-            let parsed = Result { () throws(Problem) in try JSON(parsing: body) }
-            return try read(parsed.mapError { Reply(400, "Request decode failed: \($0.detail)") }.get())
+        let work: @Sendable () throws(ConsulReply) -> Value = { () throws(ConsulReply) in
+            let parsed = Result { () throws(Problem) in try GoJSON(parsing: body) }
+            return try read(parsed.mapError { ConsulReply(400, "Request decode failed: \($0.detail)") }.get())
         }
-        try compute(isLarge: body.count > CallLimits.inlineBodyBytes, work, then: finish)
+        try compute(isLarge: body.count > ConsulCallLimits.inlineBodyBytes, work, then: finish)
     }
 
     /// Passes a request to the replica, and ends the call if it fails. A write goes on if its client leaves.
     /// - Parameter notFound: the reply if its subject does not exist.
     func submit(
-        _ body: ReplicaRequest.Body, notFound: Reply? = nil,
-        then finish: @escaping (ReplicaReply.Result) throws(Reply) -> Void
+        _ body: ReplicaRequest.Body, notFound: ConsulReply? = nil,
+        then finish: @escaping (ReplicaReply.Result) throws(ConsulReply) -> Void
     ) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         frontEnd.submit(body, for: self) { [self] result in
             let failure = failure(of: result, notFound: notFound)
             if case .write(let operation, _, _) = body { audit(operation, result, failure) }
             guard failure == nil, let result else { return respond(failure ?? .overloaded) }
-            attempt { () throws(Reply) in try finish(result) }
+            attempt { () throws(ConsulReply) in try finish(result) }
         }
     }
 
-    func write(_ operation: ConsulOperation, notFound: Reply? = nil, answering reply: Reply) {
+    func write(_ operation: ConsulOperation, notFound: ConsulReply? = nil, answering reply: ConsulReply) {
         submit(.write(.consul(operation), .none), notFound: notFound) { [self] _ in respond(reply) }
     }
 
-    private func failure(of result: ReplicaReply.Result?, notFound: Reply?) -> Reply? {
+    private func failure(of result: ReplicaReply.Result?, notFound: ConsulReply?) -> ConsulReply? {
         switch result {
         case nil: return gateway.member.isReady ? .overloaded : .noLeader
-        case .failed(let failure): return Reply(failure, of: principal)
+        case .failed(let failure): return ConsulReply(failure, of: principal)
         case .outcome(let outcome):
             guard case .refused(let refusal) = outcome.verdict else { return nil }
             let lacksCheck = [ServiceRule.noSuchCheck, .checkIsProbed].contains { $0.rawValue == refusal.number }
             let isMissing = refusal.code == .notFound || refusal.code == .serviceRule && lacksCheck
-            return (isMissing ? notFound : nil) ?? Reply(refusal, of: principal)
+            return (isMissing ? notFound : nil) ?? ConsulReply(refusal, of: principal)
         default: return nil
         }
     }
 
     // MARK: The response
 
-    func respond(_ reply: Reply) {
+    func respond(_ reply: ConsulReply) {
         if reply.status == 403, gateway.isAuditing, !isAudited, isOpen { gateway.audit(auditEntry(failure: reply)) }
         if reply.status >= 400, route.action.isRegistration, isOpen {
             let reason = "\(route.path): " + TokenText.redacted(reply.response.body[...], cutAt: 1024)
@@ -254,7 +262,7 @@ final class ConsulCall {
     }
 
     /// A read can be refused if there is no memory for its response.
-    func respond(read reply: Reply, index: UInt64? = nil) {
+    func respond(read reply: ConsulReply, index: UInt64? = nil) {
         gateway.dropSlowReaders()
         guard reply.response.body.count <= OverloadLimits.smallBytes || !gateway.exceedsResponseBytes else {
             gateway.metrics.countRefusal(.responseBytes)
@@ -267,7 +275,7 @@ final class ConsulCall {
     }
 
     /// The audit log gets keys and names, but no values, queries or session secrets.
-    private func auditEntry(failure: Reply?) -> AuditEntry {
+    private func auditEntry(failure: ConsulReply?) -> AuditEntry {
         let hidesName = [.destroySession, .renewSession, .readSession].contains(route.action)
         let path = "\(route.path)" + (hidesName ? "" : name.shownInLog)
         var entry = AuditEntry(
@@ -278,7 +286,7 @@ final class ConsulCall {
         return entry
     }
 
-    private func audit(_ operation: Operation, _ result: ReplicaReply.Result?, _ failure: Reply?) {
+    private func audit(_ operation: Operation, _ result: ReplicaReply.Result?, _ failure: ConsulReply?) {
         guard gateway.isAuditing else { return }
         isAudited = true
         var entry = auditEntry(failure: failure)
@@ -301,7 +309,7 @@ extension ConsulCall: QueuedCall {
 }
 
 extension [UInt8] {
-    fileprivate var shownInLog: String { TokenText.redacted(self[...], cutAt: CallLimits.auditedKeyBytesMax) }
+    fileprivate var shownInLog: String { TokenText.redacted(self[...], cutAt: ConsulCallLimits.auditedKeyBytesMax) }
 }
 
 extension ConsulOperation {

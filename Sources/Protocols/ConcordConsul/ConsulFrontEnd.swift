@@ -51,8 +51,8 @@ extension ConsulFrontEnd: HTTPService {
     }
 
     package func serve(_ request: HTTPRequest, route: Int, _ exchange: HTTPExchange) {
-        do throws(Reply) {
-            let target = try Target(path: request.path, query: request.query)
+        do throws(ConsulReply) {
+            let target = try ConsulTarget(path: request.path, query: request.query)
             if let path = target.cleanedPath { throw Route.redirect(request, to: path) }
             guard route < Route.all.count else { throw Route.refusal(of: request) }
             gateway.wakeFrontEnds()
@@ -64,7 +64,7 @@ extension ConsulFrontEnd: HTTPService {
 
     /// OpenTofu splits its state when it reads "too large".
     package func response(to problem: Problem) -> ServiceResponse {
-        (problem.status == 413 ? .bodyTooLarge(nil) : Reply(problem.status, problem.detail)).response
+        (problem.status == 413 ? .bodyTooLarge(nil) : ConsulReply(problem.status, problem.detail)).response
     }
 }
 

@@ -37,7 +37,7 @@ package struct ConsulSettings: Sendable {
 }
 
 /// The limits of the front end. `ConsulLimits` has those of the state.
-enum CallLimits {
+enum ConsulCallLimits {
     /// The default and the longest `wait`, to which up to a sixteenth is added at random.
     static let waitMillisecondsMax: UInt64 = 300_000
     /// Blocked queries time out together at most this often, because finding them takes a pass over all.

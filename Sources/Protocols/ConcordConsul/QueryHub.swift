@@ -12,19 +12,20 @@ struct IndexedRead: Sendable {
 }
 
 /// Makes the reply of a read. It throws only if the budget is used up.
-typealias Rendering = @Sendable (StateMachine, inout StepBudget) throws -> Reply
+typealias Rendering = @Sendable (StateMachine, inout StepBudget) throws -> ConsulReply
 
 /// Answers the reads that have an index. Equal reads share one `View`, which keeps their reply until its subject
 /// changes, and holds those that are blocked.
 final class QueryHub {
     private struct Answer: Sendable {
         let change: ConsulChange
-        let reply: Reply
+        let reply: ConsulReply
         /// The services that the reply shows, which may be spelled differently from the request.
         let services: [[UInt8]]
 
         /// - Parameter refusal: takes the place of the read's own reply.
-        init(_ read: IndexedRead, _ state: StateMachine, refusal: Reply? = nil, _ budget: inout StepBudget) throws {
+        init(_ read: IndexedRead, _ state: StateMachine, refusal: ConsulReply? = nil, _ budget: inout StepBudget) throws
+        {
             services = if case .service(let name) = read.subject { state.consulServices(named: name) } else { [] }
             change = try state.lastChange(of: read.subject, &budget)
             reply = try refusal ?? read.render(state, &budget)
@@ -146,7 +147,9 @@ final class QueryHub {
             guard mayWork else { break }
         }
         if queue.isEmpty { queue = [] }
-        if added.count > CallLimits.cachedRepliesMax || added.bytes > CallLimits.cachedBytesMax { dropUnused() }
+        if added.count > ConsulCallLimits.cachedRepliesMax || added.bytes > ConsulCallLimits.cachedBytesMax {
+            dropUnused()
+        }
     }
 
     /// - Returns: whether the views have seen all events.
@@ -254,7 +257,7 @@ final class QueryHub {
         // A token may have been revoked while the call was blocked.
         let shown = state.isAccessEnabled ? answer.services.map(Right.init(toRead:)) : []
         for right in [view.read.right] + shown where call.isOpen {
-            call.attempt { () throws(Reply) in try call.require(right, in: state) }
+            call.attempt { () throws(ConsulReply) in try call.require(right, in: state) }
         }
         guard call.isOpen else { return true }
         // An index from the future was given by another cluster, and counts as none.
@@ -264,7 +267,7 @@ final class QueryHub {
         if isOld, mustFail(call) {
             call.respond(.noLeader)
         } else if isOld, gateway.now < call.waitsUntil, !isStopping, answer.reply.status < 405 {
-            guard blockedCount >= CallLimits.blockedMax, !call.exchange.isBlocked else { return false }
+            guard blockedCount >= ConsulCallLimits.blockedMax, !call.exchange.isBlocked else { return false }
             gateway.metrics.countRefusal(.waits)
             call.respond(.overloaded)
         } else {
@@ -283,7 +286,7 @@ final class QueryHub {
         let id = ObjectIdentifier(call)
         view.blocked[id] = (lastSerial, call)
         blockedCount += 1
-        nextSweep = min(nextSweep, max(call.waitsUntil, gateway.now + CallLimits.sweepMilliseconds))
+        nextSweep = min(nextSweep, max(call.waitsUntil, gateway.now + ConsulCallLimits.sweepMilliseconds))
         call.exchange.isBlocked = true
         call.exchange.onClose = { [unowned self, weak view] in
             if view?.blocked.removeValue(forKey: id) != nil { blockedCount -= 1 }
@@ -311,6 +314,6 @@ final class QueryHub {
                 return false
             }
         }
-        nextSweep = max(next, gateway.now + CallLimits.sweepMilliseconds)
+        nextSweep = max(next, gateway.now + ConsulCallLimits.sweepMilliseconds)
     }
 }

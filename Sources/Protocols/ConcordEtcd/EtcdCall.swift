@@ -32,7 +32,7 @@ final class EtcdCall {
     private(set) var status: GRPCStatus?
     /// Whether the call is busy with earlier messages, or takes no more.
     var isOccupied = false
-    var watches: WatchStream?
+    var watches: CallWatches?
     /// Runs once if the outbox becomes empty.
     var onDrain: (() -> Void)?
     /// Runs once, when the call ends.

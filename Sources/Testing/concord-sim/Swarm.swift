@@ -33,9 +33,9 @@ struct Swarm {
                 return refuse("cannot append to \(path): check that the directory exists and is writable")
             }
         }
-        let began = Usage.now
+        let began = SpentTime.now
         let summary = runAll()
-        let usage = Usage.now.since(began)
+        let usage = SpentTime.now.since(began)
         for result in summary.failed.prefix(5) { printDetails(result) }
         if parsed[SimulatorFlags.shapes] { print(summary.shapes) }
         print(summary, usage)
@@ -86,7 +86,7 @@ struct Swarm {
         print("smaller: concord-sim --seed \(result.seed)\(shrinker.run().flags) --trace")
     }
 
-    private func print(_ summary: SwarmSummary, _ usage: Usage) {
+    private func print(_ summary: SwarmSummary, _ usage: SpentTime) {
         var table = "\n"
         for occurrence in Occurrence.allCases {
             let percent = 100 * summary.coverage[occurrence] / max(1, summary.seeds)
@@ -120,7 +120,7 @@ struct Swarm {
 
     private static let tableHead = "first,last,seeds,failed,virtual_hours,processor_seconds,events,operations\n"
 
-    private func tableRow(_ summary: SwarmSummary, _ usage: Usage) -> String {
+    private func tableRow(_ summary: SwarmSummary, _ usage: SpentTime) -> String {
         "\(seeds.lowerBound),\(seeds.upperBound),\(summary.seeds),\(summary.failed.count),"
             + "\(hundredths(summary.virtualHours)),\(hundredths(usage.processor)),\(summary.eventsCount),"
             + "\(summary.operationsCount)\n"
@@ -159,17 +159,17 @@ struct Swarm {
 }
 
 /// Processor time and elapsed time, in seconds.
-struct Usage {
+struct SpentTime {
     var processor: Double
     var elapsed: Double
 
-    static var now: Usage {
-        Usage(
+    static var now: SpentTime {
+        SpentTime(
             processor: Double(clock()) / Double(CLOCKS_PER_SEC),
             elapsed: ProcessInfo.processInfo.systemUptime)
     }
 
-    func since(_ earlier: Usage) -> Usage {
-        Usage(processor: processor - earlier.processor, elapsed: elapsed - earlier.elapsed)
+    func since(_ earlier: SpentTime) -> SpentTime {
+        SpentTime(processor: processor - earlier.processor, elapsed: elapsed - earlier.elapsed)
     }
 }

@@ -79,7 +79,7 @@ final class MemoryCluster {
     /// Calls `turn` with the positions of one turn's requests after the other, until there have been `count`.
     /// - Returns: how many there have been.
     func repeatTurns(
-        _ count: Int, of size: Int = Workload.requestsPerTurn, _ turn: (Range<Int>) throws(WorkFailure) -> Void
+        _ count: Int, of size: Int = FixedWork.requestsPerTurn, _ turn: (Range<Int>) throws(WorkFailure) -> Void
     )
         throws(WorkFailure) -> Int
     {

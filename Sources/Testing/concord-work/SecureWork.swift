@@ -26,11 +26,11 @@ struct SecureWork {
         self.cluster = cluster
         self.paths = paths
         try cluster.administer(
-            Workload.request("PUT", "/v1/guards/other", body: #"{"lock":"/other"}"#), expecting: "200")
-        try cluster.administer(Workload.request("POST", "/v1/auth/init", body: "{}"), expecting: "201")
-        try cluster.administer(Workload.request("PUT", "/v1/auth/roles/app", body: SecureWork.role), expecting: "200")
+            FixedWork.request("PUT", "/v1/guards/other", body: #"{"lock":"/other"}"#), expecting: "200")
+        try cluster.administer(FixedWork.request("POST", "/v1/auth/init", body: "{}"), expecting: "201")
+        try cluster.administer(FixedWork.request("PUT", "/v1/auth/roles/app", body: SecureWork.role), expecting: "200")
         let token = #"{"roles":["app"],"secret":"\#(SecureWork.secret)"}"#
-        try cluster.administer(Workload.request("PUT", "/v1/auth/tokens/app", body: token), expecting: "201")
+        try cluster.administer(FixedWork.request("PUT", "/v1/auth/tokens/app", body: token), expecting: "201")
     }
 
     func read(count: Int) throws(WorkFailure) -> Int {
@@ -43,10 +43,10 @@ struct SecureWork {
     /// Each write names the revision that it replaces, and has a retry id of its own.
     func write(count: Int, with retry: RetryID) throws(WorkFailure) -> Int {
         let heads = paths.map { path in
-            Array(request("PUT", "/v1/kv" + path, body: Workload.value).dropLast(Workload.value.utf8.count + 2))
+            Array(request("PUT", "/v1/kv" + path, body: FixedWork.value).dropLast(FixedWork.value.utf8.count + 2))
         }
-        let ending = Array("\r\n\r\n\(Workload.value)".utf8)
-        let clients = (0..<Workload.requestsPerTurn).map { "\(String(repeating: "c", count: 30))\(10 + $0)" }
+        let ending = Array("\r\n\r\n\(FixedWork.value)".utf8)
+        let clients = (0..<FixedWork.requestsPerTurn).map { "\(String(repeating: "c", count: 30))\(10 + $0)" }
         let retryHeads = clients.map {
             Array((retry == .key ? "Idempotency-Key: \($0)" : "Concord-Client: \($0); seq=").utf8)
         }
@@ -86,6 +86,6 @@ struct SecureWork {
     }
 
     private func request(_ method: String, _ target: String, body: String = "") -> [UInt8] {
-        Workload.request(method, target, headers: SecureWork.authorization, body: body)
+        FixedWork.request(method, target, headers: SecureWork.authorization, body: body)
     }
 }

@@ -12,7 +12,7 @@ func end(_ code: ExitCode) -> Never {
 }
 
 func run(_ parsed: ParsedArguments) -> ExitCode {
-    guard let workload = Workload(rawValue: parsed[WorkFlags.workload]) else { return .usage }
+    guard let workload = FixedWork(rawValue: parsed[WorkFlags.workload]) else { return .usage }
     do throws(WorkFailure) {
         let operations = try workload.run(
             count: parsed[WorkFlags.count], keys: parsed[WorkFlags.keys] ?? workload.defaultKeys)
@@ -26,7 +26,7 @@ func run(_ parsed: ParsedArguments) -> ExitCode {
 
 enum WorkFlags {
     static let workload = Argument(
-        "workload", .choice(of: Workload.allCases.map(\.rawValue)), help: "The kind of work.")
+        "workload", .choice(of: FixedWork.allCases.map(\.rawValue)), help: "The kind of work.")
     static let count = Argument(
         "count", .integer(in: 0...10_000_000), help: "Operations after the setup, rounded up to whole turns or images.")
     static let keys = OptionalFlag(

@@ -168,7 +168,7 @@ extension Tool {
 }
 
 extension MemberOutput {
-    init(_ status: ClusterStatus, _ conditions: [MemberCondition]) {
+    init(_ status: ClusterStatus, _ conditions: [MemberStanding]) {
         self.init(
             cluster: status.id, featureLevel: status.featureLevel,
             members: conditions.map { condition in

@@ -7,7 +7,7 @@ extension Tool {
     func status() async throws(ConcordError) -> ExitCode {
         var output = StatusOutput(cluster: nil, leader: nil, members: [])
         var failure: ConcordError?
-        var conditions: [MemberCondition] = []
+        var conditions: [MemberStanding] = []
         do throws(ConcordError) {
             let cluster = try await client.cluster()
             output.cluster = cluster.id
@@ -39,7 +39,7 @@ extension Tool {
         return output.leader == nil ? .failure : .success
     }
 
-    private func row(of condition: MemberCondition) -> StatusOutput.Member {
+    private func row(of condition: MemberStanding) -> StatusOutput.Member {
         let member = condition.member
         var row = StatusOutput.Member(
             id: member.id, name: member.name, url: member.clientURL, role: member.role, leader: member.isLeader,

@@ -26,7 +26,7 @@ let oldMembers = [
 
 func put(
     _ key: String, _ value: String?, retry: IdempotencyToken = .none, origin: Origin? = nil,
-    condition: Condition = .none
+    condition: WriteCondition = .none
 ) -> Command {
     let put = PutOperation(
         key: Key(text: key), value: value.map { [UInt8]($0.utf8) }, condition: condition, createsParents: true)

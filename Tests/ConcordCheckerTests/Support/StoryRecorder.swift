@@ -20,7 +20,7 @@ struct StoryDice: RandomNumberGenerator {
 }
 
 extension Verdict {
-    var violation: Violation? {
+    var violation: HistoryViolation? {
         if case .violation(let violation) = self { violation } else { nil }
     }
 }

@@ -227,7 +227,7 @@ struct SampleCommands {
         }
     }
 
-    private mutating func condition() -> Condition {
+    private mutating func condition() -> WriteCondition {
         switch random.below(4) {
         case 0: .none
         case 1: .exists

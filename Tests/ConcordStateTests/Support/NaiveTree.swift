@@ -78,7 +78,7 @@ struct NaiveTree {
         return answer
     }
 
-    private func refusal(_ condition: Condition, _ entry: Entry?) -> RefusalCode? {
+    private func refusal(_ condition: WriteCondition, _ entry: Entry?) -> RefusalCode? {
         switch condition {
         case .none: nil
         case .exists: entry == nil ? .revisionMismatch : nil

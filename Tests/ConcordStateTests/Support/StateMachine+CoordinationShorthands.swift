@@ -36,7 +36,8 @@ extension StateMachine {
 
     @discardableResult
     mutating func putOwned(
-        _ key: String, _ owner: NodeOwner, _ value: String = "", condition: Condition = .none, parents: Bool = false
+        _ key: String, _ owner: NodeOwner, _ value: String = "", condition: WriteCondition = .none,
+        parents: Bool = false
     ) -> Outcome {
         perform(
             .put(

@@ -6,7 +6,7 @@ import Testing
 extension StateMachine {
     @discardableResult
     mutating func put(
-        _ key: String, _ value: String? = "", condition: Condition = .none, parents: Bool = false,
+        _ key: String, _ value: String? = "", condition: WriteCondition = .none, parents: Bool = false,
         needsParent: Bool = true
     ) -> Outcome {
         let put = PutOperation(
@@ -25,14 +25,14 @@ extension StateMachine {
     }
 
     @discardableResult
-    mutating func increment(_ key: String, by amount: Int64 = 1, condition: Condition = .none) -> Outcome {
+    mutating func increment(_ key: String, by amount: Int64 = 1, condition: WriteCondition = .none) -> Outcome {
         let increment = IncrementOperation(key: Key(text: key), amount: amount, condition: condition)
         return apply(Command(operation: .increment(increment)))
     }
 
     @discardableResult
     mutating func delete(
-        _ key: String, condition: Condition = .none, recursive: Bool = false, batch: UInt32 = 0
+        _ key: String, condition: WriteCondition = .none, recursive: Bool = false, batch: UInt32 = 0
     ) -> Outcome {
         let delete = DeleteOperation(key: Key(text: key), condition: condition, recursive: recursive, batch: batch)
         return apply(Command(operation: .delete(delete)))

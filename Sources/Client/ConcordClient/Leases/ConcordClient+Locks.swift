@@ -96,7 +96,7 @@ extension ConcordClient {
         while true {
             try LeaseScope.requireValid()
             let lease = try await leases.take(ttl, until: deadline, endsAtDeadline: true)
-            let claim = LockClaim(
+            let claim = PendingClaim(
                 executor: executor, path: path, value: value, lease: lease, deadline: deadline, triesOnce: triesOnce)
             do throws(ConcordError) {
                 let token = try await claim.run()

@@ -43,7 +43,7 @@ extension LeaseScope {
                 // The task inherits the actor's isolation only if it captures `isolation`.
                 defer { _ = isolation }
                 return try await LeaseScope.$current.withValue(LeaseScope.current + [self]) {
-                    Handover(try await body())
+                    TransferBox(try await body())
                 }
             }
             lease.kept.onLoss { task.cancel() }
@@ -73,7 +73,7 @@ extension LeaseScope {
 }
 
 /// A single-use box that transfers a non-`Sendable` value out of the task that created it.
-final class Handover<Value>: Sendable {
+final class TransferBox<Value>: Sendable {
     private let value: Mutex<Value?>
 
     init(_ value: sending Value) {

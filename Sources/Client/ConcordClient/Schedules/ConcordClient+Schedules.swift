@@ -26,7 +26,7 @@ extension ConcordClient {
         guard let started = try await claim.run() else { return nil }
         return try await run(started.lock, isolation: isolation) { _ in
             do {
-                let result = Handover(try await body(started))
+                let result = TransferBox(try await body(started))
                 await record(started, hasReturned: true)
                 return result.take()
             } catch {

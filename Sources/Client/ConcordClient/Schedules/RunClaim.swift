@@ -87,7 +87,7 @@ struct RunClaim {
     }
 
     private func awaitLock(under lease: KeptLease) async throws(ConcordError) -> FencingToken? {
-        let claim = LockClaim(
+        let claim = PendingClaim(
             executor: client.executor, path: path, value: nil, lease: lease, deadline: deadline, triesOnce: false)
         do {
             return try await claim.run()

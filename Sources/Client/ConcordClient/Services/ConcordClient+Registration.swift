@@ -88,7 +88,7 @@ extension ConcordClient {
             let task = Task {
                 // The task inherits the actor's isolation only if it captures `isolation`.
                 defer { _ = isolation }
-                return Handover(try await body())
+                return TransferBox(try await body())
             }
             let registration = Task.detached { () async -> ConcordError? in
                 let error = await registrar.run()

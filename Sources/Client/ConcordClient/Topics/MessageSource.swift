@@ -8,7 +8,7 @@ struct MessageSource: ElementSource {
     private var position: TopicStart
     /// The cluster whose offset that is.
     private var cluster: String?
-    private var stream: WatchStream?
+    private var stream: LineStream?
     private var pace: RetryPace
     private var hasBegun = false
     /// Whether the current stream has sent its opening line, which even a member that ends it at once does.
@@ -85,7 +85,7 @@ struct MessageSource: ElementSource {
         cluster = reply.cluster
     }
 
-    private mutating func openStream() throws(ConcordError) -> WatchStream {
+    private mutating func openStream() throws(ConcordError) -> LineStream {
         if let stream { return stream }
         guard executor.transport.streamsReplies else {
             throw ConcordError(.invalidArgument, detail: "subscriptions need a transport that streams replies")
@@ -94,7 +94,7 @@ struct MessageSource: ElementSource {
         target.add("from", position.text)
         target.add("follow")
         let request = TransportRequest(method: "GET", target: target.text).meant(for: cluster)
-        let opened = WatchStream(executor, request, to: executor.ring[pace.member])
+        let opened = LineStream(executor, request, to: executor.ring[pace.member])
         stream = opened
         return opened
     }

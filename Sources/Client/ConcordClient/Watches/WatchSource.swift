@@ -12,7 +12,7 @@ struct WatchSource: ElementSource {
     private var known: UInt64?
     /// The cluster whose revision that is.
     private var cluster: String?
-    private var stream: WatchStream?
+    private var stream: LineStream?
     private var pace: RetryPace
     private var nodes: [ConcordNode] = []
     private var changes: [NodeChange] = []
@@ -71,7 +71,7 @@ struct WatchSource: ElementSource {
         try await executor.pause(&pace, retrying: "the watch of \(path)", after: error.description)
     }
 
-    private mutating func openStream() throws(ConcordError) -> WatchStream {
+    private mutating func openStream() throws(ConcordError) -> LineStream {
         if let stream { return stream }
         guard executor.transport.streamsReplies else {
             throw ConcordError(.invalidArgument, detail: "watches need a transport that streams replies")
@@ -88,7 +88,7 @@ struct WatchSource: ElementSource {
         stateBytes = 0
         changes = []
         let request = TransportRequest(method: "GET", target: target.text).meant(for: known == nil ? nil : cluster)
-        let opened = WatchStream(executor, request, to: executor.ring[pace.member])
+        let opened = LineStream(executor, request, to: executor.ring[pace.member])
         stream = opened
         return opened
     }

@@ -198,7 +198,7 @@ extension PutOperation {
         guard flags < 64 else { throw .invalid }
         let key = try reader.skipBytes(limit: ModelLimits.keyBytesMax)
         let value = flags & 1 == 0 ? 0..<0 : try reader.skipBytes(limit: ModelLimits.valueBytesMax)
-        let condition = flags & 8 == 0 ? Condition.none : try Condition(decoding: &reader)
+        let condition = flags & 8 == 0 ? WriteCondition.none : try WriteCondition(decoding: &reader)
         let owner = flags >> 4 == 0 ? .unspecified : try NodeOwner(flags: flags >> 4, decoding: &reader)
         let storage = [UInt8](atMost: key.count + value.count) {
             $0.writeRaw(reader.bytes, in: key)
@@ -251,7 +251,7 @@ extension IncrementOperation {
         let flags = try Operation.readFlags(&reader, known: 8)
         let key = try reader.readKey()
         let amount = try reader.readInt64()
-        let condition = flags & 8 == 0 ? Condition.none : try Condition(decoding: &reader)
+        let condition = flags & 8 == 0 ? WriteCondition.none : try WriteCondition(decoding: &reader)
         self.init(key: key, amount: amount, condition: condition)
     }
 }
@@ -269,12 +269,12 @@ extension DeleteOperation {
         let key = try reader.readKey()
         let batch = flags & 2 == 0 ? 0 : try reader.readUInt32()
         guard batch != 0 || flags & 2 == 0 else { throw .invalid }
-        let condition = flags & 8 == 0 ? Condition.none : try Condition(decoding: &reader)
+        let condition = flags & 8 == 0 ? WriteCondition.none : try WriteCondition(decoding: &reader)
         self.init(key: key, condition: condition, recursive: flags & 1 != 0, batch: batch)
     }
 }
 
-extension Condition {
+extension WriteCondition {
     fileprivate var isNone: Bool { if case .none = self { true } else { false } }
 
     fileprivate func encode(into writer: inout ByteWriter) {

@@ -1,7 +1,7 @@
 import ConcordBytes
 
 /// A write's precondition, evaluated in `apply`.
-package enum Condition: Equatable, Sendable {
+package enum WriteCondition: Equatable, Sendable {
     case none
     /// `If-Match: *`
     case exists
@@ -17,7 +17,7 @@ package struct PutOperation: Equatable, Sendable {
     /// from the log into the tree.
     package private(set) var joined: Key
     package private(set) var hasValue: Bool
-    package var condition: Condition
+    package var condition: WriteCondition
     /// Creates missing parents as nodes without a value.
     package var createsParents: Bool
     /// Whether the parent must exist. False for a front end with a flat key space.
@@ -25,7 +25,8 @@ package struct PutOperation: Equatable, Sendable {
     package var owner: NodeOwner
 
     package init(
-        key: Key, value: [UInt8]?, condition: Condition = .none, createsParents: Bool = false, needsParent: Bool = true,
+        key: Key, value: [UInt8]?, condition: WriteCondition = .none, createsParents: Bool = false,
+        needsParent: Bool = true,
         owner: NodeOwner = .unspecified
     ) {
         self.init(
@@ -35,7 +36,8 @@ package struct PutOperation: Equatable, Sendable {
 
     /// - Parameter joined: a key whose storage ends with the value.
     package init(
-        joined: Key, hasValue: Bool, condition: Condition, createsParents: Bool, needsParent: Bool, owner: NodeOwner
+        joined: Key, hasValue: Bool, condition: WriteCondition, createsParents: Bool, needsParent: Bool,
+        owner: NodeOwner
     ) {
         precondition(
             hasValue || joined.count == joined.storage.count, "bytes follow the key of a write without a value")
@@ -99,9 +101,9 @@ package struct CreateSequentialOperation: Equatable, Sendable {
 package struct IncrementOperation: Equatable, Sendable {
     package var key: Key
     package var amount: Int64
-    package var condition: Condition
+    package var condition: WriteCondition
 
-    package init(key: Key, amount: Int64, condition: Condition = .none) {
+    package init(key: Key, amount: Int64, condition: WriteCondition = .none) {
         self.key = key
         self.amount = amount
         self.condition = condition
@@ -110,13 +112,13 @@ package struct IncrementOperation: Equatable, Sendable {
 
 package struct DeleteOperation: Equatable, Sendable {
     package var key: Key
-    package var condition: Condition
+    package var condition: WriteCondition
     /// Also deletes all descendants in the same revision. Otherwise, deleting a node with children fails.
     package var recursive: Bool
     /// With `recursive`, the maximum number of nodes to delete, leaves first; 0 deletes all in one revision.
     package var batch: UInt32
 
-    package init(key: Key, condition: Condition = .none, recursive: Bool = false, batch: UInt32 = 0) {
+    package init(key: Key, condition: WriteCondition = .none, recursive: Bool = false, batch: UInt32 = 0) {
         self.key = key
         self.condition = condition
         self.recursive = recursive

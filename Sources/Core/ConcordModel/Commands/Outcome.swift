@@ -179,13 +179,13 @@ package struct Refusal: Equatable, Sendable {
     /// The setting whose limit was exceeded.
     package var setting: Setting?
     /// The holder that a lock request failed for. A replay omits it once it has lost the lock.
-    package var holder: LockHolder?
+    package var holder: LockTenure?
     /// A lock that guards the path, or the stored prefix of a quota.
     package var lock: Key?
 
     package init(
         _ code: RefusalCode, key: Key? = nil, node: Node? = nil, number: UInt64? = nil, setting: Setting? = nil,
-        holder: LockHolder? = nil
+        holder: LockTenure? = nil
     ) {
         self.holder = holder
         self.code = code

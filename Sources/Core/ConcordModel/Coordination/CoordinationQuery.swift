@@ -85,7 +85,7 @@ package struct LeaseView: Equatable, Sendable {
     }
 }
 
-package struct LockHolder: Equatable, Sendable {
+package struct LockTenure: Equatable, Sendable {
     package var lease: LeaseID
     package var token: Revision
     package var value: [UInt8]?
@@ -105,7 +105,7 @@ package struct LockHolder: Equatable, Sendable {
 package struct LockView: Equatable, Sendable {
     package var lock: Key
     /// `nil` if the lock is free.
-    package var holder: LockHolder?
+    package var holder: LockTenure?
     /// The waiting leases in queue order, truncated if the queue is long.
     package var queue: [LeaseID]
     package var waitersCount: UInt64
@@ -113,7 +113,7 @@ package struct LockView: Equatable, Sendable {
     package var changeRevision: Revision
 
     package init(
-        lock: Key, holder: LockHolder?, queue: [LeaseID], waitersCount: UInt64, changeRevision: Revision
+        lock: Key, holder: LockTenure?, queue: [LeaseID], waitersCount: UInt64, changeRevision: Revision
     ) {
         self.lock = lock
         self.holder = holder

@@ -15,14 +15,14 @@ struct Campaign: Sendable {
 ///
 /// On long links and slow disks, several members campaign before they hear of each other, and every split vote costs
 /// four syncs. So after a contested election, only the best candidate tries again at the usual time.
-struct Contest: Sendable {
+struct ContestedElection: Sendable {
     private var term = Term.zero
     private var best: (last: LastEntry, id: MemberID)?
     /// When the latest rival appeared; `nil` while there is only one candidate.
     private var contestedAt: UInt64?
 
     mutating func add(_ candidate: MemberID, last: LastEntry, in term: Term, now: UInt64) {
-        if term > self.term { self = Contest(term: term) }
+        if term > self.term { self = ContestedElection(term: term) }
         if let best, best.id != candidate { contestedAt = now }
         if best.map({ (last, candidate) > $0 }) ?? true { best = (last, candidate) }
     }
@@ -36,7 +36,7 @@ struct Contest: Sendable {
     mutating func end() { contestedAt = nil }
 }
 
-extension Contest {
+extension ContestedElection {
     fileprivate init(term: Term) {
         self.init()
         self.term = term

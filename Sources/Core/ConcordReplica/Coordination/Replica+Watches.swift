@@ -103,6 +103,7 @@ extension Replica {
         tracksChanges && state.revision > polls.notifiedRevision && state.fillsHistory(since: polls.historyMark)
     }
 
+    /// Returns the starting point of a watch whose read barrier has completed.
     func start(of request: WatchRequest) -> WatchStart {
         let after = request.after ?? state.revision
         var start = WatchStart(revision: after)

@@ -2,7 +2,7 @@ package import ConcordModel
 
 /// Reads etcd's events from a copy of the history, so that it may be kept for several turns.
 package struct EtcdEventCursor: Sendable {
-    private let events: PagedQueue<HistoryEvent>
+    private let events: PagedQueue<RetainedEvent>
     private var numbers: Range<UInt64>
 
     /// The caller must check `etcdEventsStart`.

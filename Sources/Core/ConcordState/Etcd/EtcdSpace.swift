@@ -99,7 +99,7 @@ extension NodeRecord {
     var keyValue: EtcdKeyValue { body.keyValue(created: createRevision, modified: modifyRevision, version: version) }
 }
 
-extension HistoryEvent {
+extension RetainedEvent {
     var replacedKeyValue: EtcdKeyValue? {
         before?.keyValue(
             created: createRevision, modified: previousRevision, version: isDeletion ? version : version - 1)

@@ -229,7 +229,7 @@ package struct StateImageReader: Sendable {
         }
     }
 
-    private mutating func take(_ event: HistoryEvent) throws(StateImageError) {
+    private mutating func take(_ event: RetainedEvent) throws(StateImageError) {
         guard event.revision >= max(lastRevision, state.historyFloor.rawValue),
             event.revision <= state.revision.rawValue
         else { throw .inconsistent("an event out of order or outside the retained revisions") }

@@ -23,7 +23,7 @@ enum StateImageRecord {
     case newer(UInt16)
     case node(NodeRecord)
     case directory(DirectoryRecord)
-    case event(HistoryEvent)
+    case event(RetainedEvent)
     case origin(OriginRecord)
     case client(ClientRecord)
     case outcome(OutcomeRecord)
@@ -49,7 +49,7 @@ enum StateImageRecord {
             self = isKnown ? .globals(try Globals(version, decoding: &reader)) : .newer(version)
         case .node: self = .node(try NodeRecord(decoding: &reader))
         case .directory: self = .directory(try DirectoryRecord(decoding: &reader))
-        case .event: self = .event(try HistoryEvent(decoding: &reader))
+        case .event: self = .event(try RetainedEvent(decoding: &reader))
         case .origin: self = .origin(try OriginRecord(decoding: &reader))
         case .client: self = .client(try ClientRecord(decoding: &reader))
         case .outcome: self = .outcome(try OutcomeRecord(decoding: &reader))
@@ -198,7 +198,7 @@ extension DirectoryRecord {
 
 // MARK: - The history
 
-extension HistoryEvent {
+extension RetainedEvent {
     func encode(into writer: inout ByteWriter) {
         typealias Flag = StateImage.EventFlag
         writer.write(StateImage.Kind.event.rawValue)

@@ -26,7 +26,7 @@ extension DirectoryRecord: StateRecord {
     var isInImage: Bool { nodeExists }
 }
 
-extension HistoryEvent: StateRecord {
+extension RetainedEvent: StateRecord {
     var rehashed: RehashedRecord {
         (StateHash.recomputed(self), (after?.bytes.count ?? 0) + (before?.bytes.count ?? 0))
     }

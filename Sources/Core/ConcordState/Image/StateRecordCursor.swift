@@ -163,7 +163,7 @@ private struct ListWalk<Record: StateRecord & Sendable>: TableWalk {
 }
 
 private struct HistoryWalk: TableWalk {
-    var events: PagedQueue<HistoryEvent>
+    var events: PagedQueue<RetainedEvent>
 
     var count: UInt64 { events.count }
 
@@ -190,7 +190,7 @@ private struct StoredDigestWalk: TableWalk {
                 for position in leaf.indices { step.add(leaf[position].digest) }
             } else {
                 guard !history.events.isEmpty else { return true }
-                for _ in 0..<min(history.count, UInt64(PageTable<HistoryEvent>.pageCount)) {
+                for _ in 0..<min(history.count, UInt64(PageTable<RetainedEvent>.pageCount)) {
                     step.add(history.events.read(history.events.first) { $0.digest })
                     history.events.skipFirst()
                 }

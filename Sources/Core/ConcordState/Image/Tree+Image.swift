@@ -47,7 +47,7 @@ extension Tree {
     }
 
     /// Adds an event from an image and returns the change to `StateImageReader.keysWithoutNode` (-1, 0 or 1).
-    mutating func restore(_ event: HistoryEvent) throws(StateImageError) -> Int {
+    mutating func restore(_ event: RetainedEvent) throws(StateImageError) -> Int {
         let key = event.body
         let parentCount = Tree.parentCount(of: key.bytes, key.keyCount)
         guard key.keyCount > 0, !key.isEtcd || event.before?.isValidForEtcd != false, event.version >= 1,
@@ -81,7 +81,7 @@ extension Tree {
     }
 
     /// Fills in the value that event `number` wrote, using the value that the key's next event replaced.
-    private mutating func complete(_ number: UInt64, before event: HistoryEvent, digest: UInt128)
+    private mutating func complete(_ number: UInt64, before event: RetainedEvent, digest: UInt128)
         throws(StateImageError)
     {
         let previous = history.events[number]

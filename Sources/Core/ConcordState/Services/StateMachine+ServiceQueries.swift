@@ -210,7 +210,7 @@ extension [UInt64] {
     }
 }
 
-extension HistoryEvent {
+extension RetainedEvent {
     /// What the event means for an instance. It means nothing if it only ended a grace or replaced a hidden lease.
     fileprivate var instanceChanges: [InstanceChange] {
         guard let id = InstanceSummary(body)?.id(in: body) else { return [] }

@@ -67,7 +67,7 @@ enum StateHash {
 
     /// - Parameter after: the digest of the node version the event wrote; 0 for a deletion.
     /// - Parameter before: the digest of the node version it replaced; 0 for a creation.
-    @_effects(releasenone) static func digest(of event: HistoryEvent, after: UInt128, before: UInt128) -> UInt128 {
+    @_effects(releasenone) static func digest(of event: RetainedEvent, after: UInt128, before: UInt128) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.event | UInt64(event.cause.rawValue) << 8 | (event.isCounted ? 1 << 16 : 0))
         stream.add(event.revision)
@@ -83,7 +83,7 @@ enum StateHash {
     }
 
     /// Recomputes an event's digest without using any cached digest.
-    static func recomputed(_ event: HistoryEvent) -> UInt128 {
+    static func recomputed(_ event: RetainedEvent) -> UInt128 {
         let after = event.after.map {
             digest(
                 of: $0, isCounted: event.isCounted, createRevision: event.createRevision,
@@ -93,7 +93,7 @@ enum StateHash {
     }
 
     /// Returns the digest of the node version that an event replaced; 0 for a creation.
-    static func replacedDigest(_ event: HistoryEvent) -> UInt128 {
+    static func replacedDigest(_ event: RetainedEvent) -> UInt128 {
         guard let before = event.before else { return 0 }
         return digest(
             of: before, isCounted: event.isCounted, createRevision: event.createRevision,

@@ -69,7 +69,8 @@ package struct StateScrub: Sendable {
     }
 
     /// - Returns: false if an event is corrupt.
-    private mutating func rehashEvents(in queue: PagedQueue<HistoryEvent>, _ step: inout StateRecordCursor.Step) -> Bool
+    private mutating func rehashEvents(in queue: PagedQueue<RetainedEvent>, _ step: inout StateRecordCursor.Step)
+        -> Bool
     {
         events = events.clamped(to: queue.first..<queue.next)
         while step.hasRoom, let number = events.popFirst() {

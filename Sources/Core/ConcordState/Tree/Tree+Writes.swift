@@ -259,7 +259,9 @@ extension Tree {
     }
 
     @inline(__always)
-    func checkCondition(_ condition: Condition, _ location: OrderedIndex<NodeRecord>.Location?) throws(RefusalError) {
+    func checkCondition(_ condition: WriteCondition, _ location: OrderedIndex<NodeRecord>.Location?)
+        throws(RefusalError)
+    {
         switch condition {
         case .none: return
         case .exists: if location == nil { throw RefusalError(.revisionMismatch) }

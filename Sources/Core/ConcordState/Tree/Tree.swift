@@ -8,7 +8,7 @@ struct Tree: Sendable {
     var nodes = OrderedIndex<NodeRecord>()
     var directories = OrderedIndex<DirectoryRecord>()
     var tombstones = OrderedIndex<TombstoneRecord>()
-    var history = History()
+    var history = EventHistory()
     /// The leases, with the nodes, service instances and lock claims they own.
     var leases = LeaseTable()
     var deadlines = NodeDeadlines()
@@ -103,7 +103,7 @@ extension Tree {
         if attributes?.lifetime != nil { updateDeadline(of: key, change) }
         if isCounted, membership?.before.childrenCount == 0 { updateDeadline(ofParentOf: key, change) }
 
-        let event = HistoryEvent(
+        let event = RetainedEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: body, before: nil,
             createRevision: change.revision, version: 1, previousRevision: 0, cause: change.cause,
             isCounted: isCounted, changesChildren: membership != nil, previousOfKey: previous?.lastEvent ?? 0,
@@ -162,7 +162,7 @@ extension Tree {
             body: body, createRevision: old.createRevision, modifyRevision: change.revision, version: old.version + 1,
             children: childCounters(of: old))
         history.append(
-            HistoryEvent(
+            RetainedEvent(
                 revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: body, before: old.body,
                 createRevision: old.createRevision, version: old.version + 1, previousRevision: old.modifyRevision,
                 cause: change.cause, isCounted: old.isCounted, changesChildren: false, previousOfKey: old.lastEvent,
@@ -191,7 +191,7 @@ extension Tree {
         if old.body.mayBeInstance { services.replace(old.body, with: nil) }
         if old.isCounted, membership?.before.childrenCount == 1 { updateDeadline(ofParentOf: key, change) }
 
-        let event = HistoryEvent(
+        let event = RetainedEvent(
             revision: change.revision, wallMilliseconds: change.wallMilliseconds, after: nil, before: old.body,
             createRevision: old.createRevision, version: old.version, previousRevision: old.modifyRevision,
             cause: change.cause, isCounted: old.isCounted, changesChildren: membership != nil,

@@ -319,7 +319,7 @@ package struct FencingTokenText: Hashable, Sendable {
     private static func parseOne(_ rest: inout ArraySlice<UInt8>) throws(Problem) -> FencingTokenText {
         rest = rest.drop { isSpace($0) }
         let digits = rest.prefix { $0 >= UInt8(ascii: "0") && $0 <= UInt8(ascii: "9") }
-        guard let token = DecimalText.number(digits), token < DecimalText.limit else { throw malformed }
+        guard let token = DecimalDigits.number(digits), token < DecimalDigits.limit else { throw malformed }
         rest = rest[digits.endIndex...].drop { isSpace($0) }
         guard rest.popFirst() == UInt8(ascii: ";") else { throw malformed }
         rest = rest.drop { isSpace($0) }

@@ -10,7 +10,7 @@ package enum WatchScopeName: String, Codable, Sendable, CaseIterable {
 }
 
 /// The body of `POST /v1/watch`: several watches on one stream.
-package struct WatchRequest: RequestDocument, Equatable, Sendable {
+package struct WatchListRequest: RequestDocument, Equatable, Sendable {
     package struct Watch: Equatable, Sendable {
         /// A client-chosen id that is echoed in every message for this watch.
         package var id: String
@@ -42,7 +42,7 @@ package struct WatchRequest: RequestDocument, Equatable, Sendable {
     }
 }
 
-extension WatchRequest.Watch: Codable {
+extension WatchListRequest.Watch: Codable {
     private enum CodingKeys: String, CodingKey {
         case id, path, scope, from, after, initial, progress, values
     }

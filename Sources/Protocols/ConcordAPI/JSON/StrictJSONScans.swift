@@ -104,7 +104,7 @@ struct JSONNumberScan {
             try takeDigits(from: start)
         }
         if position == integerEnd {
-            guard let number = DecimalText.number(bytes[digits..<integerEnd]), number < DecimalText.limit else {
+            guard let number = DecimalDigits.number(bytes[digits..<integerEnd]), number < DecimalDigits.limit else {
                 throw JSONError(.numberTooLarge, at: start)
             }
         } else {

@@ -9,7 +9,7 @@ package enum DurationText {
         repeat {
             let digits = rest.prefix { $0.isASCIIDigit }
             let unit = rest[digits.endIndex...].prefix { !$0.isASCIIDigit }
-            guard let number = DecimalText.number(digits), let factor = factor(unit),
+            guard let number = DecimalDigits.number(digits), let factor = factor(unit),
                 number <= (.max - total) / factor
             else { return nil }
             total += number * factor
@@ -37,7 +37,7 @@ package enum DurationText {
 }
 
 /// Parses unsigned decimal integers.
-package enum DecimalText {
+package enum DecimalDigits {
     /// The exclusive upper bound on numbers in the API. JSON parsers may lose precision from 2⁵³ up (RFC 8259 §6).
     package static let limit: UInt64 = 1 << 53
 

@@ -107,7 +107,7 @@ package struct ProbeAllowList: Equatable, Sendable {
         let ranges = portsText?.split(separator: UInt8(ascii: "+"), omittingEmptySubsequences: false)
         for range in ranges ?? [ArraySlice("1-65535".utf8)] {
             let ends = range.split(separator: UInt8(ascii: "-"), omittingEmptySubsequences: false)
-                .map { DecimalText.number($0).flatMap { UInt16(exactly: $0) } ?? 0 }
+                .map { DecimalDigits.number($0).flatMap { UInt16(exactly: $0) } ?? 0 }
             guard ends.count <= 2, let low = ends.first, let high = ends.last, low > 0, low <= high else {
                 throw ParseError(description: "has invalid ports: write them like 80+443+8000-8999")
             }
@@ -182,7 +182,7 @@ private struct Network: Equatable {
         }
         self = address
         guard parts.count == 2 else { return }
-        guard let given = DecimalText.number(parts[1]), given <= 8 * bytes.count else {
+        guard let given = DecimalDigits.number(parts[1]), given <= 8 * bytes.count else {
             throw .init(description: "needs a prefix length from 0 to \(8 * bytes.count)")
         }
         length = 128 - 8 * bytes.count + Int(given)

@@ -101,7 +101,7 @@ extension Probe {
             throw Problem(
                 .invalidRequest, "\(form), where HOST is a name, an IPv4 address or an IPv6 address in brackets")
         }
-        let written = rest.first == UInt8(ascii: ":") ? DecimalText.number(rest.dropFirst()) : nil
+        let written = rest.first == UInt8(ascii: ":") ? DecimalDigits.number(rest.dropFirst()) : nil
         guard let port = rest.isEmpty ? defaultPort : written.flatMap({ UInt16(exactly: $0) }), port > 0 else {
             throw Problem(.invalidRequest, "\(form), where PORT is from 1 to 65535")
         }

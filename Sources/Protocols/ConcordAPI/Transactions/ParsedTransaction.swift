@@ -109,7 +109,7 @@ private struct StepMembers {
     private var withValues = false
     private var limit = ModelLimits.listedPerStepMax
     private var tokens: [LockToken] = []
-    private var condition = Condition.none
+    private var condition = WriteCondition.none
 
     static func parse(_ cursor: inout JSONCursor) throws(Problem) -> (name: StepName, step: Transaction.Step) {
         var members = StepMembers()

@@ -20,26 +20,26 @@ extension ConsulCall {
 
     // MARK: Writes
 
-    func register(_ read: @escaping @Sendable (RegistrationReader, Fields) throws(Reply) -> ConsulRegistration)
-        throws(Reply)
+    func register(_ read: @escaping @Sendable (RegistrationReader, Fields) throws(ConsulReply) -> ConsulRegistration)
+        throws(ConsulReply)
     {
         let replaces = target["replace-existing-checks"].map { $0.isEmpty || $0.text == "true" } ?? false
-        try withBody { [reader] json throws(Reply) in
+        try withBody { [reader] json throws(ConsulReply) in
             var registration = try read(reader, Fields(json))
             registration.replacesChecks = replaces && registration.instance != nil
             return registration
         } then: { [self] (registration: ConsulRegistration) in
-            let missing = Reply(500, "ServiceID \((registration.serviceID ?? []).quoted) does not exist")
+            let missing = ConsulReply(500, "ServiceID \((registration.serviceID ?? []).quoted) does not exist")
             write(.register(registration), notFound: missing, answering: .ok)
         }
     }
 
-    func registerInCatalog() throws(Reply) {
-        try withBody(RegistrationReader.catalogFields) { [self] fields throws(Reply) in
+    func registerInCatalog() throws(ConsulReply) {
+        try withBody(RegistrationReader.catalogFields) { [self] fields throws(ConsulReply) in
             if let refusal = refusal(ofDatacenter: try fields.bytes("Datacenter")) { throw refusal }
-            guard let name = try fields.first("Node") else { throw Reply(500, "Must provide node") }
+            guard let name = try fields.first("Node") else { throw ConsulReply(500, "Must provide node") }
             guard try fields.flag("SkipNodeUpdate") else { return try registerInCatalog(fields, name, keeping: nil) }
-            afterBarrier { [self] state throws(Reply) in
+            afterBarrier { [self] state throws(ConsulReply) in
                 try require(nil, in: state)
                 let catalog = Catalog(state, datacenter: settings.datacenter)
                 let kept = catalog.hasNode(name) ? StepBudget.without { try catalog.node(name, &$0) } : nil
@@ -48,51 +48,54 @@ extension ConsulCall {
         }
     }
 
-    private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping node: CatalogNode?) throws(Reply) {
-        let work: @Sendable () throws(Reply) -> ConsulRegistration = { () throws(Reply) in
+    private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping node: CatalogNode?) throws(ConsulReply) {
+        let work: @Sendable () throws(ConsulReply) -> ConsulRegistration = { () throws(ConsulReply) in
             try RegistrationReader.catalog(fields, node: name, keeping: node)
         }
-        try compute(isLarge: request.body.count > CallLimits.inlineBodyBytes, work) { [self] registration in
-            let missing = Reply(500, "failed inserting check: Missing service registration on node \(name.quoted)")
-            write(.register(registration), notFound: missing, answering: Reply(.bool(true)))
+        try compute(isLarge: request.body.count > ConsulCallLimits.inlineBodyBytes, work) { [self] registration in
+            let missing = ConsulReply(
+                500, "failed inserting check: Missing service registration on node \(name.quoted)")
+            write(.register(registration), notFound: missing, answering: ConsulReply(.bool(true)))
         }
     }
 
-    func deregisterInCatalog() throws(Reply) {
-        try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
+    func deregisterInCatalog() throws(ConsulReply) {
+        try withBody(Fields.init(body:)) { [self] fields throws(ConsulReply) in
             let check = try fields.first("CheckID").map { ConsulPart.check(CheckReader.name(of: $0)) }
-            let service = try fields.first("ServiceID").map { id throws(Reply) in
+            let service = try fields.first("ServiceID").map { id throws(ConsulReply) in
                 ConsulPart.service(id: try id.asName("ServiceID"))
             }
             if let refusal = refusal(ofDatacenter: try fields.bytes("Datacenter")) { throw refusal }
             try fields.refuseOtherScopes()
-            guard let node = try fields.first("Node") else { throw Reply(500, "Must provide node") }
-            write(.deregister(node: try node.asName("Node"), service ?? check), answering: Reply(.bool(true)))
+            guard let node = try fields.first("Node") else { throw ConsulReply(500, "Must provide node") }
+            write(.deregister(node: try node.asName("Node"), service ?? check), answering: ConsulReply(.bool(true)))
         }
     }
 
-    func deregister(_ part: ConsulPart, orRefuse missing: String) throws(Reply) {
-        guard !name.isEmpty else { throw Reply(500, missing) }
+    func deregister(_ part: ConsulPart, orRefuse missing: String) throws(ConsulReply) {
+        guard !name.isEmpty else { throw ConsulReply(500, missing) }
         _ = try name.asName("the id")
         write(.deregister(node: Array(node.utf8), part), answering: .ok)
     }
 
-    func maintain(serviceID: [UInt8]?) throws(Reply) {
-        guard let text = target["enable"] else { throw Reply(400, "Missing value for enable") }
-        guard let isOn = Target.flag(text) else { throw Reply(400, "Invalid value for enable: \(text.quoted)") }
+    func maintain(serviceID: [UInt8]?) throws(ConsulReply) {
+        guard let text = target["enable"] else { throw ConsulReply(400, "Missing value for enable") }
+        guard let isOn = ConsulTarget.flag(text) else {
+            throw ConsulReply(400, "Invalid value for enable: \(text.quoted)")
+        }
         let reason = Array((target["reason"] ?? []).prefix(ConsulLimits.textBytesMax))
         write(
             .maintain(node: Array(node.utf8), serviceID: try serviceID?.asName("the id"), reason: isOn ? reason : nil),
-            notFound: Reply(404, "No service registered with ID \(name.quoted)"), answering: .ok)
+            notFound: ConsulReply(404, "No service registered with ID \(name.quoted)"), answering: .ok)
     }
 
     /// - Parameter status: `nil` if the body has it.
-    func report(_ status: CheckStatus?) throws(Reply) {
+    func report(_ status: CheckStatus?) throws(ConsulReply) {
         if let status { return report(status, output: target["note"] ?? []) }
-        try withBody(Fields.init(body:)) { [self] fields throws(Reply) in
+        try withBody(Fields.init(body:)) { [self] fields throws(ConsulReply) in
             let (name, output) = (try fields.bytes("Status"), try fields.bytes("Output"))
             guard let status = CheckStatus(consul: name) else {
-                throw Reply(400, "Invalid check status: '\(name.prefix(64).text)'")
+                throw ConsulReply(400, "Invalid check status: '\(name.prefix(64).text)'")
             }
             report(status, output: output)
         }
@@ -100,8 +103,8 @@ extension ConsulCall {
 
     private func report(_ status: CheckStatus, output: [UInt8]) {
         let check = CheckReader.name(of: name)
-        let missing = Reply(500, "CheckID \(name.quoted) does not have associated TTL")
-        afterBarrier { [self] state throws(Reply) in
+        let missing = ConsulReply(500, "CheckID \(name.quoted) does not have associated TTL")
+        afterBarrier { [self] state throws(ConsulReply) in
             try require(nil, in: state)
             guard let instance = state.consulInstance(with: .check(check), on: Array(node.utf8)),
                 let found = state.health(of: instance)?.checks.first(where: { $0.definition.name == check.text }),
@@ -114,12 +117,12 @@ extension ConsulCall {
 
     // MARK: Reads
 
-    func readAgent(_ list: AgentList) throws(Reply) {
+    func readAgent(_ list: AgentList) throws(ConsulReply) {
         let (node, id, datacenter) = (Array(node.utf8), name, settings.datacenter)
         let filter = try Filter(
             list == .service ? nil : target["filter"],
             example: list == .checks ? CatalogService.example.checks[0].json : CatalogService.example.agentJSON)
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier { [self] state throws(ConsulReply) in
             let service = state.consulInstance(with: .service(id: id), on: node)?.service
             try require(list == .service ? service.map(Right.init(toRead:)) : Right(.services, .read), in: state)
             try respond(from: state) { state, budget in
@@ -128,10 +131,10 @@ extension ConsulCall {
                 switch list {
                 case .service:
                     guard let json = services.first(where: { $0.id == id })?.agentJSON else {
-                        return Reply(404, "unknown service ID: \(id.text)")
+                        return ConsulReply(404, "unknown service ID: \(id.text)")
                     }
                     let hash = HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(json.encoded)))
-                    return Reply(json.adding(["ContentHash": JSON(hash)]))
+                    return ConsulReply(json.adding(["ContentHash": GoJSON(hash)]))
                 case .services:
                     return try filter.reply(
                         services, as: \.agentJSON, named: { $0.id }, bytesMax: catalog.bytesLeft, &budget)
@@ -146,13 +149,13 @@ extension ConsulCall {
     }
 
     /// Answers with what this member knows, even without a leader.
-    func describe(_ render: @escaping (StateMachine) -> JSON) {
-        withOwnState { [self] in respond(Reply(render($0))) }
+    func describe(_ render: @escaping (StateMachine) -> GoJSON) {
+        withOwnState { [self] in respond(ConsulReply(render($0))) }
     }
 
-    private func withOwnState(_ body: @escaping (StateMachine) throws(Reply) -> Void) {
+    private func withOwnState(_ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
-        let answer = { [self] (state: StateMachine) throws(Reply) in
+        let answer = { [self] (state: StateMachine) throws(ConsulReply) in
             try require(nil, in: state)
             try body(state)
         }
@@ -166,15 +169,15 @@ extension ConsulCall {
         state.members.members.first { $0.id == gateway.member.status.raftStatus.leader?.rawValue }
     }
 
-    var agentDocument: JSON {
-        let id = JSON(CatalogNode.id(of: Array(node.utf8)))
-        let configuration: JSON = [
-            "Datacenter": JSON(settings.datacenter), "NodeName": JSON(node), "NodeID": id, "Revision": "",
-            "Server": .bool(false), "Version": JSON(ConsulSettings.version),
+    var agentDocument: GoJSON {
+        let id = GoJSON(CatalogNode.id(of: Array(node.utf8)))
+        let configuration: GoJSON = [
+            "Datacenter": GoJSON(settings.datacenter), "NodeName": GoJSON(node), "NodeID": id, "Revision": "",
+            "Server": .bool(false), "Version": GoJSON(ConsulSettings.version),
         ]
         let member = GossipMember(name: node, host: callerAddress, tags: ["id": id, "role": "node"])
         // Nomad looks here for a service mesh.
-        let mesh: JSON = ["ConnectEnabled": .bool(false), "GRPCPort": -1, "GRPCTLSPort": -1]
+        let mesh: GoJSON = ["ConnectEnabled": .bool(false), "GRPCPort": -1, "GRPCTLSPort": -1]
         return [
             "Config": configuration, "DebugConfig": configuration.adding(mesh), "Coord": .null,
             "Member": member.json(in: settings.datacenter), "Stats": [:], "Meta": CatalogNode.agentMeta,
@@ -182,14 +185,14 @@ extension ConsulCall {
     }
 
     /// Lists the members and the machines with agents.
-    func listMembers() throws(Reply) {
+    func listMembers() throws(ConsulReply) {
         let datacenter = settings.datacenter
         let example = GossipMember(name: "", host: "", tags: [:])
         let filter = try Filter(target["filter"], example: example.json(in: datacenter))
-        withOwnState { [self] state throws(Reply) in
+        withOwnState { [self] state throws(ConsulReply) in
             try respond(from: state, isRead: false) { state, budget in
                 let machines = try state.machines(&budget)
-                try budget.spend(machines.count * CallLimits.stepsPerRecord)
+                try budget.spend(machines.count * ConsulCallLimits.stepsPerRecord)
                 let all = state.members.members.map(GossipMember.init) + machines.map(GossipMember.init)
                 return try filter.reply(all, as: { $0.json(in: datacenter) }, &budget)
             }
@@ -202,16 +205,17 @@ private struct GossipMember {
     var name: String
     var host: String
     var port: UInt16 = 0
-    var tags: JSON
+    var tags: GoJSON
     var isAlive = true
 
-    func json(in datacenter: String) -> JSON {
-        let common: JSON = [
-            "build": JSON(ConsulSettings.version + ":"), "dc": JSON(datacenter), "segment": "", "vsn": "2",
+    func json(in datacenter: String) -> GoJSON {
+        let common: GoJSON = [
+            "build": GoJSON(ConsulSettings.version + ":"), "dc": GoJSON(datacenter), "segment": "", "vsn": "2",
             "vsn_max": "3", "vsn_min": "2",
         ]
         return [
-            "Name": JSON(name), "Addr": JSON(host), "Port": JSON(port), "Tags": .map(common.members + tags.members),
+            "Name": GoJSON(name), "Addr": GoJSON(host), "Port": GoJSON(port),
+            "Tags": .map(common.members + tags.members),
             "Status": isAlive ? 1 : 4, "ProtocolMin": 1, "ProtocolMax": 5, "ProtocolCur": 2, "DelegateMin": 2,
             "DelegateMax": 5, "DelegateCur": 4,
         ]
@@ -221,12 +225,12 @@ private struct GossipMember {
 extension GossipMember {
     init(_ member: ClusterMember) {
         let (host, port) = member.hostAndPort
-        let tags: JSON = ["id": JSON(member.id.uuid), "role": "consul", "port": JSON("\(port)"), "raft_vsn": "3"]
+        let tags: GoJSON = ["id": GoJSON(member.id.uuid), "role": "consul", "port": GoJSON("\(port)"), "raft_vsn": "3"]
         self.init(name: member.name, host: host, port: port, tags: tags)
     }
 
     init(_ stored: StoredMachine) {
-        let tags: JSON = ["id": JSON(CatalogNode.id(of: stored.machine.name)), "role": "node"]
+        let tags: GoJSON = ["id": GoJSON(CatalogNode.id(of: stored.machine.name)), "role": "node"]
         self.init(
             name: stored.machine.name.text, host: stored.machine.address.text, tags: tags, isAlive: stored.lease != nil)
     }

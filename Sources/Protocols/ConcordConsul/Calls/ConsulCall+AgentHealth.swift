@@ -12,7 +12,7 @@ extension ConsulCall {
         let (node, name, datacenter) = (Array(node.utf8), name, settings.datacenter)
         let wantsText =
             target["format"]?.text == "text" || request.headers.first("accept")?.starts(with: "text/plain") == true
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier { [self] state throws(ConsulReply) in
             let service = byID ? state.consulInstance(with: .service(id: name), on: node)?.service : name.escaping("/")
             try require(service.map(Right.init(toRead:)), in: state)
             try respond(from: state) { state, budget in
@@ -22,27 +22,27 @@ extension ConsulCall {
                 }
                 guard let worst = services.map(\.status).max() else {
                     let text = byID ? "ServiceId \(name.text) not found" : "ServiceName \(name.text) Not Found"
-                    return wantsText || byID ? Reply(404, text) : Reply(.array([]), status: 404)
+                    return wantsText || byID ? ConsulReply(404, text) : ConsulReply(.array([]), status: 404)
                 }
                 let code = worst == .passing ? 200 : worst == .warning ? 429 : 503
-                func document(_ service: CatalogService) -> JSON {
+                func document(_ service: CatalogService) -> GoJSON {
                     [
-                        "AggregatedStatus": JSON(service.status.consulName), "Service": service.agentJSON,
+                        "AggregatedStatus": GoJSON(service.status.consulName), "Service": service.agentJSON,
                         "Checks": .array(service.checks.map(\.json)),
                     ]
                 }
-                if wantsText { return Reply(code, worst.consulName) }
-                if byID { return Reply(document(services[0]), status: code) }
+                if wantsText { return ConsulReply(code, worst.consulName) }
+                if byID { return ConsulReply(document(services[0]), status: code) }
                 return try Filter.none.reply(services, as: document, status: code, bytesMax: catalog.bytesLeft, &budget)
             }
         }
     }
 
     /// A member cannot see the caller's processors, memory or disks. Consul leaves out what it fails to collect, too.
-    var hostDocument: JSON {
+    var hostDocument: GoJSON {
         [
-            "Memory": .null, "CPU": .null, "Host": ["hostname": JSON(node), "os": "linux"], "Disk": .null,
-            "CollectionTime": JSON(gateway.wallMilliseconds * 1_000_000), "Errors": .null,
+            "Memory": .null, "CPU": .null, "Host": ["hostname": GoJSON(node), "os": "linux"], "Disk": .null,
+            "CollectionTime": GoJSON(gateway.wallMilliseconds * 1_000_000), "Errors": .null,
         ]
     }
 }

@@ -2,15 +2,15 @@ import ConcordModel
 import ConcordState
 
 extension ConsulCall {
-    func dispatch(_ action: Route.Action) throws(Reply) {
+    func dispatch(_ action: Route.Action) throws(ConsulReply) {
         switch action {
         case .readKeys: try readKeys()
         case .putKey: try putKey()
         case .deleteKeys: try deleteKeys()
-        case .transact: try withBody(Transaction.init, then: transact)
+        case .transact: try withBody(TransactionBody.init, then: transact)
         case .createSession: try createSession()
         case .renewSession: try renewSession()
-        case .destroySession: write(.destroySession(try namedSession()), answering: Reply(.bool(true)))
+        case .destroySession: write(.destroySession(try namedSession()), answering: ConsulReply(.bool(true)))
         case .readSession: try readSession()
         case .listSessions: listSessions(on: nil)
         case .sessionsOfNode: listSessions(on: name)
@@ -19,15 +19,15 @@ extension ConsulCall {
             read(try CatalogQuery(list, name: name, target, caller: node, datacenter: settings.datacenter).read)
         case .registerInCatalog: try registerInCatalog()
         case .deregisterInCatalog: try deregisterInCatalog()
-        case .registerService: try register { reader, fields throws(Reply) in try reader.agentService(fields) }
-        case .registerCheck: try register { reader, fields throws(Reply) in try reader.agentCheck(fields) }
+        case .registerService: try register { reader, fields throws(ConsulReply) in try reader.agentService(fields) }
+        case .registerCheck: try register { reader, fields throws(ConsulReply) in try reader.agentCheck(fields) }
         case .deregisterService: try deregister(.service(id: name), orRefuse: "ServiceID missing")
         case .deregisterCheck: try deregister(.check(CheckReader.name(of: name)), orRefuse: "CheckID missing")
         case .maintainService: try maintain(serviceID: name)
         case .maintainNode: try maintain(serviceID: nil)
         case .report(let status): try report(status)
         case .agent(let list): try readAgent(list)
-        case .datacenters: describe { [settings] _ in .array([JSON(settings.datacenter)]) }
+        case .datacenters: describe { [settings] _ in .array([GoJSON(settings.datacenter)]) }
         case .describeAgent: describe { [self] _ in agentDocument }
         case .describeHost: describe { [self] _ in hostDocument }
         case .agentHealth(let byID): readAgentHealth(byID: byID)
@@ -37,14 +37,14 @@ extension ConsulCall {
         case .listMachines: listMachines()
         case .lookUpAddresses: try lookUpAddresses()
         case .members: try listMembers()
-        case .leader: describe { [self] in JSON(leader(in: $0)?.address ?? "") }
-        case .peers: describe { .array($0.members.members.filter { $0.role != .learner }.map { JSON($0.address) }) }
+        case .leader: describe { [self] in GoJSON(leader(in: $0)?.address ?? "") }
+        case .peers: describe { .array($0.members.members.filter { $0.role != .learner }.map { GoJSON($0.address) }) }
         }
     }
 
     /// Answers a read that has an index, once that exceeds the caller's.
     func read(_ read: IndexedRead) {
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier { [self] state throws(ConsulReply) in
             try require(read.right, in: state)
             frontEnd.queries.add(self, read, state)
         }

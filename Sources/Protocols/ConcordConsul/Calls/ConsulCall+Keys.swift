@@ -8,7 +8,7 @@ import ConcordState
 // The routes under /v1/kv, and /v1/txn. A single write is a transaction of one step.
 
 extension ConsulCall {
-    func readKeys() throws(Reply) {
+    func readKeys() throws(ConsulReply) {
         let (key, isRaw) = (name, target.has("raw"))
         let right = Right(.consul, .read, Key(key))
         if target.has("keys") {
@@ -17,18 +17,18 @@ extension ConsulCall {
         } else if target.has("recurse") {
             read(IndexedRead(subject: .prefix(key), right: right) { try $0.listEntries(key, &$1) })
         } else {
-            guard !key.isEmpty else { throw Reply(400, "Missing key name") }
+            guard !key.isEmpty else { throw ConsulReply(400, "Missing key name") }
             read(
                 IndexedRead(subject: .key(key), right: right) { state, budget in
-                    guard let entry = state.consulEntry(key) else { return Reply(404) }
+                    guard let entry = state.consulEntry(key) else { return ConsulReply(404) }
                     guard isRaw else { return try state.listEntries(key, countMax: 1, &budget) }
                     try budget.spend(scanning: entry.replyBytes)
-                    return Reply(raw: Array(entry.value))
+                    return ConsulReply(raw: Array(entry.value))
                 })
         }
     }
 
-    func putKey() throws(Reply) {
+    func putKey() throws(ConsulReply) {
         try refuseTogether("cas", "acquire", "release")
         var step = ConsulStep(.set, name, value: request.body, flags: try target.number("flags") ?? 0)
         let session = target["acquire"] ?? target["release"]
@@ -42,33 +42,33 @@ extension ConsulCall {
         try write(step, session: session ?? [])
     }
 
-    func deleteKeys() throws(Reply) {
+    func deleteKeys() throws(ConsulReply) {
         try refuseTogether("recurse", "cas")
-        guard target.has("recurse") || !name.isEmpty else { throw Reply(400, "Missing key name") }
+        guard target.has("recurse") || !name.isEmpty else { throw ConsulReply(400, "Missing key name") }
         let index = try target.number("cas")
         let verb: ConsulStep.Verb = target.has("recurse") ? .deleteTree : index == nil ? .delete : .deleteCAS
         try write(ConsulStep(verb, name, index: index ?? 0), session: [])
     }
 
-    private func refuseTogether(_ names: StaticString...) throws(Reply) {
+    private func refuseTogether(_ names: StaticString...) throws(ConsulReply) {
         let present = names.filter(target.has)
         guard present.count > 1 else { return }
-        throw Reply(400, "Conflicting flags: " + present.map { "\($0)" }.joined(separator: ", "))
+        throw ConsulReply(400, "Conflicting flags: " + present.map { "\($0)" }.joined(separator: ", "))
     }
 
-    private func write(_ step: ConsulStep, session: [UInt8]) throws(Reply) {
-        try Transaction.checkSize(ofKey: step.key)
-        apply([step]) { [self] result throws(Reply) in
+    private func write(_ step: ConsulStep, session: [UInt8]) throws(ConsulReply) {
+        try TransactionBody.checkSize(ofKey: step.key)
+        apply([step]) { [self] result throws(ConsulReply) in
             guard case .failures(let failures) = result, let reason = failures.first?.reason else {
-                return respond(Reply(.bool(true)))
+                return respond(ConsulReply(.bool(true)))
             }
-            guard reason == .noSession || reason == .invalidSession else { return respond(Reply(.bool(false))) }
-            throw Reply(500, reason.text(for: step, session: session))
+            guard reason == .noSession || reason == .invalidSession else { return respond(ConsulReply(.bool(false))) }
+            throw ConsulReply(500, reason.text(for: step, session: session))
         }
     }
 
-    private func apply(_ steps: [ConsulStep], then finish: @escaping (ConsulResult) throws(Reply) -> Void) {
-        submit(.write(.consul(.transaction(steps)), .none)) { result throws(Reply) in
+    private func apply(_ steps: [ConsulStep], then finish: @escaping (ConsulResult) throws(ConsulReply) -> Void) {
+        submit(.write(.consul(.transaction(steps)), .none)) { result throws(ConsulReply) in
             // A snapshot may have overtaken the write, and holds no results.
             guard case .outcome(let outcome) = result, case .consul(let result) = outcome.details else {
                 throw .outcomeUnknown
@@ -77,24 +77,24 @@ extension ConsulCall {
         }
     }
 
-    func transact(_ transaction: Transaction) throws(Reply) {
+    func transact(_ transaction: TransactionBody) throws(ConsulReply) {
         guard transaction.needsLog else { return try answerReads(transaction) }
-        apply(transaction.steps) { [self] result throws(Reply) in
+        apply(transaction.steps) { [self] result throws(ConsulReply) in
             try compute(isLarge: result.bytes > settings.inlineBytes, { transaction.reply(result) }) { [self] in
                 respond($0)
             }
         }
     }
 
-    private func answerReads(_ transaction: Transaction) throws(Reply) {
+    private func answerReads(_ transaction: TransactionBody) throws(ConsulReply) {
         try checkConsistency()
         try readWait()
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier { [self] state throws(ConsulReply) in
             try require(nil, in: state)
             for step in transaction.steps { try require(step.right, in: state) }
             try respond(from: state) { state, budget in
                 let result = try state.answer(transaction.steps, &budget)
-                if result.bytes <= CallLimits.replyBytesMax { try budget.spend(scanning: result.bytes) }
+                if result.bytes <= ConsulCallLimits.replyBytesMax { try budget.spend(scanning: result.bytes) }
                 return transaction.reply(result)
             }
         }
@@ -102,11 +102,13 @@ extension ConsulCall {
 }
 
 extension ConsulEntry {
-    fileprivate var replyBytes: Int { key.count + value.count + CallLimits.entryBytes }
+    fileprivate var replyBytes: Int { key.count + value.count + ConsulCallLimits.entryBytes }
 }
 
 extension StateMachine {
-    fileprivate func listEntries(_ prefix: [UInt8], countMax: Int = .max, _ budget: inout StepBudget) throws -> Reply {
+    fileprivate func listEntries(_ prefix: [UInt8], countMax: Int = .max, _ budget: inout StepBudget) throws
+        -> ConsulReply
+    {
         var (writer, count) = (ByteWriter(), 0)
         try forEachConsulEntry(startingWith: prefix, &budget) { entry, budget in
             try budget.spend(scanning: entry.replyBytes)
@@ -116,11 +118,11 @@ extension StateMachine {
             return count < countMax && writer.makeRoomInReply()
         }
         writer.write(UInt8(ascii: "]"))
-        return count == 0 ? Reply(404) : Reply(list: writer)
+        return count == 0 ? ConsulReply(404) : ConsulReply(list: writer)
     }
 
     /// Keys are cut after the first separator that follows the prefix.
-    fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8], _ budget: inout StepBudget) throws -> Reply {
+    fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8], _ budget: inout StepBudget) throws -> ConsulReply {
         var (writer, last) = (ByteWriter(), ArraySlice<UInt8>?.none)
         writer.write(UInt8(ascii: "["))
         try forEachConsulEntry(startingWith: prefix, &budget) { entry, budget in
@@ -136,6 +138,6 @@ extension StateMachine {
             return writer.makeRoomInReply()
         }
         writer.write(UInt8(ascii: "]"))
-        return last == nil && !prefix.isEmpty ? Reply(404) : Reply(list: writer)
+        return last == nil && !prefix.isEmpty ? ConsulReply(404) : ConsulReply(list: writer)
     }
 }

@@ -8,22 +8,22 @@ import ConcordState
 // The routes under /v1/session. A session is a lease with a hidden node.
 
 extension ConsulCall {
-    func createSession() throws(Reply) {
+    func createSession() throws(ConsulReply) {
         let (caller, secret, shortest) = (Array(node.utf8), gateway.randomNumber(), settings.sessionMillisecondsMin)
-        try withBody { json throws(Reply) -> (node: [UInt8], session: ConsulSession) in
+        try withBody { json throws(ConsulReply) -> (node: [UInt8], session: ConsulSession) in
             let fields = try Fields(json)
             try fields.refuseOtherScopes()
             let node = try fields.first("Node") ?? caller
             return (node, try ConsulSession(fields, node: node, secret: secret, shortest: shortest))
         } then: { [self] node, session in
             guard node != caller || machine != nil else { return create(session) }
-            afterBarrier { [self] state throws(Reply) in
+            afterBarrier { [self] state throws(ConsulReply) in
                 try require(Right(.leases, .write), in: state)
                 let catalog = Catalog(state, datacenter: settings.datacenter)
-                guard catalog.mayHaveNode(node) else { throw Reply(500, "Missing node registration") }
-                let isBound = !JSON(stored: session.document)["NodeChecks"].elements.isEmpty
+                guard catalog.mayHaveNode(node) else { throw ConsulReply(500, "Missing node registration") }
+                let isBound = !GoJSON(stored: session.document)["NodeChecks"].elements.isEmpty
                 guard !isBound || StepBudget.without({ try catalog.node(node, &$0) }).hasAgent else {
-                    throw Reply(500, "Missing check '\(CatalogCheck.serfID)' registration")
+                    throw ConsulReply(500, "Missing check '\(CatalogCheck.serfID)' registration")
                 }
                 var session = session
                 if isBound { session.machine = state.machine(named: node)?.machine.name }
@@ -33,43 +33,45 @@ extension ConsulCall {
     }
 
     private func create(_ session: ConsulSession) {
-        submit(.write(.consul(.createSession(session)), .none)) { [self] result throws(Reply) in
+        submit(.write(.consul(.createSession(session)), .none)) { [self] result throws(ConsulReply) in
             guard case .outcome(let outcome) = result else { throw .outcomeUnknown }
             let id = ConsulSessionID(lease: LeaseID(outcome.revision.rawValue), secret: session.secret)
-            respond(Reply(["ID": JSON(id.text)]))
+            respond(ConsulReply(["ID": GoJSON(id.text)]))
         }
     }
 
-    func namedSession() throws(Reply) -> ConsulSessionID {
-        guard let id = ConsulSessionID(name) else { throw Reply(500, "failed session lookup: an id must be a UUID") }
+    func namedSession() throws(ConsulReply) -> ConsulSessionID {
+        guard let id = ConsulSessionID(name) else {
+            throw ConsulReply(500, "failed session lookup: an id must be a UUID")
+        }
         return id
     }
 
-    func renewSession() throws(Reply) {
+    func renewSession() throws(ConsulReply) {
         let id = try namedSession()
-        let gone = Reply(404, "Session id '\(name.text)' not found")
-        afterBarrier { [self] state throws(Reply) in
+        let gone = ConsulReply(404, "Session id '\(name.text)' not found")
+        afterBarrier { [self] state throws(ConsulReply) in
             try require(Right(.leases, .write), in: state)
             guard let stored = state.consulSession(id) else { throw gone }
-            submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(Reply) in
+            submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(ConsulReply) in
                 guard case .leases(let renewals) = result, case .renewed = renewals.first?.status else { throw gone }
-                respond(Reply(.array([StepBudget.without(stored.json)])))
+                respond(ConsulReply(.array([StepBudget.without(stored.json)])))
             }
         }
     }
 
-    func readSession() throws(Reply) {
+    func readSession() throws(ConsulReply) {
         let id = try namedSession()
         read(
             IndexedRead(subject: .session(id.lease), right: Right(.leases, .read)) { state, budget in
-                Reply(.array(try state.consulSession(id).map { [try $0.json(&budget)] } ?? []))
+                ConsulReply(.array(try state.consulSession(id).map { [try $0.json(&budget)] } ?? []))
             })
     }
 
     func listSessions(on node: [UInt8]?) {
         read(
             IndexedRead(subject: .sessions, right: Right(.leases, .read)) { [node = node?.folded] state, budget in
-                let listed = try state.consulSessions(&budget).compactMap { session -> JSON? in
+                let listed = try state.consulSessions(&budget).compactMap { session -> GoJSON? in
                     let json = try session.json(&budget)
                     return node == nil || json["Node"].string?.folded == node ? .packed(json.encoded) : nil
                 }
@@ -80,7 +82,7 @@ extension ConsulCall {
 
 extension ConsulSession {
     /// - Parameter shortest: the lowest TTL in milliseconds.
-    fileprivate init(_ fields: Fields, node: [UInt8], secret: UInt64, shortest: UInt64) throws(Reply) {
+    fileprivate init(_ fields: Fields, node: [UInt8], secret: UInt64, shortest: UInt64) throws(ConsulReply) {
         var delay = fields["LockDelay"].isNull ? 15_000_000_000 : try fields.nanoseconds("LockDelay")
         // Consul reads a small number as seconds.
         if fields["LockDelay"].string == nil, (-999...999).contains(delay) { delay *= 1_000_000_000 }
@@ -88,19 +90,19 @@ extension ConsulSession {
         let behavior = try fields.first("Behavior") ?? Array("release".utf8)
         let named = try fields.strings("Checks") + fields.strings("NodeChecks")
         guard ["release", "delete"].contains(behavior.text) else {
-            throw Reply(500, "Invalid Behavior setting '\(behavior.prefix(64).text)'")
+            throw ConsulReply(500, "Invalid Behavior setting '\(behavior.prefix(64).text)'")
         }
         guard let nanoseconds = ttlText.isEmpty ? 0 : GoDuration.nanoseconds(ttlText) else {
-            throw Reply(500, "Session TTL '\(ttlText.prefix(64).text)' invalid: it is no duration")
+            throw ConsulReply(500, "Session TTL '\(ttlText.prefix(64).text)' invalid: it is no duration")
         }
         let ttl = GoDuration.milliseconds(nanoseconds)
-        guard nanoseconds == 0 || ttl >= shortest && ttl <= CallLimits.sessionMillisecondsMax else {
+        guard nanoseconds == 0 || ttl >= shortest && ttl <= ConsulCallLimits.sessionMillisecondsMax else {
             let range = "\(DurationText.text(milliseconds: shortest))=24h0m0s"
-            throw Reply(500, "Invalid Session TTL '\(nanoseconds)', must be between [\(range)]")
+            throw ConsulReply(500, "Invalid Session TTL '\(nanoseconds)', must be between [\(range)]")
         }
-        let shown: JSON = [
-            "Name": JSON(name), "Node": JSON(node), "LockDelay": JSON(delay), "Behavior": JSON(behavior),
-            "TTL": JSON(ttlText), "NodeChecks": try nodeChecks(named, in: fields), "ServiceChecks": .null,
+        let shown: GoJSON = [
+            "Name": GoJSON(name), "Node": GoJSON(node), "LockDelay": GoJSON(delay), "Behavior": GoJSON(behavior),
+            "TTL": GoJSON(ttlText), "NodeChecks": try nodeChecks(named, in: fields), "ServiceChecks": .null,
         ]
         // Consul lets a session live for twice its TTL, and Patroni halves its own TTL to match.
         self.init(
@@ -110,20 +112,20 @@ extension ConsulSession {
     }
 }
 
-private func nodeChecks(_ named: [[UInt8]], in fields: Fields) throws(Reply) -> JSON {
+private func nodeChecks(_ named: [[UInt8]], in fields: Fields) throws(ConsulReply) -> GoJSON {
     guard named.allSatisfy({ $0.text == CatalogCheck.serfID }), !fields.isSet("ServiceChecks") else {
         throw .unsupported("sessions that are bound to other checks than serfHealth", status: 500)
     }
     guard named.isEmpty, fields.has("Checks") || fields.has("NodeChecks") else {
-        return .array([JSON(CatalogCheck.serfID)])
+        return .array([GoJSON(CatalogCheck.serfID)])
     }
     return fields.has("NodeChecks") ? fields["NodeChecks"] : .array([])
 }
 
 extension StoredConsulSession {
-    fileprivate func json(_ budget: inout StepBudget) throws -> JSON {
-        let index = JSON(Revision(id.lease.rawValue).consulIndex)
-        return JSON.object([("ID", JSON(id.text))] + (try JSON(stored: session.document, &budget)).members)
+    fileprivate func json(_ budget: inout StepBudget) throws -> GoJSON {
+        let index = GoJSON(Revision(id.lease.rawValue).consulIndex)
+        return GoJSON.object([("ID", GoJSON(id.text))] + (try GoJSON(stored: session.document, &budget)).members)
             .adding(["CreateIndex": index, "ModifyIndex": index])
     }
 }

@@ -10,7 +10,7 @@ package struct Catalog {
     /// The nodes that were read so far, by their names in lower case.
     private var known: [[UInt8]: CatalogNode] = [:]
     /// The memory that the instances which were read so far leave for a reply.
-    private(set) var bytesLeft = CallLimits.catalogReadBytesMax
+    private(set) var bytesLeft = ConsulCallLimits.catalogReadBytesMax
 
     package init(_ state: StateMachine, datacenter: String) {
         self.state = state
@@ -38,7 +38,7 @@ package struct Catalog {
     }
 
     func node(_ name: [UInt8], _ budget: inout StepBudget) throws -> CatalogNode {
-        try budget.spend(CallLimits.stepsPerRecord + name.count)
+        try budget.spend(ConsulCallLimits.stepsPerRecord + name.count)
         let (stored, member) = (state.consulNode(name), member(named: name))
         var node = member.map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
         let machine = state.machine(named: name)
@@ -88,9 +88,9 @@ package struct Catalog {
         -> CatalogService?
     {
         bytesLeft -= registered.instance.document.count + registered.instance.encodedHealth.count
-        guard bytesLeft >= 0 else { throw Reply.replyTooLarge }
+        guard bytesLeft >= 0 else { throw ConsulReply.replyTooLarge }
         let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
-        let (document, health) = (try JSON(stored: registered.instance.document, &budget), registered.instance.health)
+        let (document, health) = (try GoJSON(stored: registered.instance.document, &budget), registered.instance.health)
         guard let address = document["address"].string, let created = state.node(key)?.createRevision else {
             return nil
         }

@@ -11,7 +11,7 @@ enum CatalogList: Sendable {
 
     fileprivate var isOfOneNode: Bool { [.node, .servicesOfNode, .checksOfNode].contains(self) }
 
-    fileprivate var example: JSON {
+    fileprivate var example: GoJSON {
         let service = CatalogService.example
         return switch self {
         case .health: service.healthJSON
@@ -41,7 +41,9 @@ struct CatalogQuery: Sendable {
     /// The caller's own node, if the path names it. It exists even if nothing is registered on it.
     private let ownNode: [UInt8]?
 
-    init(_ list: CatalogList, name: [UInt8], _ target: Target, caller: String, datacenter: String) throws(Reply) {
+    init(_ list: CatalogList, name: [UInt8], _ target: ConsulTarget, caller: String, datacenter: String)
+        throws(ConsulReply)
+    {
         ownNode = list.isOfOneNode && name.folded == Array(caller.utf8).folded ? Array(caller.utf8) : nil
         self.list = list
         self.name = name
@@ -53,8 +55,8 @@ struct CatalogQuery: Sendable {
         }
         filter = try Filter(target["filter"], example: list.example)
         let passing = list == .health ? target["passing"] : nil
-        guard let flag = passing.map({ $0.isEmpty ? true : Target.flag($0) }) ?? false else {
-            throw Reply(400, "Invalid value for ?passing")
+        guard let flag = passing.map({ $0.isEmpty ? true : ConsulTarget.flag($0) }) ?? false else {
+            throw ConsulReply(400, "Invalid value for ?passing")
         }
         isPassingOnly = flag
     }
@@ -67,19 +69,21 @@ struct CatalogQuery: Sendable {
             isOfCaller: ownNode != nil, render: render)
     }
 
-    private func render(_ state: StateMachine, _ budget: inout StepBudget) throws -> Reply {
+    private func render(_ state: StateMachine, _ budget: inout StepBudget) throws -> ConsulReply {
         var catalog = Catalog(state, datacenter: datacenter)
         do {
             let all = try catalog.services(named: list.isOfOneService ? name : nil, &budget)
             var query = self
             query.bytesMax = catalog.bytesLeft
             return try query.reply(from: all, of: catalog, &budget)
-        } catch let refusal as Reply {
+        } catch let refusal as ConsulReply {
             return refusal
         }
     }
 
-    private func reply(from all: [CatalogService], of catalog: Catalog, _ budget: inout StepBudget) throws -> Reply {
+    private func reply(from all: [CatalogService], of catalog: Catalog, _ budget: inout StepBudget) throws
+        -> ConsulReply
+    {
         let services = try selected(all, by: \.node, &budget)
         func nodes() throws -> [CatalogNode] { try selected(catalog.nodes(of: services, &budget), by: \.self, &budget) }
         switch list {
@@ -116,17 +120,17 @@ struct CatalogQuery: Sendable {
         }
     }
 
-    private func reply(checks: [CatalogCheck], _ budget: inout StepBudget) throws -> Reply {
+    private func reply(checks: [CatalogCheck], _ budget: inout StepBudget) throws -> ConsulReply {
         try filter.reply(checks.sortedByNode(\.node, \.id, &budget), as: \.json, bytesMax: bytesMax, &budget)
     }
 
     private func reply(about node: CatalogNode?, _ services: [CatalogService], _ budget: inout StepBudget) throws
-        -> Reply
+        -> ConsulReply
     {
         if list == .checksOfNode {
             return try reply(checks: (node?.checks ?? []) + services.flatMap(\.checks), &budget)
         }
-        guard let node else { return Reply(list == .node ? .null : ["Node": .null, "Services": .null]) }
+        guard let node else { return ConsulReply(list == .node ? .null : ["Node": .null, "Services": .null]) }
         var writer = ByteWriter()
         writer.writeRaw(#"{"Node":"#)
         node.json.write(into: &writer)
@@ -134,11 +138,11 @@ struct CatalogQuery: Sendable {
         try filter.write(
             services, as: \.json, named: list == .node ? { $0.id } : nil, bytesMax: bytesMax, into: &writer, &budget)
         writer.writeRaw("}")
-        return Reply(list: writer)
+        return ConsulReply(list: writer)
     }
 
     /// Lists each name with the tags of all its instances.
-    private func reply(namesOf services: [CatalogService], _ budget: inout StepBudget) throws -> Reply {
+    private func reply(namesOf services: [CatalogService], _ budget: inout StepBudget) throws -> ConsulReply {
         var groups: [[CatalogService]] = []
         let chosen = try services.filter { try filter.isEmpty || filter.selects($0.flatJSON, &budget) }
         for service in try budget.sorted(chosen, by: \.name) {
@@ -148,7 +152,7 @@ struct CatalogQuery: Sendable {
         let members = try groups.map { instances in
             var (tags, seen) = ([[UInt8]](), Set<[UInt8]>())
             for instance in instances { tags += try instance.tags(&budget).filter { seen.insert($0).inserted } }
-            return (name: instances[0].name, tags: JSON(strings: try budget.sorted(tags, by: \.self)).compact)
+            return (name: instances[0].name, tags: GoJSON(strings: try budget.sorted(tags, by: \.self)).compact)
         }
         return try Filter.none.reply(members, as: \.tags, named: { $0.name }, bytesMax: bytesMax, &budget)
     }

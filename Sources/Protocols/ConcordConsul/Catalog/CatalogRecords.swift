@@ -8,7 +8,7 @@ struct CatalogNode: Sendable {
     var name: [UInt8]
     private(set) var address: [UInt8]
     private let datacenter: String
-    private var taggedAddresses: JSON
+    private var taggedAddresses: GoJSON
     private(set) var meta = CatalogNode.agentMeta
     private var indexes = Indexes()
     /// Whether the node stands for a machine that talks to the cluster, rather than for an external one.
@@ -16,7 +16,7 @@ struct CatalogNode: Sendable {
     private(set) var maintenance: [UInt8]?
     private var isSilent = false
 
-    static let agentMeta = JSON.map([("consul-network-segment", "")])
+    static let agentMeta = GoJSON.map([("consul-network-segment", "")])
 
     static func id(of address: [UInt8]) -> String { SipHash128.hash(address).uuid }
 
@@ -26,7 +26,7 @@ struct CatalogNode: Sendable {
         self.address = address
         self.datacenter = datacenter
         let family = address.contains(UInt8(ascii: ":")) ? "_ipv6" : "_ipv4"
-        taggedAddresses = .map(["lan", "lan" + family, "wan", "wan" + family].map { ($0, JSON(address)) })
+        taggedAddresses = .map(["lan", "lan" + family, "wan", "wan" + family].map { ($0, GoJSON(address)) })
     }
 
     init(_ stored: StoredMachine, datacenter: String) {
@@ -40,7 +40,7 @@ struct CatalogNode: Sendable {
     mutating func adopt(_ stored: ConsulNode, hasAgent: Bool, _ budget: inout StepBudget) throws {
         indexes = Indexes(created: stored.created, modified: stored.modified)
         maintenance = stored.maintenance
-        guard let document = try stored.document.map({ try JSON(stored: $0, &budget) }) else { return }
+        guard let document = try stored.document.map({ try GoJSON(stored: $0, &budget) }) else { return }
         self.hasAgent = hasAgent || ProbeAllowList.addressBytes(name.text) != nil
         id = document["ID"].string ?? []
         name = document["Node"].string ?? name
@@ -57,14 +57,14 @@ struct CatalogNode: Sendable {
         return [draining, hasAgent ? serf : nil].compactMap { $0 }
     }
 
-    func json(metaName: String = "Meta") -> JSON {
+    func json(metaName: String = "Meta") -> GoJSON {
         [
-            "ID": JSON(id), "Node": JSON(name), "Address": JSON(address), "Datacenter": JSON(datacenter),
+            "ID": GoJSON(id), "Node": GoJSON(name), "Address": GoJSON(address), "Datacenter": GoJSON(datacenter),
             "TaggedAddresses": taggedAddresses, metaName: meta,
         ]
     }
 
-    var json: JSON { json().adding(indexes.json) }
+    var json: GoJSON { json().adding(indexes.json) }
 }
 
 struct CatalogService: Sendable {
@@ -74,15 +74,15 @@ struct CatalogService: Sendable {
     /// Empty stands for the node's.
     private(set) var address: [UInt8] = []
     let port: UInt16
-    private var tagList = JSON.array([])
+    private var tagList = GoJSON.array([])
     private(set) var weights: (passing: UInt32, warning: UInt32) = (1, 1)
     /// In the order of their ids.
     private(set) var checks: [CatalogCheck] = []
     /// Whether the instance is to be used although it is unreachable, because the members doubt their own view.
     private(set) var isInPanic = false
-    private var meta = JSON.null
-    private var taggedAddresses = JSON.null
-    private var overridesTags = JSON.bool(false)
+    private var meta = GoJSON.null
+    private var taggedAddresses = GoJSON.null
+    private var overridesTags = GoJSON.bool(false)
     private var indexes = Indexes()
 
     init(named name: [UInt8], port: UInt16, on node: CatalogNode) {
@@ -94,17 +94,17 @@ struct CatalogService: Sendable {
 
     /// A native instance has the id `NAME:ID`.
     init(
-        _ registered: RegisteredInstance, _ document: JSON, _ health: InstanceHealth?, created: Revision,
+        _ registered: RegisteredInstance, _ document: GoJSON, _ health: InstanceHealth?, created: Revision,
         on node: CatalogNode, _ budget: inout StepBudget
     ) throws {
-        try budget.spend(CallLimits.stepsPerRecord * (1 + (health?.checks.count ?? 0)))
+        try budget.spend(ConsulCallLimits.stepsPerRecord * (1 + (health?.checks.count ?? 0)))
         let (view, own) = (registered.instance, health?.origin == nil ? .null : document["consul"])
         self.node = node
         id = health?.origin?.serviceID ?? registered.service + ":".utf8 + view.id
         name = own["Service"].string ?? registered.service
         address = own["Address"].string ?? node.address
         port = document["port"].integer() ?? 0
-        tagList = JSON(strings: document["tags"].elements.compactMap(\.string)).compact
+        tagList = GoJSON(strings: document["tags"].elements.compactMap(\.string)).compact
         weights = (document["weight"].integer() ?? 1, own["Warning"].integer() ?? 1)
         meta = (own["HasMeta"].isNull ? document["metadata"].asMap : .map(document["metadata"].members)).compact
         taggedAddresses = own["TaggedAddresses"].asMap.compact
@@ -144,38 +144,40 @@ struct CatalogService: Sendable {
         return try Set(tags(&budget).map(\.folded).filter(wanted.contains)).count == wanted.count
     }
 
-    private var metaMap: JSON { meta.isNull ? .map([]) : meta }
+    private var metaMap: GoJSON { meta.isNull ? .map([]) : meta }
 
-    private var weightsJSON: JSON { ["Passing": JSON(weights.passing), "Warning": JSON(weights.warning)] }
+    private var weightsJSON: GoJSON { ["Passing": GoJSON(weights.passing), "Warning": GoJSON(weights.warning)] }
 
-    private static let noProxy: JSON = ["MeshGateway": [:], "Expose": [:]]
+    private static let noProxy: GoJSON = ["MeshGateway": [:], "Expose": [:]]
 
     /// The service as `/v1/agent/services` has it.
-    var agentJSON: JSON { common(meta: metaMap) }
+    var agentJSON: GoJSON { common(meta: metaMap) }
 
     /// The service as `/v1/catalog/node` has it.
-    var json: JSON {
+    var json: GoJSON {
         common(meta: meta).adding(["Proxy": CatalogService.noProxy, "Connect": [:]]).adding(indexes.json)
     }
 
-    private func common(meta: JSON) -> JSON {
-        let all: JSON = [
-            "ID": JSON(id), "Service": JSON(name), "Tags": tagList, "Address": JSON(address),
-            "TaggedAddresses": taggedAddresses, "Meta": meta, "Port": JSON(port), "Weights": weightsJSON,
+    private func common(meta: GoJSON) -> GoJSON {
+        let all: GoJSON = [
+            "ID": GoJSON(id), "Service": GoJSON(name), "Tags": tagList, "Address": GoJSON(address),
+            "TaggedAddresses": taggedAddresses, "Meta": meta, "Port": GoJSON(port), "Weights": weightsJSON,
             "EnableTagOverride": overridesTags,
         ]
         return all.omittingNull("TaggedAddresses")
     }
 
-    var healthJSON: JSON { ["Node": node.json, "Service": json, "Checks": .array((node.checks + checks).map(\.json))] }
+    var healthJSON: GoJSON {
+        ["Node": node.json, "Service": json, "Checks": .array((node.checks + checks).map(\.json))]
+    }
 
     /// The service with its node, as `/v1/catalog/service` has it.
-    var flatJSON: JSON {
-        let own: JSON = [
-            "ServiceKind": "", "ServiceID": JSON(id), "ServiceName": JSON(name), "ServiceTags": tagList,
-            "ServiceAddress": JSON(address), "ServiceTaggedAddresses": taggedAddresses,
+    var flatJSON: GoJSON {
+        let own: GoJSON = [
+            "ServiceKind": "", "ServiceID": GoJSON(id), "ServiceName": GoJSON(name), "ServiceTags": tagList,
+            "ServiceAddress": GoJSON(address), "ServiceTaggedAddresses": taggedAddresses,
             "ServiceWeights": weightsJSON,
-            "ServiceMeta": metaMap, "ServicePort": JSON(port),
+            "ServiceMeta": metaMap, "ServicePort": GoJSON(port),
             "ServiceEnableTagOverride": overridesTags,
             "ServiceProxy": CatalogService.noProxy, "ServiceConnect": [:],
         ]
@@ -199,15 +201,15 @@ struct CatalogCheck: Sendable {
 
     let id: [UInt8]
     fileprivate(set) var status = CheckStatus.passing
-    fileprivate var service: (id: [UInt8], name: [UInt8], tags: JSON) = ([], [], .array([]))
-    fileprivate var output: JSON = ""
-    private let title: JSON
+    fileprivate var service: (id: [UInt8], name: [UInt8], tags: GoJSON) = ([], [], .array([]))
+    fileprivate var output: GoJSON = ""
+    private let title: GoJSON
     let node: [UInt8]
     private let indexes: Indexes
-    private var notes: JSON = ""
-    private var type: JSON = ""
+    private var notes: GoJSON = ""
+    private var type: GoJSON = ""
 
-    fileprivate init(id: [UInt8], title: JSON, node: [UInt8], _ indexes: Indexes) {
+    fileprivate init(id: [UInt8], title: GoJSON, node: [UInt8], _ indexes: Indexes) {
         self.id = id
         self.title = title
         self.node = node
@@ -219,14 +221,14 @@ struct CatalogCheck: Sendable {
         _ check: HealthCheck, prefix: [UInt8], node: [UInt8], _ indexes: Indexes, _ budget: inout StepBudget
     ) throws {
         let definition = check.definition
-        let label = try JSON(stored: definition.label, &budget)
+        let label = try GoJSON(stored: definition.label, &budget)
         self.init(
             id: label["ID"].string ?? prefix + ":".utf8 + definition.name.utf8,
-            title: label.isNull ? JSON(definition.name) : label["Name"], node: node, indexes)
+            title: label.isNull ? GoJSON(definition.name) : label["Name"], node: node, indexes)
         status = check.status
-        notes = JSON(label["Notes"].string ?? [])
-        output = check.hasResult ? JSON(check.reason) : JSON(label["Output"].string ?? [])
-        type = label.isNull ? JSON(definition.probe?.kindName ?? "ttl") : label["Type"]
+        notes = GoJSON(label["Notes"].string ?? [])
+        output = check.hasResult ? GoJSON(check.reason) : GoJSON(label["Output"].string ?? [])
+        type = label.isNull ? GoJSON(definition.probe?.kindName ?? "ttl") : label["Type"]
     }
 
     /// - Parameter serviceID: `nil` for the node.
@@ -238,14 +240,15 @@ struct CatalogCheck: Sendable {
         let standard =
             "Maintenance mode is enabled for this \(subject), but no reason was provided. This is a default message."
         status = .failing
-        notes = reason.isEmpty ? JSON(standard) : JSON(reason)
+        notes = reason.isEmpty ? GoJSON(standard) : GoJSON(reason)
         type = "maintenance"
     }
 
-    var json: JSON {
-        let own: JSON = [
-            "Node": JSON(node), "CheckID": JSON(id), "Name": title, "Status": JSON(status.consulName), "Notes": notes,
-            "Output": output, "ServiceID": JSON(service.id), "ServiceName": JSON(service.name),
+    var json: GoJSON {
+        let own: GoJSON = [
+            "Node": GoJSON(node), "CheckID": GoJSON(id), "Name": title, "Status": GoJSON(status.consulName),
+            "Notes": notes,
+            "Output": output, "ServiceID": GoJSON(service.id), "ServiceName": GoJSON(service.name),
             "ServiceTags": service.tags, "Type": type, "Definition": [:],
         ]
         return own.adding(indexes.json)
@@ -256,10 +259,10 @@ private struct Indexes {
     var created = Revision.zero
     var modified = Revision.zero
 
-    var json: JSON { ["CreateIndex": JSON(created.consulIndex), "ModifyIndex": JSON(modified.consulIndex)] }
+    var json: GoJSON { ["CreateIndex": GoJSON(created.consulIndex), "ModifyIndex": GoJSON(modified.consulIndex)] }
 }
 
-extension JSON {
+extension GoJSON {
     /// Go writes an empty map as `null`.
-    fileprivate var asMap: JSON { members.isEmpty ? .null : .map(members) }
+    fileprivate var asMap: GoJSON { members.isEmpty ? .null : .map(members) }
 }

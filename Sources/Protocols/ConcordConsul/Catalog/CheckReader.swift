@@ -8,7 +8,7 @@ struct CheckReader {
     private let id: [UInt8]
     private let title: [UInt8]
 
-    init(_ fields: Fields, id: [UInt8], title: [UInt8]) throws(Reply) {
+    init(_ fields: Fields, id: [UInt8], title: [UInt8]) throws(ConsulReply) {
         self.fields = fields
         self.id = try id.asName("a check's ID")
         self.title = title
@@ -29,17 +29,17 @@ struct CheckReader {
         let id = Array("service:".utf8) + serviceID + ":reachable".utf8
         var check = CheckDefinition(
             name: name(of: id).text, source: .probed(probe, ProbeSchedule()), initialStatus: .passing)
-        check.label = (["ID": JSON(id), "Name": "Machine is reachable", "Type": "tcp"] as JSON).encoded
+        check.label = (["ID": GoJSON(id), "Name": "Machine is reachable", "Type": "tcp"] as GoJSON).encoded
         return check
     }
 
     /// Adds a check of the catalog, which keeps the status that its registration states.
-    func addStatedCheck(to registration: inout ConsulRegistration) throws(Reply) {
-        let shown: JSON = ["Type": JSON(try fields.bytes("Type")), "Output": JSON(try fields.bytes("Output"))]
+    func addStatedCheck(to registration: inout ConsulRegistration) throws(ConsulReply) {
+        let shown: GoJSON = ["Type": GoJSON(try fields.bytes("Type")), "Output": GoJSON(try fields.bytes("Output"))]
         try add(.reported(ttlMilliseconds: nil), showing: shown, to: &registration)
     }
 
-    func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(Reply) {
+    func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(ConsulReply) {
         let leftOut = [
             ("Docker", ["DockerContainerID"]), ("alias", ["AliasNode", "AliasService"]), ("UDP", ["UDP"]),
             ("H2PING", ["H2PING"]), ("OSService", ["OSService"]),
@@ -58,16 +58,16 @@ struct CheckReader {
             source = .reported(ttlMilliseconds: nil)
         } else if let probe = try probe(reader) {
             guard interval > 0, ttl == 0 else {
-                throw Reply(400, "Invalid check: HTTP, TCP and gRPC checks need an Interval above 0, and no TTL")
+                throw ConsulReply(400, "Invalid check: HTTP, TCP and gRPC checks need an Interval above 0, and no TTL")
             }
             source = reader.machine == nil ? .probed(probe, try schedule()) : .local(probe, try schedule())
         } else {
-            guard ttl > 0 else { throw Reply(400, "Invalid check: TTL must be > 0 for TTL checks") }
+            guard ttl > 0 else { throw ConsulReply(400, "Invalid check: TTL must be > 0 for TTL checks") }
             source = .reported(ttlMilliseconds: max(ttl, HealthLimits.ttlMilliseconds.lowerBound))
         }
         let check = CheckDefinition(name: "", source: source)
         let type = check.probe?.kindName ?? (check.ttlMilliseconds == nil ? "script" : "ttl")
-        try add(source, showing: ["Type": JSON(type)], to: &registration)
+        try add(source, showing: ["Type": GoJSON(type)], to: &registration)
 
         let removal = try fields.milliseconds("DeregisterCriticalServiceAfter")
         guard removal > 0 else { return }
@@ -77,7 +77,7 @@ struct CheckReader {
     }
 
     /// Ignoring one of these would change the check's result.
-    private func refuseLeftOutOptions() throws(Reply) {
+    private func refuseLeftOutOptions() throws(ConsulReply) {
         try fields.refuseOtherScopes()
         if fields.isSet("TCP"), fields.isSet("TCPUseTLS") { throw .unsupported("TCPUseTLS; use an HTTP or gRPC check") }
         if fields.isSet("HTTP"), fields.isSet("DisableRedirects") { throw .unsupported("DisableRedirects") }
@@ -86,7 +86,7 @@ struct CheckReader {
         throw .unsupported("a FailuresBeforeWarning below FailuresBeforeCritical")
     }
 
-    private func schedule() throws(Reply) -> ProbeSchedule {
+    private func schedule() throws(ConsulReply) -> ProbeSchedule {
         ProbeSchedule(
             intervalMilliseconds: max(
                 try fields.milliseconds("Interval"), HealthLimits.intervalMilliseconds.lowerBound),
@@ -95,12 +95,12 @@ struct CheckReader {
     }
 
     /// Returns the program of a script check, or `nil` for any other check.
-    func command() throws(Reply) -> ServiceFile.Command? {
-        guard !fields.isSet("Script") else { throw Reply(400, "Invalid check: give the script's words as Args") }
+    func command() throws(ConsulReply) -> ServiceFile.Command? {
+        guard !fields.isSet("Script") else { throw ConsulReply(400, "Invalid check: give the script's words as Args") }
         let words = try fields.strings("Args") + fields.strings("ScriptArgs")
         guard !words.isEmpty else { return nil }
         guard try fields.milliseconds("Interval") > 0 else {
-            throw Reply(400, "Invalid check: a script needs an Interval")
+            throw ConsulReply(400, "Invalid check: a script needs an Interval")
         }
         let timeout = try fields.milliseconds("Timeout")
         return ServiceFile.Command(
@@ -108,17 +108,17 @@ struct CheckReader {
             timeoutMilliseconds: timeout == 0 ? 30_000 : timeout, warnsWithOne: true)
     }
 
-    private func add(_ source: CheckDefinition.Source, showing shown: JSON, to registration: inout ConsulRegistration)
-        throws(Reply)
+    private func add(_ source: CheckDefinition.Source, showing shown: GoJSON, to registration: inout ConsulRegistration)
+        throws(ConsulReply)
     {
         guard let status = try fields.first("Status").map(CheckStatus.init(consul:)) ?? .failing else {
-            throw Reply(400, "Status for checks must be 'passing', 'warning' or 'critical'")
+            throw ConsulReply(400, "Status for checks must be 'passing', 'warning' or 'critical'")
         }
         var check = CheckDefinition(name: CheckReader.name(of: id).text, source: source, initialStatus: status)
         guard check.isWellFormed else {
-            throw Reply(400, "Invalid check: a TTL may be 24h at most, an Interval 1h, and a count of results 16")
+            throw ConsulReply(400, "Invalid check: a TTL may be 24h at most, an Interval 1h, and a count of results 16")
         }
-        let label: JSON = ["ID": JSON(id), "Name": JSON(title), "Notes": JSON(try fields.bytes("Notes"))]
+        let label: GoJSON = ["ID": GoJSON(id), "Name": GoJSON(title), "Notes": GoJSON(try fields.bytes("Notes"))]
         check.label = try label.adding(shown).stored(as: "the check", bytesMax: ConsulLimits.documentBytesMax / 4)
         registration.checks.removeAll { $0.name == check.name }
         registration.checks.append(check)
@@ -127,7 +127,7 @@ struct CheckReader {
 
     // MARK: Probes
 
-    private func probe(_ reader: RegistrationReader) throws(Reply) -> Probe? {
+    private func probe(_ reader: RegistrationReader) throws(ConsulReply) -> Probe? {
         guard var probe = try givenProbe() else { return nil }
         // The caller means its own machine, which is loopback only to an agent.
         let isUnspecified = ProbeAllowList.addressBytes(probe.host)?.allSatisfy { $0 == 0 } == true
@@ -139,10 +139,10 @@ struct CheckReader {
         }
         guard let cause = reader.refusal(ofHost: probe.host, port: probe.port) else { return probe }
         let target = AuthorityText.text(address: probe.host, port: probe.port)
-        throw Reply(400, "Invalid check: \(id.quoted) may not probe \(target): \(cause)")
+        throw ConsulReply(400, "Invalid check: \(id.quoted) may not probe \(target): \(cause)")
     }
 
-    private func givenProbe() throws(Reply) -> Probe? {
+    private func givenProbe() throws(ConsulReply) -> Probe? {
         let targets = try ["HTTP", "TCP", "GRPC"].map(fields.bytes).map(CheckReader.normalized)
         guard let kind = targets.firstIndex(where: { !$0.isEmpty }) else { return nil }
         let method = try fields.first("Method")?.text ?? "GET"
@@ -168,7 +168,7 @@ struct CheckReader {
             default: try Probe(grpc: targets[2], tls: usesTLS ? tls : nil, timeoutMilliseconds: timeout)
             }
         } catch {
-            throw Reply(400, "Invalid check: \(error.detail)")
+            throw ConsulReply(400, "Invalid check: \(error.detail)")
         }
     }
 

@@ -34,9 +34,9 @@ struct RegistrationReader: Sendable {
     }
 
     /// Reads `PUT /v1/agent/service/register`.
-    func agentService(_ fields: Fields) throws(Reply) -> ConsulRegistration {
+    func agentService(_ fields: Fields) throws(ConsulReply) -> ConsulRegistration {
         let service = try ServiceReader(fields, nameMember: "Name")
-        guard !service.name.isEmpty else { throw Reply(400, "Missing service name") }
+        guard !service.name.isEmpty else { throw ConsulReply(400, "Missing service name") }
         var registration = emptyRegistration
         try service.add(to: &registration, nodeAddress: Array(address.utf8), byAgent: true)
         for check in try checks(of: fields) { try check.addAgentCheck(to: &registration, self) }
@@ -49,13 +49,13 @@ struct RegistrationReader: Sendable {
     }
 
     /// Returns the checks in the registration of a service.
-    func checks(of fields: Fields) throws(Reply) -> [CheckReader] {
+    func checks(of fields: Fields) throws(ConsulReply) -> [CheckReader] {
         let service = try ServiceReader(fields, nameMember: "Name")
-        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(Reply) in
+        let given = try ([fields["Check"]] + fields.list("Checks")).map { json throws(ConsulReply) in
             try Fields(json, named: "a check")
         }
         let checks = given.dropFirst(given[0].isEmpty ? 1 : 0)
-        return try checks.enumerated().map { position, check throws(Reply) in
+        return try checks.enumerated().map { position, check throws(ConsulReply) in
             let suffix = checks.count > 1 ? ":\(position + 1)" : ""
             let id = try check.first("CheckID", "ID") ?? "service:".utf8 + service.id + suffix.utf8
             let title = try check.first("Name") ?? "Service '".utf8 + service.name + "' check".utf8
@@ -64,8 +64,8 @@ struct RegistrationReader: Sendable {
     }
 
     /// Reads `PUT /v1/agent/check/register`.
-    func agentCheck(_ fields: Fields) throws(Reply) -> ConsulRegistration {
-        guard let title = try fields.first("Name") else { throw Reply(400, "Missing check name") }
+    func agentCheck(_ fields: Fields) throws(ConsulReply) -> ConsulRegistration {
+        guard let title = try fields.first("Name") else { throw ConsulReply(400, "Missing check name") }
         var registration = emptyRegistration
         try CheckReader(fields, id: try fields.first("ID") ?? title, title: title).addAgentCheck(
             to: &registration, self)
@@ -77,7 +77,7 @@ struct RegistrationReader: Sendable {
     }
 
     /// Checks the types in the body of `PUT /v1/catalog/register`. A wrong one gets 400, and any other fault 500.
-    static func catalogFields(_ json: JSON) throws(Reply) -> Fields {
+    static func catalogFields(_ json: GoJSON) throws(ConsulReply) -> Fields {
         let fields = try Fields(json)
         _ = try (fields.first("ID", "Node", "Address"), fields.flag("SkipNodeUpdate"))
         _ = try (fields.stringMap("TaggedAddresses"), fields.stringMap("NodeMeta"))
@@ -91,35 +91,38 @@ struct RegistrationReader: Sendable {
 
     /// Reads `PUT /v1/catalog/register`.
     /// - Parameter kept: the node, if it exists and is to stay as it is.
-    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(Reply) -> ConsulRegistration
+    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(ConsulReply)
+        -> ConsulRegistration
     {
         try fields.refuseOtherScopes()
         var registration = ConsulRegistration(node: try node.asName("Node"))
         let given = try fields.first("Address")
         guard let address = kept?.address ?? given else {
-            throw Reply(500, "Must provide address if SkipNodeUpdate is not set or the node is new")
+            throw ConsulReply(500, "Must provide address if SkipNodeUpdate is not set or the node is new")
         }
         try address.checkHost()
         let id = try fields.bytes("ID")
-        guard id.isEmpty || ConsulSessionID(id) != nil else { throw Reply(500, "Bad node ID: it must be a UUID") }
+        guard id.isEmpty || ConsulSessionID(id) != nil else { throw ConsulReply(500, "Bad node ID: it must be a UUID") }
         if kept == nil {
             let (tagged, meta) = (try fields.stringMap("TaggedAddresses"), try fields.stringMap("NodeMeta"))
-            let document: JSON = [
-                "ID": JSON(id), "Node": JSON(node), "Address": JSON(address),
+            let document: GoJSON = [
+                "ID": GoJSON(id), "Node": GoJSON(node), "Address": GoJSON(address),
                 "TaggedAddresses": tagged.isEmpty ? .null : .map(tagged), "Meta": meta.isEmpty ? .null : .map(meta),
             ]
             registration.nodeDocument = try document.stored(as: "the node")
         }
         if !fields["Service"].isNull {
             let service = try ServiceReader(Fields(fields["Service"], named: "Service"), nameMember: "Service")
-            guard !service.name.isEmpty else { throw Reply(500, "Must provide service name") }
+            guard !service.name.isEmpty else { throw ConsulReply(500, "Must provide service name") }
             try service.add(to: &registration, nodeAddress: address, byAgent: false)
         }
         for json in try fields.list("Checks") + (fields["Check"].isNull ? [] : [fields["Check"]]) {
             let check = try Fields(json, named: "a check")
-            guard let id = try check.first("CheckID", "Name") else { throw Reply(500, "Must provide check ID or name") }
+            guard let id = try check.first("CheckID", "Name") else {
+                throw ConsulReply(500, "Must provide check ID or name")
+            }
             guard (try check.first("Node") ?? node).folded == node.folded else {
-                throw Reply(500, "a check's Node does not match the registration's")
+                throw ConsulReply(500, "a check's Node does not match the registration's")
             }
             guard let serviceID = try check.first("ServiceID") else {
                 throw .unsupported("node-wide checks; name a ServiceID")
@@ -146,11 +149,11 @@ private struct ServiceReader {
     let address: [UInt8]
     let port: UInt16
     private let tags: [[UInt8]]
-    private let meta: JSON.Members
+    private let meta: GoJSON.Members
     private let weights: (passing: UInt16, warning: UInt16)
     private let fields: Fields
 
-    init(_ fields: Fields, nameMember: String) throws(Reply) {
+    init(_ fields: Fields, nameMember: String) throws(ConsulReply) {
         self.fields = fields
         name = try fields.bytes(nameMember)
         id = try fields.first("ID") ?? name
@@ -164,7 +167,7 @@ private struct ServiceReader {
     }
 
     /// The document is that of a native instance, with one more member for what only Consul's API shows.
-    func add(to registration: inout ConsulRegistration, nodeAddress: [UInt8], byAgent: Bool) throws(Reply) {
+    func add(to registration: inout ConsulRegistration, nodeAddress: [UInt8], byAgent: Bool) throws(ConsulReply) {
         let hasSidecar = !(try Fields(fields["Connect"], named: "Connect")["SidecarService"].isNull)
         guard !hasSidecar, !["Kind", "Proxy", "Connect"].contains(where: fields.isSet) else {
             throw .unsupported("the service mesh")
@@ -173,26 +176,27 @@ private struct ServiceReader {
         guard !fields.isSet("SocketPath") else { throw .unsupported("services on a Unix socket") }
         guard !fields.isSet("Ports") else { throw .unsupported("services with several ports") }
         guard !["0.0.0.0", "::", "[::]"].contains(address.text) else {
-            throw Reply(byAgent ? 400 : 500, "Invalid service address")
+            throw ConsulReply(byAgent ? 400 : 500, "Invalid service address")
         }
         if !address.isEmpty { try address.checkHost() }
         try ServiceReader.check(meta: meta, status: byAgent ? 400 : 500)
-        guard weights.passing > 0 else { throw Reply(400, "Invalid Weights: Passing must be greater than 0") }
+        guard weights.passing > 0 else { throw ConsulReply(400, "Invalid Weights: Passing must be greater than 0") }
 
-        let own: JSON = [
-            "Service": JSON(name), "Address": JSON(address), "TaggedAddresses": try taggedAddresses(byAgent: byAgent),
-            "Warning": JSON(weights.warning), "EnableTagOverride": .bool(try fields.flag("EnableTagOverride")),
+        let own: GoJSON = [
+            "Service": GoJSON(name), "Address": GoJSON(address),
+            "TaggedAddresses": try taggedAddresses(byAgent: byAgent),
+            "Warning": GoJSON(weights.warning), "EnableTagOverride": .bool(try fields.flag("EnableTagOverride")),
             "HasMeta": fields["Meta"].isNull ? .null : .bool(true),
         ]
-        let document: JSON = [
-            "address": JSON(address.isEmpty ? nodeAddress : address), "consul": own, "metadata": .map(meta),
-            "port": JSON(port), "tags": JSON(strings: tags), "weight": JSON(weights.passing),
+        let document: GoJSON = [
+            "address": GoJSON(address.isEmpty ? nodeAddress : address), "consul": own, "metadata": .map(meta),
+            "port": GoJSON(port), "tags": GoJSON(strings: tags), "weight": GoJSON(weights.passing),
         ]
         let key = ServiceInstanceKey(
             service: try name.asName("the service's name").escaping("/"),
             id: try id.asName("ID").asInstanceID(on: registration.node))
         guard max(key.service.count, key.id.count) <= NodePath.nameBytesMax else {
-            throw Reply(
+            throw ConsulReply(
                 400, "a service's name, and its ID with its node, may have \(NodePath.nameBytesMax) bytes at most")
         }
         registration.serviceID = id
@@ -200,24 +204,25 @@ private struct ServiceReader {
     }
 
     /// An agent adds the service's own address under two tags.
-    private func taggedAddresses(byAgent: Bool) throws(Reply) -> JSON {
-        var tagged = try fields.map("TaggedAddresses").map { member throws(Reply) -> (name: String, value: JSON) in
+    private func taggedAddresses(byAgent: Bool) throws(ConsulReply) -> GoJSON {
+        var tagged = try fields.map("TaggedAddresses").map {
+            member throws(ConsulReply) -> (name: String, value: GoJSON) in
             let given = try Fields(member.value, named: "a tagged address")
             return (
                 member.name,
-                ["Address": JSON(try given.bytes("Address")), "Port": JSON(try given.number("Port") as UInt16)]
+                ["Address": GoJSON(try given.bytes("Address")), "Port": GoJSON(try given.number("Port") as UInt16)]
             )
         }
         if byAgent, let count = ProbeAllowList.addressBytes(address.text)?.count {
             for name in ["lan", "wan"].map({ $0 + (count == 4 ? "_ipv4" : "_ipv6") })
             where !tagged.contains(where: { $0.name == name }) {
-                tagged.append((name, ["Address": JSON(address), "Port": JSON(port)]))
+                tagged.append((name, ["Address": GoJSON(address), "Port": GoJSON(port)]))
             }
         }
         return tagged.isEmpty ? .null : .map(tagged)
     }
 
-    private static func check(meta: JSON.Members, status: Int) throws(Reply) {
+    private static func check(meta: GoJSON.Members, status: Int) throws(ConsulReply) {
         let isValid = meta.allSatisfy { name, value in
             (1...128).contains(name.utf8.count) && !name.hasPrefix("consul-") && value.string?.count ?? 0 <= 512
                 && name.utf8.allSatisfy {
@@ -225,7 +230,7 @@ private struct ServiceReader {
                 }
         }
         guard !isValid || meta.count > 64 else { return }
-        throw Reply(
+        throw ConsulReply(
             status,
             "Invalid Service Meta: there may be 64 pairs, each with a value of up to 512 bytes and a key of 1 to 128 "
                 + "letters, digits, - and _ that does not start with consul-")
@@ -234,9 +239,9 @@ private struct ServiceReader {
 
 extension [UInt8] {
     /// Returns the bytes if they can name a node, a service or a check.
-    func asName(_ what: String) throws(Reply) -> [UInt8] {
+    func asName(_ what: String) throws(ConsulReply) -> [UInt8] {
         guard ConsulLimits.isName(self), UTF8Text.isValid(self), !contains(where: { $0 < 0x20 || $0 == 0x7F }) else {
-            throw Reply(
+            throw ConsulReply(
                 400, "\(what) must be a text of at most \(ConsulLimits.textBytesMax) bytes without control characters")
         }
         return self
@@ -250,16 +255,18 @@ extension [UInt8] {
     }
 
     /// Addresses end up in URLs and in the configurations of proxies.
-    func checkHost() throws(Reply) {
+    func checkHost() throws(ConsulReply) {
         guard !AddressLiteral.isHost(self[...]) else { return }
-        throw Reply(400, "Invalid address \(quoted): it must be an IP address without brackets, or a host's name")
+        throw ConsulReply(400, "Invalid address \(quoted): it must be an IP address without brackets, or a host's name")
     }
 }
 
-extension JSON {
-    func stored(as what: String, bytesMax: Int = ConsulLimits.documentBytesMax) throws(Reply) -> [UInt8] {
+extension GoJSON {
+    func stored(as what: String, bytesMax: Int = ConsulLimits.documentBytesMax) throws(ConsulReply) -> [UInt8] {
         let bytes = encoded
-        guard bytes.count <= bytesMax else { throw Reply(413, "\(what) is too large, max size: \(bytesMax) bytes") }
+        guard bytes.count <= bytesMax else {
+            throw ConsulReply(413, "\(what) is too large, max size: \(bytesMax) bytes")
+        }
         return bytes
     }
 }

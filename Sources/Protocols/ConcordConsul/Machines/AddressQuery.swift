@@ -13,12 +13,12 @@ package enum AddressQuery: Equatable, Sendable {
 
     static let path: StaticString = "/v1/concord/addresses"
 
-    init(_ target: Target) throws(Reply) {
+    init(_ target: ConsulTarget) throws(ConsulReply) {
         switch (target["label"], target["service"], target["node"]) {
         case (let label?, nil, nil): self = .label(label)
         case (nil, let service?, nil): self = .service(service, tag: target["tag"] ?? [])
         case (nil, nil, let node?): self = .node(node)
-        default: throw Reply(400, "give one of label, service and node")
+        default: throw ConsulReply(400, "give one of label, service and node")
         }
     }
 
@@ -59,7 +59,7 @@ package enum AddressQuery: Equatable, Sendable {
                 throw StepBudgetExceeded()
             }
             return try views.filter(\.isListed).compactMap { view in
-                let document = try JSON(stored: view.document, &budget)
+                let document = try GoJSON(stored: view.document, &budget)
                 return document["address"].string.map {
                     ($0[...], document["port"].integer() ?? 0, document["weight"].integer() ?? 1)
                 }

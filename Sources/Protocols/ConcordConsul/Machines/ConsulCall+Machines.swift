@@ -9,29 +9,31 @@ import ConcordState
 // The routes under /v1/machines, on which agents attach their machines and report, and the lookup behind their DNS.
 
 extension ConsulCall {
-    private func machineName() throws(Reply) -> [UInt8] {
-        guard Machine.isName(name) else { throw Reply(400, "a machine's name has only letters, digits and - _ .") }
+    private func machineName() throws(ConsulReply) -> [UInt8] {
+        guard Machine.isName(name) else {
+            throw ConsulReply(400, "a machine's name has only letters, digits and - _ .")
+        }
         return name
     }
 
-    func attachMachine() throws(Reply) {
+    func attachMachine() throws(ConsulReply) {
         let address = target["address"] ?? Array(callerAddress.utf8)
         try address.checkHost()
         let ttl = try target.number("ttl_ms") ?? MachineLimits.defaultTTLMilliseconds
         guard MachineLimits.ttlMilliseconds.contains(ttl), address.count <= MachineLimits.nameBytesMax else {
-            throw Reply(400, "ttl_ms must be from 1000 to \(MachineLimits.ttlMilliseconds.upperBound)")
+            throw ConsulReply(400, "ttl_ms must be from 1000 to \(MachineLimits.ttlMilliseconds.upperBound)")
         }
         let machine = Machine(
             name: try machineName(), address: address, secret: gateway.randomNumber(), ttlMilliseconds: ttl)
-        submit(.write(.consul(.attach(machine)), .none)) { [self] _ throws(Reply) in try readMachine() }
+        submit(.write(.consul(.attach(machine)), .none)) { [self] _ throws(ConsulReply) in try readMachine() }
     }
 
     /// Every agent asks again and again, and none is in a hurry.
-    func readMachine() throws(Reply) {
+    func readMachine() throws(ConsulReply) {
         let (name, datacenter) = (try machineName(), settings.datacenter)
-        afterBarrier(isPatient: request.method == .get) { [self] state throws(Reply) in
+        afterBarrier(isPatient: request.method == .get) { [self] state throws(ConsulReply) in
             try require(Right(toRunMachine: name), in: state)
-            guard let stored = state.machine(named: name) else { throw Reply(404, "no machine has this name") }
+            guard let stored = state.machine(named: name) else { throw ConsulReply(404, "no machine has this name") }
             let cluster = gateway.member.status.clusterNumber ?? 0
             try respond(from: state) { state, budget in
                 var view = MachineView(cluster: cluster, secret: stored.machine.secret, lease: stored.lease)
@@ -39,47 +41,47 @@ extension ConsulCall {
                 view.datacenter = datacenter
                 view.members = state.members.members.compactMap(\.info?.clientURL)
                 let instances = try state.consulInstances(on: name, &budget)
-                try budget.spend(instances.count * CallLimits.stepsPerRecord)
+                try budget.spend(instances.count * ConsulCallLimits.stepsPerRecord)
                 view.instances = instances.compactMap(MachineView.Instance.init)
-                return Reply(raw: view.encoded)
+                return ConsulReply(raw: view.encoded)
             }
         }
     }
 
-    func reportOfMachine() throws(Reply) {
+    func reportOfMachine() throws(ConsulReply) {
         let name = try machineName()
-        try withBody { json throws(Reply) in
-            guard json.elements.count <= MachineLimits.reportsMax else { throw Reply(400, "too many reports") }
-            return try json.elements.map { json throws(Reply) in try MachineReport(Fields(json)) }
+        try withBody { json throws(ConsulReply) in
+            guard json.elements.count <= MachineLimits.reportsMax else { throw ConsulReply(400, "too many reports") }
+            return try json.elements.map { json throws(ConsulReply) in try MachineReport(Fields(json)) }
         } then: { [self] reports in
             write(.report(machine: name, reports), answering: .ok)
         }
     }
 
     func listMachines() {
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier { [self] state throws(ConsulReply) in
             try require(Right(.services, .read), in: state)
             try respond(from: state) { state, budget in
-                try budget.spend(Int(state.machinesCount) * CallLimits.stepsPerRecord)
-                let machines = try state.machines(&budget).map { stored -> JSON in
+                try budget.spend(Int(state.machinesCount) * ConsulCallLimits.stepsPerRecord)
+                let machines = try state.machines(&budget).map { stored -> GoJSON in
                     [
-                        "name": JSON(stored.machine.name), "address": JSON(stored.machine.address),
+                        "name": GoJSON(stored.machine.name), "address": GoJSON(stored.machine.address),
                         "status": stored.lease == nil ? "silent" : "alive",
-                        "since_ms": JSON(stored.changedWallMilliseconds),
-                        "ttl_ms": JSON(stored.machine.ttlMilliseconds),
-                        "instances": JSON(state.consulInstancesCount(on: stored.machine.name)),
+                        "since_ms": GoJSON(stored.changedWallMilliseconds),
+                        "ttl_ms": GoJSON(stored.machine.ttlMilliseconds),
+                        "instances": GoJSON(state.consulInstancesCount(on: stored.machine.name)),
                     ]
                 }
-                return Reply(["machines": .array(machines), "revision": JSON(state.revision.rawValue)])
+                return ConsulReply(["machines": .array(machines), "revision": GoJSON(state.revision.rawValue)])
             }
         }
     }
 
-    func lookUpAddresses() throws(Reply) {
+    func lookUpAddresses() throws(ConsulReply) {
         let query = try AddressQuery(target)
-        afterBarrier { [self] state throws(Reply) in
+        afterBarrier { [self] state throws(ConsulReply) in
             try require(query.right(in: state), in: state)
-            try respond(from: state) { Reply(raw: AddressQuery.text(of: try query.addresses(in: $0, &$1))) }
+            try respond(from: state) { ConsulReply(raw: AddressQuery.text(of: try query.addresses(in: $0, &$1))) }
         }
     }
 }
@@ -95,23 +97,24 @@ extension MachineView.Instance {
 }
 
 extension MachineReport {
-    fileprivate init(_ fields: Fields) throws(Reply) {
+    fileprivate init(_ fields: Fields) throws(ConsulReply) {
         let instance = ServiceInstanceKey(
             service: try fields.bytes("service").asName("service"), id: try fields.bytes("id").asName("id"))
         let check = try fields.bytes("check").text
         guard CheckDefinition.isName(check), let status = CheckStatus(name: try fields.bytes("status").text) else {
-            throw Reply(400, "a report needs the name of a check and a status")
+            throw ConsulReply(400, "a report needs the name of a check and a status")
         }
         self.init(instance, CheckReport(check: check, status: status, reason: try fields.bytes("reason").text))
     }
 
     /// The body of the request that carries the reports.
     package static func document(of reports: [MachineReport]) -> [UInt8] {
-        JSON.array(
+        GoJSON.array(
             reports.map {
                 [
-                    "service": JSON($0.instance.service), "id": JSON($0.instance.id), "check": JSON($0.report.check),
-                    "status": JSON($0.report.status.name), "reason": JSON($0.report.reason),
+                    "service": GoJSON($0.instance.service), "id": GoJSON($0.instance.id),
+                    "check": GoJSON($0.report.check),
+                    "status": GoJSON($0.report.status.name), "reason": GoJSON($0.report.reason),
                 ]
             }
         ).encoded

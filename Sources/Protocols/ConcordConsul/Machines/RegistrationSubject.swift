@@ -20,7 +20,7 @@ package struct RegistrationSubject: Equatable, Sendable {
         }
         let reader = RegistrationReader(machine)
         let isCheck = path.equals("/v1/agent/check/register")
-        guard isCheck || path.equals("/v1/agent/service/register"), let fields = try? Fields(JSON(stored: body)),
+        guard isCheck || path.equals("/v1/agent/service/register"), let fields = try? Fields(GoJSON(stored: body)),
             let registration = try? isCheck ? reader.agentCheck(fields) : reader.agentService(fields),
             let serviceID = registration.serviceID
         else { return nil }

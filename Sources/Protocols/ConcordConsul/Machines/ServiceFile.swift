@@ -50,7 +50,7 @@ package struct ServiceFile: Equatable, Sendable {
         let outline = try FileOutline(saved)
         var unclaimed = outline.checks
         for (line, json) in outline.services {
-            do throws(Reply) {
+            do throws(ConsulReply) {
                 let isNative = json["service"].string != nil
                 services.append(
                     try isNative ? Service(native: json, line, header) : Service(consul: json, line, &unclaimed, header)
@@ -67,7 +67,7 @@ package struct ServiceFile: Equatable, Sendable {
 
 /// The services and the separate checks of a file, with the lines in which they begin.
 private struct FileOutline {
-    typealias Part = (line: Int, json: JSON)
+    typealias Part = (line: Int, json: GoJSON)
 
     var services: [Part] = []
     var checks: [Part] = []
@@ -102,7 +102,7 @@ private struct FileOutline {
         func part(_ cursor: inout JSONCursor) throws(Problem) -> Part {
             _ = cursor.peek()
             while line < lineStarts.count, lineStarts[line] <= cursor.position { line += 1 }
-            return (line, try JSON(&cursor, depthMax: CallLimits.jsonDepthMax))
+            return (line, try GoJSON(&cursor, depthMax: ConsulCallLimits.jsonDepthMax))
         }
         func parts(_ cursor: inout JSONCursor) throws(Problem) -> [Part] {
             guard cursor.peek() == UInt8(ascii: "[") else { return [try part(&cursor)] }
@@ -112,7 +112,7 @@ private struct FileOutline {
         }
         var whole = cursor
         let isNative: Bool
-        do { isNative = try JSON(&whole, depthMax: CallLimits.jsonDepthMax)["service"].string != nil } catch {
+        do { isNative = try GoJSON(&whole, depthMax: ConsulCallLimits.jsonDepthMax)["service"].string != nil } catch {
             cursor = whole
             throw error
         }
@@ -142,8 +142,8 @@ extension ServiceFile.Service {
         """
 
     /// Reads the body of `PUT /v1/agent/service/register`, and takes the file's separate checks of this service.
-    fileprivate init(consul json: JSON, _ line: Int, _ unclaimed: inout [FileOutline.Part], _ header: MachineHeader)
-        throws(Reply)
+    fileprivate init(consul json: GoJSON, _ line: Int, _ unclaimed: inout [FileOutline.Part], _ header: MachineHeader)
+        throws(ConsulReply)
     {
         let given = try Fields(json, named: "a service")
         var checks = try given.list("Checks")
@@ -151,7 +151,7 @@ extension ServiceFile.Service {
         func isOwn(_ part: FileOutline.Part) -> Bool { (try? Fields(part.json).first("ServiceID")) == id }
         for (_, check) in unclaimed.filter(isOwn) {
             let checkID = try Fields(check).first("ID", "Name") ?? []
-            checks.append(check.adding(["CheckID": JSON(checkID)]))
+            checks.append(check.adding(["CheckID": GoJSON(checkID)]))
         }
         unclaimed.removeAll(where: isOwn)
         let body = json.without("checks", "token").adding(["Checks": .array(checks)])
@@ -160,7 +160,9 @@ extension ServiceFile.Service {
             try Fields.refuseMembers(of: check, beyond: Self.consulCheckMembers)
         }
         let reader = RegistrationReader(header)
-        guard let key = try reader.agentService(Fields(body)).instance?.name else { throw Reply(400, "no service") }
+        guard let key = try reader.agentService(Fields(body)).instance?.name else {
+            throw ConsulReply(400, "no service")
+        }
         var commands: [ServiceFile.Command] = []
         for check in try reader.checks(of: Fields(body)) {
             if let command = try check.command() { commands.append(command) }
@@ -173,27 +175,29 @@ extension ServiceFile.Service {
     }
 
     /// Reads the body of `PUT /v1/services/{name}/{instance}`, with `service`, `id` and `token` and without `lease`.
-    fileprivate init(native json: JSON, _ line: Int, _ header: MachineHeader) throws(Reply) {
+    fileprivate init(native json: GoJSON, _ line: Int, _ header: MachineHeader) throws(ConsulReply) {
         let given = try Fields(json)
         let key = ServiceInstanceKey(
             service: try given.bytes("service"), id: try given.first("id") ?? header.claim.name)
-        guard key.isWellFormed else { throw Reply(400, "service and id must be names without a slash") }
+        guard key.isWellFormed else { throw ConsulReply(400, "service and id must be names without a slash") }
         var commands: [ServiceFile.Command] = []
-        let checks = try given.list("checks").map { check throws(Reply) -> JSON in
+        let checks = try given.list("checks").map { check throws(ConsulReply) -> GoJSON in
             guard !check["command"].isNull else { return check }
             commands.append(try ServiceFile.Command(native: check))
             return check.without("command", "interval", "timeout", "fall", "rise").adding(["report": .bool(true)])
         }
         let body = json.without("service", "id", "token", "checks", "address").adding([
-            "lease": JSON(RegistrationRequest.noLease), "checks": .array(checks),
-            "address": given.has("address") ? given["address"] : JSON(header.address),
+            "lease": GoJSON(RegistrationRequest.noLease), "checks": .array(checks),
+            "address": given.has("address") ? given["address"] : GoJSON(header.address),
         ]).encoded
-        guard !given.has("lease") else { throw Reply(400, "leave out lease: the service lives as long as its machine") }
+        guard !given.has("lease") else {
+            throw ConsulReply(400, "leave out lease: the service lives as long as its machine")
+        }
         do throws(Problem) {
             let request = try JSONDocument.decodeRequest(RegistrationRequest.self, from: body)
             _ = try (request.checkDefinitions(), request.removeAfterMilliseconds())
         } catch {
-            throw Reply(400, error.detail)
+            throw ConsulReply(400, error.detail)
         }
         self.init(
             line: line, key: key, identity: key.key.bytes, target: key.path, body: body,
@@ -204,7 +208,7 @@ extension ServiceFile.Service {
 
 extension ServiceFile.Command {
     /// A text is run by the shell. The schedule has the members, limits and defaults of a probed check.
-    fileprivate init(native check: JSON) throws(Reply) {
+    fileprivate init(native check: GoJSON) throws(ConsulReply) {
         let words: [String] =
             if let text = check["command"].string { ["/bin/sh", "-c", text.text] } else {
                 try Fields(check).strings("command").map(\.text)
@@ -212,10 +216,12 @@ extension ServiceFile.Command {
         let asProbe = check.without("command").adding(["tcp": "localhost:1"]).encoded
         guard !words.isEmpty, check["tcp"].isNull,
             let request = JSONDocument.decodeReply(CheckRequest.self, from: asProbe)
-        else { throw Reply(400, "a check with a command has a name, and may have interval, timeout, fall and rise") }
+        else {
+            throw ConsulReply(400, "a check with a command has a name, and may have interval, timeout, fall and rise")
+        }
         let result = Result { () throws(Problem) in try request.definition() }
-        guard let (probe, schedule) = try result.mapError({ Reply(400, $0.detail) }).get().probing else {
-            throw Reply(400, "a check has a command or takes reports, but not both")
+        guard let (probe, schedule) = try result.mapError({ ConsulReply(400, $0.detail) }).get().probing else {
+            throw ConsulReply(400, "a check has a command or takes reports, but not both")
         }
         self.init(
             check: request.name, arguments: words, schedule: schedule, timeoutMilliseconds: probe.timeoutMilliseconds,
@@ -228,9 +234,9 @@ extension ServiceInstanceKey {
     package var path: [UInt8] { "/v1/services/".utf8 + NodePath.percentEncode(service + [Key.separator] + id) }
 }
 
-extension JSON {
+extension GoJSON {
     /// - Parameter names: in lower case.
-    fileprivate func without(_ names: String...) -> JSON {
+    fileprivate func without(_ names: String...) -> GoJSON {
         .object(members.filter { !names.contains($0.name.lowercased()) })
     }
 }

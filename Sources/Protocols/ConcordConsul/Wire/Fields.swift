@@ -4,11 +4,11 @@ import ConcordBytes
 /// The members of a request's object, read as Consul does: names ignore case and underscores, `null` stands for the
 /// default, and unknown members are ignored.
 struct Fields: Sendable {
-    private var members: [[UInt8]: JSON] = [:]
+    private var members: [[UInt8]: GoJSON] = [:]
 
-    init(body: JSON) throws(Reply) { try self.init(body) }
+    init(body: GoJSON) throws(ConsulReply) { try self.init(body) }
 
-    init(_ json: JSON, named name: String = "the body") throws(Reply) {
+    init(_ json: GoJSON, named name: String = "the body") throws(ConsulReply) {
         guard case .object(let all) = json.isNull ? [:] : json else { throw Fields.mismatch(name, "an object") }
         for member in all { members[Fields.key(member.name)] = member.value }
     }
@@ -17,11 +17,11 @@ struct Fields: Sendable {
         name.utf8.filter { $0 != UInt8(ascii: "_") }.map(\.asciiLowercased)
     }
 
-    private static func mismatch(_ name: String, _ type: String) -> Reply {
-        Reply(400, "Request decode failed: \(name) must be \(type)")
+    private static func mismatch(_ name: String, _ type: String) -> ConsulReply {
+        ConsulReply(400, "Request decode failed: \(name) must be \(type)")
     }
 
-    subscript(name: String) -> JSON { members[Fields.key(name)] ?? .null }
+    subscript(name: String) -> GoJSON { members[Fields.key(name)] ?? .null }
 
     /// Whether the member is there, if only as `null`.
     func has(_ name: String) -> Bool { members[Fields.key(name)] != nil }
@@ -32,13 +32,13 @@ struct Fields: Sendable {
     var isEmpty: Bool { members.values.allSatisfy(\.isDefault) }
 
     /// - Parameter known: names with spaces between them.
-    static func refuseMembers(of json: JSON, beyond known: String) throws(Reply) {
+    static func refuseMembers(of json: GoJSON, beyond known: String) throws(ConsulReply) {
         let keys = Set(known.split(separator: " ").map { key(String($0)) })
         guard let unknown = json.members.first(where: { !keys.contains(key($0.name)) }) else { return }
-        throw Reply(400, "\(Array(unknown.name.utf8).quoted) is unknown here")
+        throw ConsulReply(400, "\(Array(unknown.name.utf8).quoted) is unknown here")
     }
 
-    func refuseOtherScopes() throws(Reply) {
+    func refuseOtherScopes() throws(ConsulReply) {
         guard !isSet("Namespace") else { throw .unsupported("namespaces") }
         guard !isSet("Partition") || self["Partition"].string?.text == "default" else {
             throw .unsupported("partitions")
@@ -46,24 +46,24 @@ struct Fields: Sendable {
         guard !isSet("PeerName") else { throw .unsupported("peering") }
     }
 
-    func bytes(_ name: String) throws(Reply) -> [UInt8] {
+    func bytes(_ name: String) throws(ConsulReply) -> [UInt8] {
         guard let bytes = self[name].isNull ? [] : self[name].string else { throw Fields.mismatch(name, "a string") }
         return bytes
     }
 
     /// Returns the first of these members that is not empty.
-    func first(_ names: String...) throws(Reply) -> [UInt8]? {
+    func first(_ names: String...) throws(ConsulReply) -> [UInt8]? {
         try names.map(bytes).first { !$0.isEmpty }
     }
 
-    func flag(_ name: String) throws(Reply) -> Bool {
+    func flag(_ name: String) throws(ConsulReply) -> Bool {
         guard case .bool(let flag) = self[name].isNull ? .bool(false) : self[name] else {
             throw Fields.mismatch(name, "true or false")
         }
         return flag
     }
 
-    func number<Number: FixedWidthInteger>(_ name: String) throws(Reply) -> Number {
+    func number<Number: FixedWidthInteger>(_ name: String) throws(ConsulReply) -> Number {
         guard case .number(let text) = self[name].isNull ? 0 : self[name], let number = Number(text) else {
             throw Fields.mismatch(name, "a whole number from \(Number.min) to \(Number.max)")
         }
@@ -71,7 +71,7 @@ struct Fields: Sendable {
     }
 
     /// A duration is Go's text for one, or a number of nanoseconds.
-    func nanoseconds(_ name: String) throws(Reply) -> Int64 {
+    func nanoseconds(_ name: String) throws(ConsulReply) -> Int64 {
         guard let text = self[name].string else { return try number(name) }
         guard let nanoseconds = GoDuration.nanoseconds(text) else {
             throw Fields.mismatch(name, "a duration such as 15s")
@@ -79,17 +79,17 @@ struct Fields: Sendable {
         return nanoseconds
     }
 
-    func milliseconds(_ name: String) throws(Reply) -> UInt64 { GoDuration.milliseconds(try nanoseconds(name)) }
+    func milliseconds(_ name: String) throws(ConsulReply) -> UInt64 { GoDuration.milliseconds(try nanoseconds(name)) }
 
-    func list(_ name: String) throws(Reply) -> [JSON] {
+    func list(_ name: String) throws(ConsulReply) -> [GoJSON] {
         guard case .array(let elements) = self[name].isNull ? .array([]) : self[name] else {
             throw Fields.mismatch(name, "a list")
         }
         return elements
     }
 
-    func strings(_ name: String) throws(Reply) -> [[UInt8]] {
-        try list(name).map { element throws(Reply) in
+    func strings(_ name: String) throws(ConsulReply) -> [[UInt8]] {
+        try list(name).map { element throws(ConsulReply) in
             guard let bytes = element.isNull ? [] : element.string else {
                 throw Fields.mismatch(name, "a list of strings")
             }
@@ -98,14 +98,14 @@ struct Fields: Sendable {
     }
 
     /// Returns the members of an object in the order of their names, and of each name the last.
-    func map(_ name: String) throws(Reply) -> JSON.Members {
+    func map(_ name: String) throws(ConsulReply) -> GoJSON.Members {
         _ = try Fields(self[name], named: name)
         let unique = Dictionary(self[name].members.map { (Array($0.name.utf8), $0.value) }) { $1 }
         return unique.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { ($0.key.text, $0.value) }
     }
 
-    func stringMap(_ name: String) throws(Reply) -> JSON.Members {
-        try map(name).map { member throws(Reply) in
+    func stringMap(_ name: String) throws(ConsulReply) -> GoJSON.Members {
+        try map(name).map { member throws(ConsulReply) in
             guard member.value.isNull || member.value.string != nil else {
                 throw Fields.mismatch(name, "a map of strings")
             }
@@ -114,14 +114,14 @@ struct Fields: Sendable {
     }
 }
 
-extension JSON {
+extension GoJSON {
     fileprivate var isDefault: Bool {
         switch self {
         case .null: true
         case .bool(let flag): !flag
         case .number(let text): text == "0"
         case .string(let bytes): bytes.isEmpty
-        case .packed(let bytes): JSON(stored: bytes).isDefault
+        case .packed(let bytes): GoJSON(stored: bytes).isDefault
         case .array(let elements): elements.isEmpty
         case .object(let members), .map(let members): members.allSatisfy(\.value.isDefault)
         }

@@ -17,7 +17,7 @@ indirect enum Filter: Sendable {
     case match(selector: [String], Test, isNegated: Bool)
 
     /// - Parameter example: an element in which every list and map has one entry. It decides what may be selected.
-    init(_ text: [UInt8]?, example: @autoclosure () -> JSON) throws(Reply) {
+    init(_ text: [UInt8]?, example: @autoclosure () -> GoJSON) throws(ConsulReply) {
         self = .all([])
         guard let text, !text.isEmpty else { return }
         var parser = Parser(rest: text[...], example: example())
@@ -30,23 +30,23 @@ indirect enum Filter: Sendable {
     /// The filter that selects everything.
     static let none = Filter.all([])
 
-    func selects(_ element: JSON, _ budget: inout StepBudget) throws -> Bool {
+    func selects(_ element: GoJSON, _ budget: inout StepBudget) throws -> Bool {
         try isEmpty || holds(for: element.unpacked(&budget), &budget)
     }
 
-    /// Writes the selected elements one by one, so that a long list never exists as a `JSON`. It stops beyond the limit
+    /// Writes the selected elements one by one, so that a long list never exists as a `GoJSON`. It stops beyond the limit
     /// of a reply.
     /// - Parameter name: makes the list an object.
     /// - Parameter bytesMax: a lower limit, beyond which it throws the refusal.
     func write<Element>(
-        _ elements: [Element], as json: (Element) throws -> JSON?, named name: ((Element) -> [UInt8])? = nil,
+        _ elements: [Element], as json: (Element) throws -> GoJSON?, named name: ((Element) -> [UInt8])? = nil,
         bytesMax: Int = .max, into writer: inout ByteWriter, _ budget: inout StepBudget
     ) throws {
         writer.write(UInt8(ascii: name == nil ? "[" : "{"))
         let start = writer.count
         for element in elements where writer.makeRoomInReply() {
-            guard writer.count <= bytesMax else { throw Reply.replyTooLarge }
-            try budget.spend(CallLimits.stepsPerRecord)
+            guard writer.count <= bytesMax else { throw ConsulReply.replyTooLarge }
+            try budget.spend(ConsulCallLimits.stepsPerRecord)
             guard let shown = try json(element), try selects(shown, &budget) else { continue }
             let before = writer.count
             if before > start { writer.write(UInt8(ascii: ",")) }
@@ -62,15 +62,15 @@ indirect enum Filter: Sendable {
 
     /// Returns the reply that consists of such a list.
     func reply<Element>(
-        _ elements: [Element], as json: (Element) throws -> JSON?, named name: ((Element) -> [UInt8])? = nil,
+        _ elements: [Element], as json: (Element) throws -> GoJSON?, named name: ((Element) -> [UInt8])? = nil,
         status: Int = 200, bytesMax: Int = .max, _ budget: inout StepBudget
-    ) throws -> Reply {
+    ) throws -> ConsulReply {
         var writer = ByteWriter()
         try write(elements, as: json, named: name, bytesMax: bytesMax, into: &writer, &budget)
-        return Reply(list: writer, status: status)
+        return ConsulReply(list: writer, status: status)
     }
 
-    private func holds(for element: JSON, _ budget: inout StepBudget) throws -> Bool {
+    private func holds(for element: GoJSON, _ budget: inout StepBudget) throws -> Bool {
         try budget.spend(1)
         return switch self {
         case .all(let parts): try parts.allSatisfy { try $0.holds(for: element, &budget) }
@@ -83,7 +83,9 @@ indirect enum Filter: Sendable {
 }
 
 extension Filter.Test {
-    fileprivate func holds(at selector: ArraySlice<String>, in value: JSON, isNegated: Bool, _ budget: inout StepBudget)
+    fileprivate func holds(
+        at selector: ArraySlice<String>, in value: GoJSON, isNegated: Bool, _ budget: inout StepBudget
+    )
         throws -> Bool
     {
         guard let name = selector.first else { return try (holds(for: value, &budget) ?? false) != isNegated }
@@ -96,7 +98,7 @@ extension Filter.Test {
     }
 
     /// Returns `nil` if the test does not apply to this type of value.
-    private func holds(for value: JSON, _ budget: inout StepBudget) throws -> Bool? {
+    private func holds(for value: GoJSON, _ budget: inout StepBudget) throws -> Bool? {
         func isEqual(_ bytes: [UInt8]?, _ wanted: [UInt8]) throws -> Bool {
             try budget.spend(comparing: bytes?.count == wanted.count ? wanted.count : 0)
             return bytes == wanted
@@ -106,7 +108,7 @@ extension Filter.Test {
         case (.equals(let wanted), .number(let text)):
             try budget.spend(scanning: wanted.count)
             return Int64(wanted.text).map { $0 == Int64(text) }
-        case (.equals(let wanted), .bool(let flag)): return Target.flag(wanted).map { $0 == flag }
+        case (.equals(let wanted), .bool(let flag)): return ConsulTarget.flag(wanted).map { $0 == flag }
         case (.contains(let part), .string(let bytes)): return try budget.firstIndex(of: part, in: bytes[...]) != nil
         case (.contains(let wanted), .array(let elements)) where elements.first?.members.isEmpty ?? true:
             return try elements.contains { try isEqual($0.string, wanted) }
@@ -119,11 +121,11 @@ extension Filter.Test {
         }
     }
 
-    private func applies(to example: JSON) -> Bool {
+    private func applies(to example: GoJSON) -> Bool {
         StepBudget.without { try holds(for: example, &$0) != nil }
     }
 
-    fileprivate func applies(at selector: ArraySlice<String>, in example: JSON) -> Bool {
+    fileprivate func applies(at selector: ArraySlice<String>, in example: GoJSON) -> Bool {
         guard let name = selector.first else { return !example.isNull && applies(to: example) }
         if selector == ["Kind"], !example["EnableTagOverride"].isNull { return applies(to: "") }
         return switch example {
@@ -136,17 +138,19 @@ extension Filter.Test {
 
 private struct Parser {
     var rest: ArraySlice<UInt8>
-    let example: JSON
+    let example: GoJSON
 
     var isAtEnd: Bool { rest.allSatisfy { $0 <= 0x20 } }
 
-    var unexpected: Reply { failure(isAtEnd ? "the filter ends too early" : "unexpected \(rest.prefix(20).quoted)") }
-
-    private func failure(_ text: String) -> Reply {
-        Reply(500, "Failed to create boolean expression evaluator: " + text)
+    var unexpected: ConsulReply {
+        failure(isAtEnd ? "the filter ends too early" : "unexpected \(rest.prefix(20).quoted)")
     }
 
-    mutating func disjunction(depth: Int) throws(Reply) -> Filter {
+    private func failure(_ text: String) -> ConsulReply {
+        ConsulReply(500, "Failed to create boolean expression evaluator: " + text)
+    }
+
+    mutating func disjunction(depth: Int) throws(ConsulReply) -> Filter {
         var alternatives: [Filter] = []
         repeat {
             var parts: [Filter] = []
@@ -156,8 +160,8 @@ private struct Parser {
         return .any(alternatives)
     }
 
-    private mutating func negation(depth: Int) throws(Reply) -> Filter {
-        guard depth < CallLimits.filterDepthMax else { throw failure("the filter is nested too deeply") }
+    private mutating func negation(depth: Int) throws(ConsulReply) -> Filter {
+        guard depth < ConsulCallLimits.filterDepthMax else { throw failure("the filter is nested too deeply") }
         if take(word: "not") { return .not(try negation(depth: depth + 1)) }
         guard take("(") else { return try match() }
         let inner = try disjunction(depth: depth + 1)
@@ -165,7 +169,7 @@ private struct Parser {
         return inner
     }
 
-    private mutating func match() throws(Reply) -> Filter {
+    private mutating func match() throws(ConsulReply) -> Filter {
         let first = try operand()
         var selector = first.selector
         let test: Filter.Test
@@ -178,7 +182,7 @@ private struct Parser {
             test = .isEmpty
         } else {
             isNegated = take(word: "not")
-            if take(word: "matches") { throw Reply.unsupported("the operator 'matches' in a filter") }
+            if take(word: "matches") { throw ConsulReply.unsupported("the operator 'matches' in a filter") }
             let isReversed = take(word: "in")
             guard isReversed || take(word: "contains") else { throw unexpected }
             let second = try operand()
@@ -192,7 +196,7 @@ private struct Parser {
     }
 
     /// A bare word can be a selector or a value. A number or a string is no selector.
-    private mutating func operand() throws(Reply) -> (selector: [String], value: [UInt8]) {
+    private mutating func operand() throws(ConsulReply) -> (selector: [String], value: [UInt8]) {
         rest = rest.drop { $0 <= 0x20 }
         if let literal = try string() { return ([], literal) }
         guard let first = rest.first, (0x61...0x7A).contains(first | 0x20) else {
@@ -213,11 +217,11 @@ private struct Parser {
         return (names, Array(names.joined(separator: ".").utf8))
     }
 
-    private mutating func string() throws(Reply) -> [UInt8]? {
+    private mutating func string() throws(ConsulReply) -> [UInt8]? {
         guard let quote = rest.first, "\"`".utf8.contains(quote) else { return nil }
         rest.removeFirst()
         let content = Array(take { $0 != quote })
-        let value = quote == UInt8(ascii: "`") ? content : JSON(stored: [quote] + content + [quote]).string
+        let value = quote == UInt8(ascii: "`") ? content : GoJSON(stored: [quote] + content + [quote]).string
         guard rest.popFirst() == quote, let value else { throw unexpected }
         return value
     }

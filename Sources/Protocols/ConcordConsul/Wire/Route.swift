@@ -93,10 +93,10 @@ struct Route: Sendable {
     }
 
     /// Answers a request that no route takes.
-    static func refusal(of request: HTTPRequest) -> Reply {
+    static func refusal(of request: HTTPRequest) -> ConsulReply {
         let methods = matching(request).map { "\(all[$0].method.name)" }
         guard methods.isEmpty else {
-            let reply = request.method == .options ? .ok : Reply(405, "method \(request.method.name) not allowed")
+            let reply = request.method == .options ? .ok : ConsulReply(405, "method \(request.method.name) not allowed")
             return reply.adding("Allow", Array((["OPTIONS"] + methods).joined(separator: ",").utf8))
         }
         if all.contains(where: { $0.takesName && (request.path + "/".utf8).equals($0.path) }) {
@@ -106,11 +106,11 @@ struct Route: Sendable {
             return .unsupported("Consul's UI", status: 501)
         }
         let part = leftOut.first { $0.paths.contains { request.path.starts(with: "/v1/\($0)".utf8) } }
-        return part.map { .unsupported($0.name, status: 501) } ?? Reply(404)
+        return part.map { .unsupported($0.name, status: 501) } ?? ConsulReply(404)
     }
 
-    static func redirect(_ request: HTTPRequest, to path: some Sequence<UInt8>) -> Reply {
-        Reply(301).adding("Location", Array(path) + (request.query.isEmpty ? [] : "?".utf8 + request.query))
+    static func redirect(_ request: HTTPRequest, to path: some Sequence<UInt8>) -> ConsulReply {
+        ConsulReply(301).adding("Location", Array(path) + (request.query.isEmpty ? [] : "?".utf8 + request.query))
     }
 
     private static let leftOut: [(name: String, paths: [String])] = [

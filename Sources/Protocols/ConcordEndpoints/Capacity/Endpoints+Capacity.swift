@@ -98,7 +98,7 @@ extension HTTPFrontEnd {
     }
 
     /// Counts a request of Concord's own API towards the busiest callers and prefixes, unless it is monitoring.
-    @inline(never) func sample(_ call: Call, on connection: HTTPConnection) {
+    @inline(never) func sample(_ call: Call, on connection: ServedConnection) {
         let resource = Endpoint.all[call.route].resource
         guard ![.metrics, .live, .ready, .status, .activity, .doctor].contains(resource) else {
             return gateway.skipSample()

@@ -23,21 +23,21 @@ extension Endpoints {
         let withValues = !parameters.present.contains(.values) || parameters.flags.contains(.values)
         var watched = WatchedSubject(subject: WatchSubject(key, scope), content: .events(withValues: withValues))
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
-        let watch = ConcordReplica.WatchRequest(subject: watched.subject, after: after, isInitial: isInitial)
+        let watch = WatchRequest(subject: watched.subject, after: after, isInitial: isInitial)
         return stream([watch], as: [watched], key, request, parameters)
     }
 
     /// `POST /v1/watch`: several watches on one stream.
     func watchMany(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.watchesBytesMax)
-        let document = try JSONDocument.decodeRequest(ConcordAPI.WatchRequest.self, from: request.body)
+        let document = try JSONDocument.decodeRequest(WatchListRequest.self, from: request.body)
         guard (1...EndpointLimits.watchesMax).contains(document.watches.count) else {
             throw Problem(.invalidRequest, "the body must have 1 to \(EndpointLimits.watchesMax) watches")
         }
         guard Set(document.watches.map(\.id)).count == document.watches.count else {
             throw Problem(.invalidRequest, "each watch needs a unique id to identify its events")
         }
-        var (requests, watched): ([ConcordReplica.WatchRequest], [WatchedSubject]) = ([], [])
+        var (requests, watched): ([WatchRequest], [WatchedSubject]) = ([], [])
         for watch in document.watches {
             let progress = watch.progressMilliseconds ?? EndpointLimits.progressMilliseconds
             guard EndpointLimits.progressRange.contains(progress) else {
@@ -49,7 +49,7 @@ extension Endpoints {
             let subject = WatchSubject(try Endpoints.key(decoded: [UInt8](watch.path.utf8)), watch.scope)
             let after = watch.after ?? watch.from.map { $0 - 1 }
             requests.append(
-                ConcordReplica.WatchRequest(
+                WatchRequest(
                     subject: subject, after: after.map { Revision($0) }, isInitial: watch.initial))
             watched.append(
                 WatchedSubject(
@@ -71,12 +71,12 @@ extension Endpoints {
         }
         var watched = WatchedSubject(subject: subject, content: .state(query), reply: reply)
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
-        let watch = ConcordReplica.WatchRequest(subject: subject, after: nil, isInitial: false)
+        let watch = WatchRequest(subject: subject, after: nil, isInitial: false)
         return stream([watch], as: [watched], key, request, parameters)
     }
 
     func stream(
-        _ watches: [ConcordReplica.WatchRequest], as watched: [WatchedSubject], _ key: Key, _ request: HTTPRequest,
+        _ watches: [WatchRequest], as watched: [WatchedSubject], _ key: Key, _ request: HTTPRequest,
         _ parameters: QueryParameters
     ) -> EndpointDecision {
         var watched = watched

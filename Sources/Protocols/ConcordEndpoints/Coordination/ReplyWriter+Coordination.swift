@@ -175,7 +175,7 @@ extension ReplyWriter {
 }
 
 extension LockHolderDocument {
-    fileprivate init(_ holder: LockHolder) {
+    fileprivate init(_ holder: LockTenure) {
         self.init(lease: holder.lease.text, token: holder.token.rawValue, value: holder.value)
         sinceMilliseconds = holder.grantedAt == 0 ? nil : holder.grantedAt
         process = ProcessDocument(header: holder.process[...])

@@ -33,19 +33,19 @@ final class BackupTransfer {
 
 extension HTTPFrontEnd {
     /// Counts a newly submitted request towards the limit of concurrent backups.
-    func reserveBackup(on connection: HTTPConnection) {
+    func reserveBackup(on connection: ServedConnection) {
         connection.holdsBackup = true
         backupsCount += 1
     }
 
-    func releaseBackup(of connection: HTTPConnection) {
+    func releaseBackup(of connection: ServedConnection) {
         guard connection.holdsBackup else { return }
         connection.holdsBackup = false
         backupsCount -= 1
     }
 
     /// Starts streaming the backup. The response head must already be in the output buffer.
-    func beginBackup(_ source: BackupSource, on connection: HTTPConnection, keepAlive: Bool) {
+    func beginBackup(_ source: BackupSource, on connection: ServedConnection, keepAlive: Bool) {
         let channel = connection.channel
         connection.activity = .backup(BackupTransfer(source, on: channel, keepAlive: keepAlive, now: gateway.now))
         channel.isDownloading = true
@@ -54,7 +54,7 @@ extension HTTPFrontEnd {
     }
 
     /// Requests the next chunk once the output has drained enough, so a slow client holds at most two chunks.
-    func continueBackup(_ transfer: BackupTransfer, on connection: HTTPConnection) {
+    func continueBackup(_ transfer: BackupTransfer, on connection: ServedConnection) {
         guard connection.channel.output.count <= OverloadLimits.streamOutputBytes, let stream = transfer.stream.take()
         else { return }
         gateway.offload {
@@ -73,7 +73,7 @@ extension HTTPFrontEnd {
         }
     }
 
-    func endBackup(_ transfer: BackupTransfer, on connection: HTTPConnection, abortReason: String?) {
+    func endBackup(_ transfer: BackupTransfer, on connection: ServedConnection, abortReason: String?) {
         if let stream = transfer.stream.take() { gateway.discard(stream) }
         connection.channel.isDownloading = false
         releaseBackup(of: connection)

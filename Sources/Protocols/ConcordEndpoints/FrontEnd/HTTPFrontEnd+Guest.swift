@@ -24,7 +24,7 @@ package struct HTTPGuest {
 
 extension HTTPFrontEnd {
     /// - Returns: whether the guest has taken a request that no route matches.
-    @inline(never) func pass(_ request: HTTPRequest, on connection: HTTPConnection) -> Bool {
+    @inline(never) func pass(_ request: HTTPRequest, on connection: ServedConnection) -> Bool {
         guard let guest, guest.claims(request), routes.allowsSender(of: request) else { return false }
         var request = request
         request.keepAlive = request.keepAlive && staysOpen(connection)
@@ -34,12 +34,12 @@ extension HTTPFrontEnd {
     }
 
     /// - Returns: whether the guest has taken a health check with parameters, of which Concord's own have none.
-    @inline(never) func passProbe(_ request: HTTPRequest, on connection: HTTPConnection) -> Bool {
+    @inline(never) func passProbe(_ request: HTTPRequest, on connection: ServedConnection) -> Bool {
         request.hasQuery && Endpoints.isHealthCheck(request) && pass(request, on: connection)
     }
 
     /// - Returns: whether the guest has taken a connection that begins with the preface of HTTP/2 (RFC 9113 §3.4).
-    @inline(never) func passHTTP2(on connection: HTTPConnection) -> Bool {
+    @inline(never) func passHTTP2(on connection: ServedConnection) -> Bool {
         let channel = connection.channel
         guard let guest, channel.sentBytes == 0, channel.output.isEmpty,
             channel.input.storage[channel.input.head...].starts(with: "PRI * HTTP/2.0\r\n")
@@ -50,7 +50,7 @@ extension HTTPFrontEnd {
     }
 
     /// Keeps the callers from parsing on. The channel gets a new connection if it comes back.
-    private func retire(_ connection: HTTPConnection) {
+    private func retire(_ connection: ServedConnection) {
         connection.activity = .job
         connection.requestBytes = 0
     }

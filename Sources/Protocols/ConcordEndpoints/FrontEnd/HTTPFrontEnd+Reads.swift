@@ -11,7 +11,7 @@ import ConcordState
 
 extension HTTPFrontEnd {
     struct WaitingRead {
-        let connection: HTTPConnection
+        let connection: ServedConnection
         let read: NodeRead
         let barrier: UInt64
         let cost: RequestCost
@@ -22,7 +22,7 @@ extension HTTPFrontEnd {
 
     /// - Returns: false if the request is not a `NodeRead`.
     @inline(__always)
-    func beginNodeRead(_ request: HTTPRequest, tokenID: [UInt8]?, on connection: HTTPConnection) -> Bool {
+    func beginNodeRead(_ request: HTTPRequest, tokenID: [UInt8]?, on connection: ServedConnection) -> Bool {
         let route = connection.request.call.route
         guard routes.isNodeRead(route: route),
             let read = routes.nodeRead(request, localMember: localMember, scratch: &connection.scratch)
@@ -78,7 +78,7 @@ extension HTTPFrontEnd {
 
     /// - Returns: false if the node is missing, large, or not the caller's to read, or if anything else is unusual.
     @inline(__always) private func answer(
-        _ read: NodeRead, from state: StateMachine, _ member: LocalMember, on connection: HTTPConnection
+        _ read: NodeRead, from state: StateMachine, _ member: LocalMember, on connection: ServedConnection
     ) -> Bool {
         guard !state.isAccessEnabled || mayRead(read.pending.key, in: state, on: connection),
             !gateway.exceedsResponseBytes,
@@ -92,13 +92,13 @@ extension HTTPFrontEnd {
         return true
     }
 
-    @inline(never) private func mayRead(_ key: Key, in state: StateMachine, on connection: HTTPConnection) -> Bool {
+    @inline(never) private func mayRead(_ key: Key, in state: StateMachine, on connection: ServedConnection) -> Bool {
         gateway.identify(connection.request.principal, in: state)?.allows(.kv, .read, key) == true
     }
 
     @inline(never) private func submit(
         _ read: NodeRead, _ consistency: ReadConsistency, after milliseconds: UInt64,
-        on connection: HTTPConnection
+        on connection: ServedConnection
     ) {
         let body = ReplicaRequest.Body.read(.node(NodeQuery(key: read.pending.key)), consistency, minimum: .zero)
         let left = read.timeoutMilliseconds - min(milliseconds, read.timeoutMilliseconds - 1)

@@ -22,7 +22,7 @@ struct RequestRecord {
 
 extension HTTPFrontEnd {
     /// Starts a complete request, or refuses it before any work is spent on it.
-    func begin(_ request: HTTPRequest, on connection: HTTPConnection) {
+    func begin(_ request: HTTPRequest, on connection: ServedConnection) {
         let route = service?.route(of: request) ?? routes.route(of: request)
         connection.request.call = Call(route: route)
         connection.request.method = request.method
@@ -44,7 +44,7 @@ extension HTTPFrontEnd {
         decide(request, on: connection, isAfterBarrier: false)
     }
 
-    private func refusal(on connection: HTTPConnection, isUrgent: Bool) -> OverloadReason? {
+    private func refusal(on connection: ServedConnection, isUrgent: Bool) -> OverloadReason? {
         if connection.requestBytes > OverloadLimits.smallBytes {
             connection.updateHeldBytes()
             gateway.account(connection.channel)
@@ -56,7 +56,7 @@ extension HTTPFrontEnd {
         return gateway.isShedding && !connection.channel.input.isEmpty ? .queue : nil
     }
 
-    private func principal(of request: HTTPRequest, on connection: HTTPConnection) -> Principal {
+    private func principal(of request: HTTPRequest, on connection: ServedConnection) -> Principal {
         if connection.channel.origin.isAdmin { return .local }
         if let bearer = connection.bearer.principal(of: request) { return bearer }
         // An agent lends its certificate to none of its callers.
@@ -65,7 +65,7 @@ extension HTTPFrontEnd {
     }
 
     /// Applies the caller's rate limit and routes the request.
-    func decide(_ request: HTTPRequest, on connection: HTTPConnection, isAfterBarrier: Bool) {
+    func decide(_ request: HTTPRequest, on connection: ServedConnection, isAfterBarrier: Bool) {
         let kind = routes.kind(ofRoute: connection.request.call.route)
         let token =
             connection.request.principal.bytes.isEmpty
@@ -89,8 +89,9 @@ extension HTTPFrontEnd {
         if connection.scratch.key.capacity > HTTPLimits.keptBytesMax { connection.scratch.key = [] }
     }
 
-    private func decideHere(_ request: HTTPRequest, _ caller: Caller, tokenID: [UInt8]?, on connection: HTTPConnection)
-    {
+    private func decideHere(
+        _ request: HTTPRequest, _ caller: Caller, tokenID: [UInt8]?, on connection: ServedConnection
+    ) {
         let route = connection.request.call.route
         carryOut(
             routes.decide(
@@ -99,7 +100,7 @@ extension HTTPFrontEnd {
     }
 
     private func decideOnWorker(
-        _ request: HTTPRequest, _ caller: Caller, tokenID: [UInt8]?, on connection: HTTPConnection
+        _ request: HTTPRequest, _ caller: Caller, tokenID: [UInt8]?, on connection: ServedConnection
     ) {
         connection.activity = .job
         gateway.offload { [routes, localMember, route = connection.request.call.route] in
@@ -115,7 +116,7 @@ extension HTTPFrontEnd {
 
     private func carryOut(
         _ decision: __owned EndpointDecision, for request: HTTPRequest, tokenID: [UInt8]?,
-        on connection: HTTPConnection
+        on connection: ServedConnection
     ) {
         if gateway.isAuditing { connection.request.audited = AuditRecord(request, decision, tokenID: tokenID) }
         // Without `consume`, the request's body would be copied.
@@ -128,7 +129,7 @@ extension HTTPFrontEnd {
 
     @inline(__always) func submit(
         _ body: __owned ReplicaRequest.Body, timeoutMilliseconds: UInt64, _ pending: __owned PendingReply,
-        on connection: HTTPConnection
+        on connection: ServedConnection
     ) {
         if body.waitsForChange {
             guard !isAtWaitingLimit else { return refuseRequest(.waits, on: connection, keepAlive: pending.keepAlive) }
@@ -145,7 +146,7 @@ extension HTTPFrontEnd {
         exchanges.insert(Exchange(connection: connection, pending: pending), at: ticket.slot)
     }
 
-    private func respond(with reply: ImmediateReply, on connection: HTTPConnection) {
+    private func respond(with reply: ImmediateReply, on connection: ServedConnection) {
         var reply = reply
         audit(AuditResult(reply), on: connection)
         complete(&reply, for: connection.request.principal)
@@ -160,7 +161,7 @@ extension HTTPFrontEnd {
     }
 
     /// Completes the audit record of the connection's request, if it has one.
-    func audit(_ result: @autoclosure () -> AuditResult, on connection: HTTPConnection) {
+    func audit(_ result: @autoclosure () -> AuditResult, on connection: ServedConnection) {
         guard let record = connection.request.audited, case let result = result(),
             record.isChange || result.isDenial
         else { return }

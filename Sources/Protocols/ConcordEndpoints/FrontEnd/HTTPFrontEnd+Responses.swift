@@ -64,7 +64,7 @@ extension HTTPFrontEnd {
 
     /// Inlined, this would make its caller copy the whole exchange.
     /// - Returns: whether the connection stays open.
-    @inline(never) private func vacate(_ connection: HTTPConnection) -> Bool {
+    @inline(never) private func vacate(_ connection: ServedConnection) -> Bool {
         connection.activity = .none
         connection.channel.isOccupied = false
         if connection.wait != nil { endWait(on: connection) }
@@ -121,7 +121,7 @@ extension HTTPFrontEnd {
     // MARK: The front end's own responses
 
     /// Responds to the connection's request with 429.
-    func refuseRequest(_ reason: OverloadReason, on connection: HTTPConnection, keepAlive: Bool) {
+    func refuseRequest(_ reason: OverloadReason, on connection: ServedConnection, keepAlive: Bool) {
         refuse(
             connection.request.call, reason, on: connection, isHead: connection.request.method == .head,
             keepAlive: keepAlive)
@@ -129,7 +129,7 @@ extension HTTPFrontEnd {
 
     /// Responds with 429.
     func refuse(
-        _ call: Call, _ reason: OverloadReason, on connection: HTTPConnection, isHead: Bool, keepAlive: Bool
+        _ call: Call, _ reason: OverloadReason, on connection: ServedConnection, isHead: Bool, keepAlive: Bool
     ) {
         let (keepAlive, offset) = (keepAlive && staysOpen(connection), connection.channel.output.count)
         if let service {
@@ -145,7 +145,7 @@ extension HTTPFrontEnd {
     }
 
     /// Responds with an error after which the connection cannot continue.
-    func fail(_ call: Call, _ problem: Problem, on connection: HTTPConnection, isHead: Bool) {
+    func fail(_ call: Call, _ problem: Problem, on connection: ServedConnection, isHead: Bool) {
         let offset = connection.channel.output.count
         if let service {
             service.response(to: problem).write(isHead: isHead, keepAlive: false, to: connection.channel)
@@ -157,12 +157,12 @@ extension HTTPFrontEnd {
 
     // MARK: The end of a request
 
-    func staysOpen(_ connection: HTTPConnection) -> Bool {
+    func staysOpen(_ connection: ServedConnection) -> Bool {
         !isStopping && !connection.closesAfterResponse && connection.channel.origin.excess == nil
     }
 
     /// Records the response that begins at `offset` in the connection's output.
-    func finish(_ call: Call, on connection: HTTPConnection, at offset: Int, keepAlive: Bool) {
+    func finish(_ call: Call, on connection: ServedConnection, at offset: Int, keepAlive: Bool) {
         let channel = connection.channel
         connection.requestBytes = 0
         connection.updateHeldBytes()
@@ -180,7 +180,8 @@ extension HTTPFrontEnd {
         connection.request.path = nil
     }
 
-    @inline(never) private func noteError(_ status: Int, of call: Call, on connection: HTTPConnection, at offset: Int) {
+    @inline(never) private func noteError(_ status: Int, of call: Call, on connection: ServedConnection, at offset: Int)
+    {
         if status == 401 { nameInvalidToken(on: connection, at: offset) }
         guard service == nil, call.route < otherRoute, Endpoint.all[call.route].action == .register else { return }
         let output = connection.channel.output
@@ -193,7 +194,7 @@ extension HTTPFrontEnd {
     }
 
     /// A challenge names an error only if the request had a token (RFC 6750 §3.1), which the writers do not know.
-    private func nameInvalidToken(on connection: HTTPConnection, at offset: Int) {
+    private func nameInvalidToken(on connection: ServedConnection, at offset: Int) {
         guard [.token, .invalid].contains(connection.request.principal.kind) else { return }
         let length = connection.channel.output.count - offset
         connection.channel.output.write { writer in
@@ -205,7 +206,7 @@ extension HTTPFrontEnd {
     }
 
     /// Lets the connection's next request start, once a response that was not immediate is fully buffered.
-    func release(_ connection: HTTPConnection, keepAlive: Bool) {
+    func release(_ connection: ServedConnection, keepAlive: Bool) {
         connection.activity = .none
         connection.updatePhase(now: gateway.now, isNewRequest: true)
         if !keepAlive { connection.channel.stage = .closing }

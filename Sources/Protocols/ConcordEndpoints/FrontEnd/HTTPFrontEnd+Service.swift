@@ -5,7 +5,7 @@ import ConcordHTTP
 
 extension HTTPFrontEnd {
     /// - Returns: whether the request is one of those that agents send beside Concord's own API.
-    @inline(never) func passForAgents(_ request: HTTPRequest, on connection: HTTPConnection) -> Bool {
+    @inline(never) func passForAgents(_ request: HTTPRequest, on connection: ServedConnection) -> Bool {
         guard let service = serviceOfAgents else { return false }
         let prefix = MachineHeader.consulPrefix.utf8
         let isConsul = request.path.starts(with: prefix) && request.headers.count("concord-machine") > 0
@@ -16,7 +16,7 @@ extension HTTPFrontEnd {
     }
 
     @inline(never) func pass(
-        _ request: HTTPRequest, to service: any HTTPService, route: Int, on connection: HTTPConnection
+        _ request: HTTPRequest, to service: any HTTPService, route: Int, on connection: ServedConnection
     ) {
         let (isHead, wantsMore) = (request.method == .head, request.keepAlive)
         let exchange = HTTPExchange(connection.channel) { [self] response, exchange in

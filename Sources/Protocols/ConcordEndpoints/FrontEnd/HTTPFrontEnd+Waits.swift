@@ -6,7 +6,7 @@ import ConcordReplica
 // lock again, gives its place up. Its claim belongs to its lease, and stays.
 
 extension HTTPFrontEnd {
-    @inline(never) func beginWait(for body: ReplicaRequest.Body, on connection: HTTPConnection) {
+    @inline(never) func beginWait(for body: ReplicaRequest.Body, on connection: ServedConnection) {
         let wait = HTTPWait(since: gateway.now)
         connection.wait = wait
         guard case .write(.lock(.acquire(let request)), _, _) = body else { return }
@@ -16,7 +16,7 @@ extension HTTPFrontEnd {
         if lockWaiters.nextDeadline != .max { gateway.wakeFrontEnds() }
     }
 
-    @inline(never) func endWait(on connection: HTTPConnection) {
+    @inline(never) func endWait(on connection: ServedConnection) {
         if let wait = connection.wait.take() { lockWaiters.remove(wait) }
     }
 
@@ -33,7 +33,7 @@ extension HTTPFrontEnd {
     }
 }
 
-extension HTTPConnection {
+extension ServedConnection {
     /// When a waiting client that has stopped sending counts as gone. Silence would not show the difference.
     var departureTime: UInt64 {
         guard let wait, channel.hasInputEnded else { return .max }

@@ -13,7 +13,7 @@ package import ConcordState
 package final class HTTPFrontEnd: FrontEnd {
     /// A request that the gateway has yet to answer.
     struct Exchange {
-        let connection: HTTPConnection
+        let connection: ServedConnection
         var pending: PendingReply
     }
 
@@ -42,7 +42,7 @@ package final class HTTPFrontEnd: FrontEnd {
     }
     /// Set during shutdown, when every response closes its connection.
     private(set) var isStopping = false
-    private(set) var connections = SlotTable<HTTPConnection>()
+    private(set) var connections = SlotTable<ServedConnection>()
     let routes: Endpoints
     /// The API that this port serves instead of Concord's own.
     let service: (any HTTPService)?
@@ -76,7 +76,7 @@ package final class HTTPFrontEnd: FrontEnd {
     // MARK: Channels
 
     package func open(_ channel: Channel) {
-        connections.insert(HTTPConnection(channel, largeBody: largeBody, now: gateway.now), at: channel.slot)
+        connections.insert(ServedConnection(channel, largeBody: largeBody, now: gateway.now), at: channel.slot)
     }
 
     package func wake(_ channel: Channel) -> Bool {
@@ -134,7 +134,7 @@ package final class HTTPFrontEnd: FrontEnd {
         connection.parser.abandon()
     }
 
-    private func endActivity(of connection: HTTPConnection, abortReason: String) {
+    private func endActivity(of connection: ServedConnection, abortReason: String) {
         switch connection.activity {
         case .replica(let ticket):
             exchanges.remove(at: ticket.slot)
@@ -205,7 +205,7 @@ package final class HTTPFrontEnd: FrontEnd {
 
     // MARK: Input
 
-    private func parse(_ connection: HTTPConnection) {
+    private func parse(_ connection: ServedConnection) {
         let channel = connection.channel
         var answered = 0
         while case .open = channel.stage, !connection.hasRequestInFlight {
@@ -229,7 +229,7 @@ package final class HTTPFrontEnd: FrontEnd {
     }
 
     /// Discards the connection's unfinished and pipelined requests if there is no memory for them.
-    private func limitInput(of connection: HTTPConnection) {
+    private func limitInput(of connection: ServedConnection) {
         guard connection.unparsedBytes > OverloadLimits.smallBytes, connection.channel.frontEnd === self else { return }
         let route =
             connection.parser.unfinishedRequest.map { service?.route(of: $0) ?? routes.route(of: $0) } ?? otherRoute

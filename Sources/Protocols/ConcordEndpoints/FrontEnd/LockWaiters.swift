@@ -21,7 +21,7 @@ struct LockWaiters {
 
     private struct Waiter {
         let wait: HTTPWait
-        let connection: HTTPConnection
+        let connection: ServedConnection
         let end: UInt64
     }
 
@@ -33,7 +33,7 @@ struct LockWaiters {
     private(set) var nextDeadline = UInt64.max
 
     /// A request that ends sooner than an earlier one does not replace it.
-    mutating func add(_ wait: HTTPWait, for claim: Claim, on connection: HTTPConnection, until end: UInt64) {
+    mutating func add(_ wait: HTTPWait, for claim: Claim, on connection: ServedConnection, until end: UInt64) {
         if let earlier = longest[claim] {
             guard end >= earlier.end else { return }
             earlier.wait.claim = nil
@@ -49,7 +49,7 @@ struct LockWaiters {
     }
 
     /// Returns the connections that still wait with a request that was superseded a grace period ago.
-    mutating func takeSuperseded(at now: UInt64) -> [HTTPConnection] {
+    mutating func takeSuperseded(at now: UInt64) -> [ServedConnection] {
         let due = superseded.prefix { $0.due <= now }.map(\.waiter)
         superseded.removeFirst(due.count)
         if superseded.isEmpty { superseded = [] }

@@ -85,7 +85,7 @@ struct NodeTag: Equatable, Sendable {
 
     /// Parses a decimal revision without leading zeros.
     private static func revision(_ opaque: ArraySlice<UInt8>) -> Revision? {
-        guard opaque.first != UInt8(ascii: "0"), let number = DecimalText.number(opaque), number < DecimalText.limit
+        guard opaque.first != UInt8(ascii: "0"), let number = DecimalDigits.number(opaque), number < DecimalDigits.limit
         else { return nil }
         return Revision(number)
     }

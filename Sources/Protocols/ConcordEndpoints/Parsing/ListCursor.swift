@@ -47,7 +47,7 @@ struct ListCursor: Equatable {
         } catch {
             return nil
         }
-        guard after.isBelow(key), revision > .zero, revision.rawValue < DecimalText.limit,
+        guard after.isBelow(key), revision > .zero, revision.rawValue < DecimalDigits.limit,
             after.bytes.count <= ModelLimits.keyBytesMax
         else { return nil }
     }

@@ -126,7 +126,7 @@ struct QueryParameters {
     }
 
     private mutating func setCursor(_ value: ArraySlice<UInt8>) throws(Problem) {
-        if let offset = DecimalText.number(value), (1..<DecimalText.limit).contains(offset) {
+        if let offset = DecimalDigits.number(value), (1..<DecimalDigits.limit).contains(offset) {
             cursor = .offset(offset)
         } else if value.equals("next") {
             cursor = .next
@@ -200,7 +200,7 @@ struct QueryParameters {
     }
 
     private static func number(_ value: ArraySlice<UInt8>?, _ parameter: Parameter) throws(Problem) -> UInt64 {
-        guard let value, let number = DecimalText.number(value), number < DecimalText.limit else {
+        guard let value, let number = DecimalDigits.number(value), number < DecimalDigits.limit else {
             throw malformed(parameter, "a whole number below 2^53")
         }
         return number
@@ -236,7 +236,7 @@ struct QueryParameters {
 
     private static func unknown(_ name: ArraySlice<UInt8>, endpoint: Endpoint) -> Problem {
         let known = endpoint.parameters.members.map(\.name.description)
-        return Problem(.invalidRequest, "unknown parameter \(NearestName.advice(for: name, among: known))")
+        return Problem(.invalidRequest, "unknown parameter \(NameSuggestion.advice(for: name, among: known))")
     }
 
     private static func misplaced(_ parameter: Parameter, endpoint: Endpoint) -> Problem {

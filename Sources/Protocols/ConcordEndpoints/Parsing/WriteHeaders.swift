@@ -24,7 +24,7 @@ extension HTTPRequest {
     }
 }
 
-extension Condition {
+extension WriteCondition {
     /// Parses the `If-Match` and `If-None-Match` headers of a write.
     init(_ headers: HTTPHeaders) throws(Problem) {
         let match = try EntityTags(headers, "if-match", weakly: false)
@@ -112,7 +112,7 @@ extension ClientRequestID {
         rest = rest.dropFirst(name.utf8CodeUnitCount)
         let digits = rest.prefix { $0.isASCIIDigit }
         rest = rest[digits.endIndex...]
-        guard let number = DecimalText.number(digits), number < DecimalText.limit else { return nil }
+        guard let number = DecimalDigits.number(digits), number < DecimalDigits.limit else { return nil }
         return number
     }
 }

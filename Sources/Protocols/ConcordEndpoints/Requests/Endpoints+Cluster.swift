@@ -37,7 +37,7 @@ extension Endpoints {
         if values.count < document.settings.count {
             let known = Setting.allCases.map(\.name)
             let unknown = document.settings.keys.filter { !known.contains($0) }.sorted().first ?? ""
-            let advice = NearestName.advice(for: [UInt8](unknown.utf8)[...], among: known)
+            let advice = NameSuggestion.advice(for: [UInt8](unknown.utf8)[...], among: known)
             throw Problem(.invalidRequest, "unknown setting \(advice)")
         }
         return try write(.changeSettings(values), .changeSettings(values), .root, request, parameters)

@@ -32,7 +32,7 @@ extension Endpoints {
             guard parameters.revision == nil, parameters.waitMilliseconds == nil else {
                 throw Problem(.invalidRequest, "next reads at a fixed revision; leave out revision and wait")
             }
-            guard let number = DecimalText.number(next[...]), (1..<DecimalText.limit).contains(number) else {
+            guard let number = DecimalDigits.number(next[...]), (1..<DecimalDigits.limit).contains(number) else {
                 throw Problem(.invalidRequest, "next is not a cursor of this history")
             }
             query.at = Revision(number)

@@ -118,7 +118,7 @@ extension Endpoints {
         let hasValue = try hasValue(request, parameters)
         let key = Key(scratch, count: keyCount)
         let operation = PutOperation(
-            joined: key, hasValue: hasValue, condition: try Condition(request.headers),
+            joined: key, hasValue: hasValue, condition: try WriteCondition(request.headers),
             createsParents: parameters.flags.contains(.parents), needsParent: true, owner: parameters.owner)
         return try write(.put(operation), .put, key, request, parameters)
     }
@@ -154,7 +154,7 @@ extension Endpoints {
             throw Problem(.invalidRequest, "increment must be between -2^53 and 2^53, as every number of this API")
         }
         let operation = IncrementOperation(
-            key: key, amount: document.increment, condition: try Condition(request.headers))
+            key: key, amount: document.increment, condition: try WriteCondition(request.headers))
         return try write(.increment(operation), .increment, key, request, parameters)
     }
 
@@ -165,7 +165,8 @@ extension Endpoints {
             throw Problem(.invalidRequest, "batch needs recursive: send ?recursive&batch")
         }
         let operation = DeleteOperation(
-            key: key, condition: try Condition(request.headers), recursive: recursive, batch: parameters.batch ?? 0)
+            key: key, condition: try WriteCondition(request.headers), recursive: recursive, batch: parameters.batch ?? 0
+        )
         return try write(.delete(operation), .delete, key, request, parameters)
     }
 

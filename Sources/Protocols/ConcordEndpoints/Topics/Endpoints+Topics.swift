@@ -65,7 +65,7 @@ extension Endpoints {
         }
         var watched = WatchedSubject(subject: .topic(topic), content: .events(withValues: true))
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
-        var watch = ConcordReplica.WatchRequest(subject: watched.subject, after: nil, isInitial: false)
+        var watch = WatchRequest(subject: watched.subject, after: nil, isInitial: false)
         watch.from = parameters.cursor
         return stream([watch], as: [watched], topic, request, parameters)
     }

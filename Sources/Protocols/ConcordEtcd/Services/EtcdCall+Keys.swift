@@ -8,7 +8,7 @@ internal import ConcordState
 
 extension EtcdCall {
     func startTransaction(_ request: ProtoReader, bytes: Int, _ state: StateMachine) throws(GRPCStatus) {
-        var reader = TransactionReader()
+        var reader = KVRequestReader()
         let transaction: EtcdTransaction
         switch method {
         case .put: transaction = EtcdTransaction(then: [try reader.put(request)])

@@ -60,7 +60,7 @@ extension EtcdCall {
     }
 
     private func create(
-        _ options: EtcdWatch.Options, id: Int64, start: Int64, on stream: WatchStream, _ state: StateMachine
+        _ options: EtcdWatch.Options, id: Int64, start: Int64, on stream: CallWatches, _ state: StateMachine
     ) {
         let reason = refusal(of: options, id: id, on: stream, state)
         let id = reason != nil ? -1 : id == 0 ? stream.takeFreeID() : id
@@ -76,7 +76,7 @@ extension EtcdCall {
         frontEnd.watches.add(watch, isCompacted: start != 0 && start < state.etcdFloor, state)
     }
 
-    private func refusal(of options: EtcdWatch.Options, id: Int64, on stream: WatchStream, _ state: StateMachine)
+    private func refusal(of options: EtcdWatch.Options, id: Int64, on stream: CallWatches, _ state: StateMachine)
         -> String?
     {
         if let denial = denial(of: .reading(options.range), in: state) {

@@ -35,7 +35,7 @@ final class EtcdWatch: RangeWatch {
     let lower: Key
     let upper: Key
     /// The stream owns its watches until it closes, and the hub's queues may keep them a turn longer.
-    let stream: WatchStream
+    let stream: CallWatches
     var stage = Stage.ended
     /// Every event before this revision has been sent, or was not asked for.
     var next: UInt64
@@ -51,7 +51,7 @@ final class EtcdWatch: RangeWatch {
     /// Runs once instead of a response. It gets the revision of the first event, or `nil` if that is compacted.
     var trigger: ((UInt64?) -> Void)?
 
-    init(id: Int64, _ options: Options, from start: UInt64, on stream: WatchStream) {
+    init(id: Int64, _ options: Options, from start: UInt64, on stream: CallWatches) {
         self.id = id
         self.options = options
         lower = Key(options.range.lower)
@@ -79,7 +79,7 @@ final class EtcdWatch: RangeWatch {
 }
 
 /// The watches of one call.
-final class WatchStream {
+final class CallWatches {
     /// `nil` once the call has ended.
     var call: EtcdCall?
     /// By id, including those that were compacted and are not canceled yet.

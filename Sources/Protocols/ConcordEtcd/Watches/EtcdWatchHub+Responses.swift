@@ -78,7 +78,7 @@ extension EtcdWatchHub {
         call.send(response)
     }
 
-    func cancel(_ id: Int64, on stream: WatchStream, at revision: UInt64) {
+    func cancel(_ id: Int64, on stream: CallWatches, at revision: UInt64) {
         if let watch = stream.watches[id] { cancel(watch, reason: "", at: revision) }
     }
 
@@ -94,7 +94,7 @@ extension EtcdWatchHub {
 
     // MARK: Progress
 
-    func requestProgress(on stream: WatchStream, at revision: UInt64) {
+    func requestProgress(on stream: CallWatches, at revision: UInt64) {
         if stream.wantedProgress == nil { askingProgress.append(stream) }
         stream.wantedProgress = revision
         isProgressDue = true
@@ -115,7 +115,7 @@ extension EtcdWatchHub {
     }
 
     /// Tells the quiet watches that have asked for it how far they are, once in each interval.
-    func notifyProgress(on stream: WatchStream) {
+    func notifyProgress(on stream: CallWatches) {
         guard gateway.now >= stream.notifiedAt + progressMilliseconds, isSettled, let call = stream.call, !call.isFull
         else { return }
         stream.notifiedAt = gateway.now

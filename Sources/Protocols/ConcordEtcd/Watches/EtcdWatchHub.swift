@@ -42,7 +42,7 @@ final class EtcdWatchHub {
     /// The current watches have collected all events up to this revision.
     private(set) var scanned: UInt64 = 0
     /// The streams that have a deferred progress request.
-    var askingProgress: [WatchStream] = []
+    var askingProgress: [CallWatches] = []
     private let budgets: EtcdBudgets
     private var weight = 0
     private var lastSerial: UInt64 = 0
@@ -79,12 +79,12 @@ final class EtcdWatchHub {
     // MARK: Watches
 
     /// A stream with few watches may exceed the limit, so that one with very many cannot lock it out.
-    func hasRoom(for options: EtcdWatch.Options, on stream: WatchStream) -> Bool {
+    func hasRoom(for options: EtcdWatch.Options, on stream: CallWatches) -> Bool {
         weight + options.weight <= CallLimits.watchesMax * (stream.watches.count < 16 ? 3 : 2) / 2
     }
 
-    func stream(of call: EtcdCall) -> WatchStream {
-        let stream = call.watches ?? WatchStream(call, now: gateway.now)
+    func stream(of call: EtcdCall) -> CallWatches {
+        let stream = call.watches ?? CallWatches(call, now: gateway.now)
         call.watches = stream
         return stream
     }
@@ -129,7 +129,7 @@ final class EtcdWatchHub {
         count -= 1
     }
 
-    func close(_ stream: WatchStream) {
+    func close(_ stream: CallWatches) {
         stream.call = nil
         (stream.blocked, stream.early) = ([], [])
         closed += stream.watches.values.sorted { $0.serial < $1.serial }

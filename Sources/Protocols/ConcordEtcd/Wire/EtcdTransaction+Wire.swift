@@ -3,7 +3,7 @@ internal import ConcordHTTP2
 internal import ConcordModel
 
 /// Reads the requests of the KV service, and refuses what etcd refuses before it looks at its keys.
-struct TransactionReader {
+struct KVRequestReader {
     /// Whether every read so far accepts this member's state as it is.
     private(set) var isSerializable = true
     private(set) var hasNested = false

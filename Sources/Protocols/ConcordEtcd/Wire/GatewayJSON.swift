@@ -93,7 +93,7 @@ enum GatewayJSON {
     static func document(_ response: Response, of type: MessageType, isStream: Bool) -> [UInt8] {
         var writer = ByteWriter(capacity: response.size * 3 / 2 + 128)
         if isStream { writer.writeRaw(#"{"result":"#) }
-        var reader = ResponseReader(response)
+        var reader = ResponseScanner(response)
         writeObject(&reader, count: response.size, type, into: &writer)
         if isStream { writer.writeRaw("}\n") }
         return writer.bytes
@@ -112,7 +112,7 @@ enum GatewayJSON {
 
     /// The elements of a repeated field follow each other, as `Response` writes them.
     private static func writeObject(
-        _ reader: inout ResponseReader, count: Int, _ type: MessageType, into writer: inout ByteWriter
+        _ reader: inout ResponseScanner, count: Int, _ type: MessageType, into writer: inout ByteWriter
     ) {
         let (fields, end) = (type.fields, reader.offset + count)
         var previous: MessageType.Field?
@@ -140,7 +140,7 @@ enum GatewayJSON {
 
     /// - Parameter varint: a number, or the length of the content that follows.
     private static func writeValue(
-        _ varint: UInt64, _ kind: MessageType.Field.Kind, of reader: inout ResponseReader,
+        _ varint: UInt64, _ kind: MessageType.Field.Kind, of reader: inout ResponseScanner,
         into writer: inout ByteWriter
     ) {
         func quoted(_ body: (inout ByteWriter) -> Void) {

@@ -171,7 +171,7 @@ enum LogDump {
     }
 
     static func begin(
-        _ name: StaticString, _ key: Key, _ condition: Condition, into writer: inout ByteWriter
+        _ name: StaticString, _ key: Key, _ condition: WriteCondition, into writer: inout ByteWriter
     ) {
         writer.writeRaw(",\"operation\":\"")
         writer.writeRaw(name)

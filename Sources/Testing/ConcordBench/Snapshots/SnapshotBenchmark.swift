@@ -15,8 +15,8 @@ struct SnapshotBenchmark {
     let snapshots: Int
     let note: (String) -> Void
 
-    func run() async throws -> SnapshotOutput {
-        var output = SnapshotOutput(stateBytes: stateBytes, valueBytes: valueBytes)
+    func run() async throws -> SnapshotFigures {
+        var output = SnapshotFigures(stateBytes: stateBytes, valueBytes: valueBytes)
         let term = try await highestTerm()
         let logs = try SnapshotEvents(cluster)
         let client = try cluster.client()
@@ -67,10 +67,10 @@ struct SnapshotBenchmark {
         return highest
     }
 
-    private func memories() throws -> [SnapshotOutput.Member] {
+    private func memories() throws -> [SnapshotFigures.Member] {
         try cluster.members.indices.map { index in
             let process = try cluster.process(index).identifier
-            return SnapshotOutput.Member(
+            return SnapshotFigures.Member(
                 name: cluster.members[index].name, longestTurn: 0,
                 residentBytes: ProcFS.residentBytes(of: process) ?? 0,
                 peakBytes: ProcFS.peakResidentBytes(of: process) ?? 0)
@@ -80,7 +80,7 @@ struct SnapshotBenchmark {
     // MARK: Restarts
 
     /// Restarts one follower, if there is one, and then all members at once.
-    private func restart(_ output: inout SnapshotOutput) async throws {
+    private func restart(_ output: inout SnapshotFigures) async throws {
         let all = Array(cluster.members.indices)
         if all.count > 1 {
             let leader = try await cluster.waitForLeader()
@@ -93,7 +93,7 @@ struct SnapshotBenchmark {
     }
 
     /// Stops members gracefully and reads the longest event loop iteration, which each logs on exit.
-    private func stop(_ indices: [Int], _ output: inout SnapshotOutput) throws {
+    private func stop(_ indices: [Int], _ output: inout SnapshotFigures) throws {
         var logs = try indices.map { try ServerLogReader(fromEndOf: cluster.members[$0].logPath) }
         for index in indices { try cluster.process(index).send(.terminate) }
         for (place, index) in indices.enumerated() {
@@ -109,14 +109,14 @@ struct SnapshotBenchmark {
         cluster.kill(indices)
     }
 
-    private func startAndMeasure(_ indices: [Int], as who: String) async throws -> SnapshotOutput.Restart {
+    private func startAndMeasure(_ indices: [Int], as who: String) async throws -> SnapshotFigures.Restart {
         var logs = try indices.map { try ServerLogReader(fromEndOf: cluster.members[$0].logPath) }
         let logBytes = try indices.map { try self.logBytes($0) }.max() ?? 0
         let start = SystemClock.monotonicNanoseconds()
         for index in indices { try cluster.start(index) }
         try await cluster.waitUntilAllReady(seconds: 900)
         let ready = seconds(since: start)
-        var restart = SnapshotOutput.Restart(
+        var restart = SnapshotFigures.Restart(
             who: who, readySeconds: ready, snapshotBytes: 0, restoreSeconds: 0, logBytes: logBytes)
         for place in logs.indices {
             let restored = try logs[place].read().last { $0.name == "snapshot_restored" }?.numbers ?? [:]
@@ -149,7 +149,7 @@ private final class SharedProgressLine: Sendable {
 private final class SnapshotEvents: Sendable {
     private struct State {
         var logs: [ServerLogReader]
-        var written: [SnapshotOutput.Snapshot] = []
+        var written: [SnapshotFigures.Snapshot] = []
         /// A snapshot belongs to the phase in which it began, because it holds the state of that moment.
         var filledAt = UInt64.max
         /// The periods in which each member was writing a snapshot, in monotonic nanoseconds, accurate to 1 ms.
@@ -178,7 +178,7 @@ private final class SnapshotEvents: Sendable {
                     let end = UInt64(max(0, Int64(event.wallMilliseconds) - wallClockOffsetMilliseconds)) * 1_000_000
                     let length = (milliseconds + 1) * 1_000_000
                     state.written.append(
-                        SnapshotOutput.Snapshot(
+                        SnapshotFigures.Snapshot(
                             member: names[index],
                             phase: end > length && end - length >= state.filledAt ? "replacing" : "filling",
                             bytes: Int(clamping: event.numbers["bytes"] ?? 0),
@@ -196,7 +196,7 @@ private final class SnapshotEvents: Sendable {
         return try snapshots().count
     }
 
-    func snapshots() throws -> [SnapshotOutput.Snapshot] {
+    func snapshots() throws -> [SnapshotFigures.Snapshot] {
         try read()
         return state.withLock { $0.written }
     }

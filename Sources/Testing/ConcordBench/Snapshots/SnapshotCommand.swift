@@ -21,7 +21,7 @@ extension Bench {
         }
     }
 
-    private func text(of output: SnapshotOutput) -> String {
+    private func text(of output: SnapshotFigures) -> String {
         var lines: [String] = []
         for snapshot in output.snapshots {
             lines.append(
@@ -54,7 +54,7 @@ extension Bench {
 }
 
 /// The results of the snapshot benchmark. Durations are in milliseconds unless the name gives a unit.
-struct SnapshotOutput: Encodable {
+struct SnapshotFigures: Encodable {
     struct Snapshot: Encodable {
         var member: String
         /// `filling` or `replacing`.

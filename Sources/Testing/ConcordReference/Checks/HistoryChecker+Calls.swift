@@ -257,7 +257,7 @@ extension APIRequest {
     }
 
     /// Whether a revision changes the subject of a long poll, or of a stream of states.
-    func isWoken(by revision: Revision) -> Bool {
+    func isWoken(by revision: ModelRevision) -> Bool {
         switch template {
         case "/v1/locks/{path}": return revision.locks.contains(path)
         case "/v1/services/{name}": return revision.instanceEvents.contains { $0.service == names[0] }

@@ -93,7 +93,7 @@ extension HistoryChecker {
     private func index(at time: Int) -> Int { history.log.firstIndex { $0.committedAt > time } ?? history.log.count }
 }
 
-extension Model {
+extension ClusterModel {
     /// Describes everything whose time on the cluster clock was up before `clock`.
     fileprivate func names(dueBefore clock: Int) -> Set<String> {
         var deadlines = nodes.map { ("the node \($0)", $1.deadline == 0 ? nil : $1.deadline) }

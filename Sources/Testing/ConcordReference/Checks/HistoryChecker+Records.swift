@@ -82,11 +82,11 @@ extension HistoryChecker {
             case .write(let steps, false) where failure == .noAuth || failure != nil && call.execution != nil:
                 return [line("\(steps[0].code)", steps[0].path, failure?.name ?? "")]
             case .write(let steps, let isMulti) where failure == nil && call.execution != nil:
-                guard !isMulti || !reply.body.starts(with: Jute.int(-1)) else { return [] }
+                guard !isMulti || !reply.body.starts(with: JuteCoding.int(-1)) else { return [] }
                 return steps.map { step in
                     var expected = line("\(step.code)", step.path, at: step.code == .check ? nil : reply.zxid)
                     if !isMulti, step.isCreation {
-                        let name = reply.body.dropFirst(4).prefix(Jute.number(reply.body[..<4])).text
+                        let name = reply.body.dropFirst(4).prefix(JuteCoding.number(reply.body[..<4])).text
                         expected.details = step.isSequential ? [name] : []
                     }
                     return expected
@@ -98,7 +98,7 @@ extension HistoryChecker {
 
     // MARK: Metrics
 
-    private func check(_ page: MetricsPage, against conversations: [Conversation]) -> String? {
+    private func check(_ page: ScrapedMetrics, against conversations: [Conversation]) -> String? {
         var bounds: [(name: String, labels: [String: String], low: Int, high: Int)] = []
         let calls = conversations.compactMap { $0 as? HTTPConversation }.flatMap(\.calls)
         // A member may have written a response that nobody read, or refused input that it had no room for.

@@ -53,7 +53,7 @@ extension HistoryChecker {
         return check(pending + conversation.notifications, of: conversation, &watches)
     }
 
-    private func isRight(_ reply: ZooKeeperPacket, toLogin call: ZooKeeperCall) -> Bool {
+    private func isRight(_ reply: ZooKeeperPacket, toLogin call: ZooKeeperExchange) -> Bool {
         guard case .auth(let scheme, let credentials) = call.request, let moment = call.reply?.moment else {
             return false
         }
@@ -92,7 +92,8 @@ extension HistoryChecker {
     }
 
     private func check(
-        _ reply: ZooKeeperPacket, to call: ZooKeeperCall, _ watches: inout ZooKeeperWatches, as caller: ZooKeeperCaller
+        _ reply: ZooKeeperPacket, to call: ZooKeeperExchange, _ watches: inout ZooKeeperWatches,
+        as caller: ZooKeeperCaller
     )
         -> String?
     {

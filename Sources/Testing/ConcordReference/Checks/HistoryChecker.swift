@@ -9,8 +9,8 @@ package struct HistoryChecker {
     let history: APIHistory
     let archive = Archive()
     /// The model after each entry, by its index.
-    private(set) var versions: [Model] = []
-    private var model: Model
+    private(set) var versions: [ClusterModel] = []
+    private var model: ClusterModel
     private var retries = Retries()
     /// When the log ended each lease that expired.
     private(set) var expiries: [Int: Int] = [:]
@@ -21,7 +21,7 @@ package struct HistoryChecker {
 
     package init(checking history: APIHistory) {
         self.history = history
-        model = Model(archive)
+        model = ClusterModel(archive)
         leaderMoves = history.calls.filter(\.request.movesLeader).map {
             $0.sent.time...max($0.ended.time, $0.sent.time) + 600_000
         }
@@ -95,7 +95,9 @@ package struct HistoryChecker {
         case .expireNodes:
             model.removeNodes(dueAt: model.clock)
             // Consul's lock delays end in the same revision.
-            if history.hasGuests, model.commits.isEmpty, model.command?.revision == model.nextRevision { model.commit() }
+            if history.hasGuests, model.commits.isEmpty, model.command?.revision == model.nextRevision {
+                model.commit()
+            }
         case .expireMessages: model.expireMessages()
         case .expireTokens: model.expireTokens()
         case .removeInstances(let names):
@@ -146,7 +148,7 @@ package struct HistoryChecker {
     }
 
     /// - Returns: 0 if the response is this reply, 1 if it leaves the outcome open, and 2 if it contradicts the reply.
-    private func rank(of call: APICall, for reply: Reply) -> Int {
+    private func rank(of call: APICall, for reply: ModelReply) -> Int {
         guard let response = call.response, let answered = call.answered, response.status != 504 else { return 1 }
         guard answered.index >= versions.count, !response.isRefusedBeforeLog else { return 2 }
         if reply.isQueued { return response.isFailure ? 2 : 1 }
@@ -163,7 +165,7 @@ package struct HistoryChecker {
     /// Finds the connection's next write with these steps. Only writes that were refused outside the log may precede it.
     private mutating func execute(_ labels: [LoggedCommand.StepLabel?], of conversation: ZooKeeperConversation) -> Bool
     {
-        var best: (position: Int, reply: ZooKeeperPacket, model: Model)?
+        var best: (position: Int, reply: ZooKeeperPacket, model: ClusterModel)?
         for (position, call) in conversation.calls.enumerated().dropFirst(conversation.nextUnmatched) {
             guard case .write(let steps, let isMulti) = call.request,
                 call.reply?.moment.index ?? .max >= versions.count,

@@ -111,14 +111,16 @@ extension RequestGenerator {
         ]
         var settings = ["lease_ttl_min_ms": JSON.number(isFirst || chance(80) ? 100 : 600)]
         for (name, values) in low where chance(name == "history_revisions_max" ? 30 : 8) {
-            settings[name] = isFirst || chance(50) ? pick(values).json : Model.defaultSettings[name]?.json
+            settings[name] = isFirst || chance(50) ? pick(values).json : ClusterModel.defaultSettings[name]?.json
         }
         // These change nothing here, or only after longer than a run lasts.
         let others = [
             "state_bytes_max", "idempotency_bytes_max", "idempotency_kept_ms", "client_kept_ms",
             "etcd_request_bytes_max", "etcd_txn_ops_max",
         ]
-        for name in others where chance(5) { settings[name] = Model.defaultSettings[name].map { .number($0 + 1) } }
+        for name in others where chance(5) {
+            settings[name] = ClusterModel.defaultSettings[name].map { .number($0 + 1) }
+        }
         if profile == .besideGuests || hasOldMembers {
             settings = settings.filter { $0.key.hasPrefix("lease") || $0.key.hasPrefix("history") }
         }

@@ -100,12 +100,15 @@ extension RequestGenerator {
     }
 
     private func malformedPacket() -> ZooKeeperRequest {
-        let path = Jute.text("/a")
+        let path = JuteCoding.text("/a")
         let (type, body) = pick([
-            (4, path), (1, path + Jute.int(9)), (2, Jute.int(-1) + Jute.int(0)), (106, path + Jute.int(2)),
-            (17, path + Jute.int(pick([0, 6]))), (14, Jute.header(4) + path + [0] + Jute.endOfMulti),
-            (14, Jute.header(7) + path + Jute.int(0) + Jute.int(0) + Jute.endOfMulti), (14, Jute.header(77)),
-            (22, Jute.header(3) + path + [0] + Jute.endOfMulti), (101, Jute.long(0) + Jute.int(5)), (16, []), (77, []),
+            (4, path), (1, path + JuteCoding.int(9)), (2, JuteCoding.int(-1) + JuteCoding.int(0)),
+            (106, path + JuteCoding.int(2)),
+            (17, path + JuteCoding.int(pick([0, 6]))), (14, JuteCoding.header(4) + path + [0] + JuteCoding.endOfMulti),
+            (14, JuteCoding.header(7) + path + JuteCoding.int(0) + JuteCoding.int(0) + JuteCoding.endOfMulti),
+            (14, JuteCoding.header(77)),
+            (22, JuteCoding.header(3) + path + [0] + JuteCoding.endOfMulti),
+            (101, JuteCoding.long(0) + JuteCoding.int(5)), (16, []), (77, []),
         ])
         return .malformed(
             type: type, body: body, [16: .reconfigDisabled, 77: .unimplemented][type] ?? .marshallingError)

@@ -9,7 +9,7 @@ package final class RequestGenerator {
         var revision = 0
         var leases: [String] = []
         /// The latest grants.
-        var tokens: [(token: FencingToken, lease: String)] = []
+        var tokens: [(token: ShownToken, lease: String)] = []
         var paths: [String] = []
         var nodes: [String: JSON] = [:]
         var instanceLeases: [InstanceName: String] = [:]
@@ -109,8 +109,8 @@ package final class RequestGenerator {
         }
     }
 
-    func fencingTokens() -> [FencingToken] {
-        guard chance(90) else { return [FencingToken(lock: lockPath(), token: revision())] }
+    func fencingTokens() -> [ShownToken] {
+        guard chance(90) else { return [ShownToken(lock: lockPath(), token: revision())] }
         let latest = known.tokens.reversed().map(\.token)
         return latest.filter { token in latest.first { $0.lock == token.lock }?.token == token.token }.prefix(
             1 + below(2)
@@ -219,7 +219,7 @@ package final class RequestGenerator {
         }
         if request.route == "POST /v1/leases" { known.leases += [document["lease"]?.string ?? ""] }
         if let token = document["token"]?.number {
-            known.tokens.append((FencingToken(lock: request.path, token: token), request.claimingLease.leaseText))
+            known.tokens.append((ShownToken(lock: request.path, token: token), request.claimingLease.leaseText))
         }
         if request.names.count == 2, let lease = document["lease"]?.string {
             known.instanceLeases[InstanceName(service: request.names[0], id: request.names[1])] = lease

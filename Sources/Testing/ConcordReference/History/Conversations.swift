@@ -47,7 +47,7 @@ package final class APICall {
     fileprivate(set) var hasStreamEnded = false
 
     /// Where the checker has found the request in the log, and what the model replies there.
-    var execution: (index: Int, reply: Reply)?
+    var execution: (index: Int, reply: ModelReply)?
     /// The lowest index at which the request may have taken effect, once it has been checked.
     var position = 0
 
@@ -142,7 +142,7 @@ extension APIRequest {
 }
 
 /// One request of a ZooKeeper client, and what came of it.
-final class ZooKeeperCall {
+final class ZooKeeperExchange {
     let request: ZooKeeperRequest
     let xid: Int
     let sent: Moment
@@ -166,7 +166,7 @@ package final class ZooKeeperConversation: Conversation {
         let timeoutMilliseconds: Int
     }
 
-    private(set) var calls: [ZooKeeperCall] = []
+    private(set) var calls: [ZooKeeperExchange] = []
     private var answeredCount = 0
     /// Those since the last reply.
     private(set) var notifications: [(packet: ZooKeeperPacket, moment: Moment)] = []
@@ -188,13 +188,14 @@ package final class ZooKeeperConversation: Conversation {
     func send(_ request: ZooKeeperRequest, at moment: Moment) {
         trace?("asks \(request)")
         let special = ["ping": -2, "auth": -4, "setWatches": -8, "setWatches2": -8]
-        calls.append(ZooKeeperCall(request, xid: special[request.name] ?? calls.count, at: moment))
+        calls.append(ZooKeeperExchange(request, xid: special[request.name] ?? calls.count, at: moment))
         output += request.bytes(xid: calls[calls.count - 1].xid)
     }
 
     package override func receive(_ bytes: [UInt8], at moment: Moment) {
         input += bytes
-        while violation == nil, input.count >= 4, case let end = 4 + Jute.number(input[..<4]), input.count >= end {
+        while violation == nil, input.count >= 4, case let end = 4 + JuteCoding.number(input[..<4]), input.count >= end
+        {
             guard end >= 20 else { return violation = "a packet is too short" }
             receive(packet: Array(input[4..<end]), at: moment)
             input.removeFirst(end)
@@ -206,11 +207,12 @@ package final class ZooKeeperConversation: Conversation {
         if session == nil, case .connect(_, _, let timeout, _) = calls[0].request {
             if bytes.count != (timeout == 700 ? 36 : 37) { violation = "the greeting has the wrong size" }
             session = Session(
-                id: Jute.number(bytes[8..<16]), password: Array(bytes.dropFirst(20).prefix(16)),
-                timeoutMilliseconds: Jute.number(bytes[4..<8]))
+                id: JuteCoding.number(bytes[8..<16]), password: Array(bytes.dropFirst(20).prefix(16)),
+                timeoutMilliseconds: JuteCoding.number(bytes[4..<8]))
         } else {
             packet = ZooKeeperPacket(
-                xid: Jute.number(bytes[..<4]), zxid: Jute.number(bytes[4..<12]), error: Jute.number(bytes[12..<16]),
+                xid: JuteCoding.number(bytes[..<4]), zxid: JuteCoding.number(bytes[4..<12]),
+                error: JuteCoding.number(bytes[12..<16]),
                 body: Array(bytes[16...]))
         }
         trace?(answeredCount == 0 ? "gets session \(session?.id ?? 0)" : "gets \(packet)")

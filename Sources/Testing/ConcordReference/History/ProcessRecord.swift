@@ -29,7 +29,7 @@ package final class ProcessRecord {
     /// `nil` for a member without an audit log.
     package var auditLog: [AuditLine]?
     /// The page at the end of the run, after all clients have left.
-    package var metrics: MetricsPage?
+    package var metrics: ScrapedMetrics?
 
     package init(isAuditing: Bool) { auditLog = isAuditing ? [] : nil }
 }

@@ -8,9 +8,9 @@ struct Retries {
     private struct Outcome {
         /// Equal for requests that ask for the same thing.
         let operation: Int
-        let reply: Reply
+        let reply: ModelReply
 
-        func replay(of operation: Int, _ model: Model) -> Reply {
+        func replay(of operation: Int, _ model: ClusterModel) -> ModelReply {
             guard operation == self.operation else { return Retries.refusal("idempotency_conflict", model) }
             var reply = reply
             reply.isReplayed = true
@@ -22,7 +22,7 @@ struct Retries {
     private var clients: [Substring: Client] = [:]
 
     /// Applies a request from the log, unless it has been applied before.
-    mutating func serve(_ request: APIRequest, operation: Int, on model: inout Model) -> Reply {
+    mutating func serve(_ request: APIRequest, operation: Int, on model: inout ClusterModel) -> ModelReply {
         if let denial = model.denial(of: request) { return denial }
         if let key = request.header("Idempotency-Key") {
             if let known = keys[key] { return known.replay(of: operation, model) }
@@ -55,12 +55,12 @@ struct Retries {
     }
 
     /// Sending the request again would only replay a stored refusal.
-    private static func stored(_ reply: Reply) -> Reply {
+    private static func stored(_ reply: ModelReply) -> ModelReply {
         reply.status == 507 ? reply.adding(["retryable": false]) : reply
     }
 
-    private static func refusal(_ code: String, _ model: Model) -> Reply {
-        var reply = Reply.problem(code)
+    private static func refusal(_ code: String, _ model: ClusterModel) -> ModelReply {
+        var reply = ModelReply.problem(code)
         reply.revision = model.revision
         return reply
     }

@@ -57,12 +57,12 @@ struct ZooKeeperWatches {
 
     private mutating func notify(_ event: Event, _ path: String, at revision: Int, isOptional: Bool = false) {
         let packet = ZooKeeperPacket(
-            xid: -1, zxid: revision, body: Jute.int(event.rawValue) + Jute.int(3) + Jute.text(path))
+            xid: -1, zxid: revision, body: JuteCoding.int(event.rawValue) + JuteCoding.int(3) + JuteCoding.text(path))
         due.append(Notification(packet: packet, isOptional: isOptional))
     }
 
     /// Returns the body of the reply to a request that does not enter the log.
-    mutating func serve(_ request: ZooKeeperRequest, from model: Model, as caller: ZooKeeperCaller)
+    mutating func serve(_ request: ZooKeeperRequest, from model: ClusterModel, as caller: ZooKeeperCaller)
         throws(ZooKeeperFailure) -> [UInt8]
     {
         switch request {
@@ -76,22 +76,22 @@ struct ZooKeeperWatches {
         case .multiRead(let reads):
             let results = reads.map { code, path in
                 do throws(ZooKeeperFailure) {
-                    return Jute.header(code.rawValue) + (try model.read(code, path, watches: false, as: caller))
+                    return JuteCoding.header(code.rawValue) + (try model.read(code, path, watches: false, as: caller))
                 } catch {
-                    return Jute.header(-1, error: error.rawValue) + Jute.int(error.rawValue)
+                    return JuteCoding.header(-1, error: error.rawValue) + JuteCoding.int(error.rawValue)
                 }
             }
-            return results.flat + Jute.endOfMulti
-        case .sync(let path): return Jute.text(path)
+            return results.flat + JuteCoding.endOfMulti
+        case .sync(let path): return JuteCoding.text(path)
         case .getEphemerals(let prefix):
             let paths = model.paths(ownedBy: caller.session).filter {
                 $0.hasPrefix(prefix) && model.allows(caller, "read", $0)
             }
-            return Jute.list(paths.map(Jute.text))
+            return JuteCoding.list(paths.map(JuteCoding.text))
         case .addWatch(let path, let isRecursive):
             guard model.allows(caller, "read", path) else { throw .noAuth }
             watches.insert(Watch(isRecursive ? .recursive : .persistent, path))
-            return Jute.int(0)
+            return JuteCoding.int(0)
         case .findWatches(let path, let type, let removes):
             let kinds: [[ZooKeeperRequest.WatchKind]] = [
                 [.children], [.data], ZooKeeperRequest.WatchKind.allCases, [.persistent], [.recursive],
@@ -106,7 +106,7 @@ struct ZooKeeperWatches {
         case .whoAmI:
             let user = caller.digest.map { [("digest", String($0.prefix { $0 != ":" }))] }
             let identities = [("ip", caller.address)] + (user ?? [])
-            return Jute.list(identities.map { Jute.text($0) + Jute.text($1) })
+            return JuteCoding.list(identities.map { JuteCoding.text($0) + JuteCoding.text($1) })
         case .malformed(_, _, let failure): throw failure
         case .connect, .write, .auth, .ping, .closeSession: break
         }
@@ -114,7 +114,9 @@ struct ZooKeeperWatches {
     }
 
     /// A one-shot watch fires at once if its node has changed while the client was away.
-    private mutating func restore(_ kind: ZooKeeperRequest.WatchKind, _ path: String, after zxid: Int, _ model: Model) {
+    private mutating func restore(
+        _ kind: ZooKeeperRequest.WatchKind, _ path: String, after zxid: Int, _ model: ClusterModel
+    ) {
         let missed: Event? =
             switch (kind, model.nodes[path]) {
             case (.data, nil), (.children, nil): .deleted

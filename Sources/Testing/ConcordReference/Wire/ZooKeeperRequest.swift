@@ -85,37 +85,44 @@ enum ZooKeeperRequest {
         if case .connect(let session, let password, let timeout, let zxid) = self {
             // Old clients send no read-only flag.
             let flag: [UInt8] = timeout == 700 ? [] : [0]
-            return Jute.buffer(
-                [Jute.int(0), Jute.long(zxid), Jute.int(timeout), Jute.long(session), Jute.buffer(password), flag].flat)
+            return JuteCoding.buffer(
+                [
+                    JuteCoding.int(0), JuteCoding.long(zxid), JuteCoding.int(timeout), JuteCoding.long(session),
+                    JuteCoding.buffer(password), flag,
+                ].flat)
         }
         let (type, body) = content
-        return Jute.buffer(Jute.int(xid) + Jute.int(type) + body.flat)
+        return JuteCoding.buffer(JuteCoding.int(xid) + JuteCoding.int(type) + body.flat)
     }
 
     private var content: (type: Int, body: [[UInt8]]) {
         switch self {
         case .write(let steps, false): return (steps[0].code.rawValue, [steps[0].bytes])
         case .write(let steps, true):
-            return (14, steps.map { Jute.header($0.code.rawValue) + $0.bytes } + [Jute.endOfMulti])
+            return (14, steps.map { JuteCoding.header($0.code.rawValue) + $0.bytes } + [JuteCoding.endOfMulti])
         case .read(let code, let path, let watches):
             return (
                 code.rawValue,
-                [Jute.text(path), code == .getACL || code == .getAllChildrenNumber ? [] : [watches ? 1 : 0]]
+                [JuteCoding.text(path), code == .getACL || code == .getAllChildrenNumber ? [] : [watches ? 1 : 0]]
             )
         case .multiRead(let reads):
-            return (22, reads.map { Jute.header($0.rawValue) + Jute.text($1) + [0] } + [Jute.endOfMulti])
-        case .sync(let path): return (9, [Jute.text(path)])
-        case .getEphemerals(let prefix): return (103, [Jute.text(prefix)])
-        case .addWatch(let path, let isRecursive): return (106, [Jute.text(path), Jute.int(isRecursive ? 1 : 0)])
+            return (
+                22, reads.map { JuteCoding.header($0.rawValue) + JuteCoding.text($1) + [0] } + [JuteCoding.endOfMulti]
+            )
+        case .sync(let path): return (9, [JuteCoding.text(path)])
+        case .getEphemerals(let prefix): return (103, [JuteCoding.text(prefix)])
+        case .addWatch(let path, let isRecursive):
+            return (106, [JuteCoding.text(path), JuteCoding.int(isRecursive ? 1 : 0)])
         case .findWatches(let path, let type, let removes):
-            return (removes ? 18 : 17, [Jute.text(path), Jute.int(type)])
+            return (removes ? 18 : 17, [JuteCoding.text(path), JuteCoding.int(type)])
         case .setWatches(let zxid, let all):
             let isOld = name == "setWatches"
             let lists = WatchKind.allCases.prefix(isOld ? 3 : 5).map { kind in
-                Jute.list(all.filter { $0.kind == kind }.map { Jute.text($0.path) })
+                JuteCoding.list(all.filter { $0.kind == kind }.map { JuteCoding.text($0.path) })
             }
-            return (isOld ? 101 : 105, [Jute.long(zxid)] + lists)
-        case .auth(let scheme, let credentials): return (100, [Jute.int(0), Jute.text(scheme), Jute.text(credentials)])
+            return (isOld ? 101 : 105, [JuteCoding.long(zxid)] + lists)
+        case .auth(let scheme, let credentials):
+            return (100, [JuteCoding.int(0), JuteCoding.text(scheme), JuteCoding.text(credentials)])
         case .malformed(let type, let body, _): return (type, [body])
         case .whoAmI: return (107, [])
         case .ping, .connect: return (11, [])
@@ -126,13 +133,16 @@ enum ZooKeeperRequest {
 
 extension ZooKeeperRequest.Step {
     fileprivate var bytes: [UInt8] {
-        let (data, entries) = (Jute.buffer(value), Jute.list(acl.map(\.bytes)))
+        let (data, entries) = (JuteCoding.buffer(value), JuteCoding.list(acl.map(\.bytes)))
         return switch code {
-        case .setData: [Jute.text(path), data, Jute.int(version)].flat
-        case .setACL: [Jute.text(path), entries, Jute.int(version)].flat
-        case .delete, .check: Jute.text(path) + Jute.int(version)
+        case .setData: [JuteCoding.text(path), data, JuteCoding.int(version)].flat
+        case .setACL: [JuteCoding.text(path), entries, JuteCoding.int(version)].flat
+        case .delete, .check: JuteCoding.text(path) + JuteCoding.int(version)
         default:
-            [Jute.text(path), data, entries, Jute.int(mode), code == .createTTL ? Jute.long(ttlMilliseconds) : []].flat
+            [
+                JuteCoding.text(path), data, entries, JuteCoding.int(mode),
+                code == .createTTL ? JuteCoding.long(ttlMilliseconds) : [],
+            ].flat
         }
     }
 }
@@ -156,7 +166,7 @@ struct ACLEntry: Equatable {
         return scheme == "ip" && number(halves[0]) >> hostBits == number(address) >> hostBits
     }
 
-    var bytes: [UInt8] { Jute.int(permissions) + Jute.text(scheme) + Jute.text(id) }
+    var bytes: [UInt8] { JuteCoding.int(permissions) + JuteCoding.text(scheme) + JuteCoding.text(id) }
 }
 
 /// A reply or a notification.
@@ -168,7 +178,7 @@ struct ZooKeeperPacket: Equatable {
 }
 
 /// ZooKeeper's record format.
-enum Jute {
+enum JuteCoding {
     static let endOfMulti = int(-1) + [1] + int(-1)
 
     static func int(_ number: Int) -> [UInt8] { Array(long(number).suffix(4)) }

@@ -50,7 +50,7 @@ extension ClusterSimulation {
             guard port.channels.isEmpty, gateway.admittedCount + gateway.queuedCount == 0, !gateway.isBusy,
                 !gateway.isWatching
             else { return problem("\(member.name) still works for clients that have left") }
-            member.ingress?.record?.metrics = MetricsPage(port.metrics)
+            member.ingress?.record?.metrics = ScrapedMetrics(port.metrics)
         }
     }
 

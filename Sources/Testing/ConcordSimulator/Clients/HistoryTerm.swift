@@ -59,7 +59,7 @@ extension Operation {
     }
 }
 
-extension Condition {
+extension WriteCondition {
     fileprivate var history: HistoryValue? {
         switch self {
         case .none: nil

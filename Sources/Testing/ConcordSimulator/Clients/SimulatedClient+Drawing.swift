@@ -179,7 +179,7 @@ extension SimulatedClient {
 
     private func drawCondition(
         _ key: Key, _ workload: ClientWorkload, _ random: inout SeededRandom
-    ) -> Condition {
+    ) -> WriteCondition {
         guard random.chance(percent: workload.conditionPercent) else { return .none }
         switch random.below(10) {
         case ..<2: return .absent

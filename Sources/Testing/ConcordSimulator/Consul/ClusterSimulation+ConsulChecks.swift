@@ -89,7 +89,7 @@ extension ClusterSimulation {
         return past
     }
 
-    private func check(_ call: ConsulCall, _ past: inout ConsulPast) -> String? {
+    private func check(_ call: ConsulExchange, _ past: inout ConsulPast) -> String? {
         let models = past.versions(at: call.revisions).map(\.version.model)
         func require(_ complaint: String, _ holds: (ConsulModel) -> Bool) -> String? {
             models.contains(where: holds) ? nil : complaint
@@ -143,7 +143,7 @@ extension ClusterSimulation {
     }
 
     private func check(
-        _ call: ConsulCall, _ subject: ConsulRequest.Subject, _ known: UInt64, _ wait: UInt64, isStale: Bool,
+        _ call: ConsulExchange, _ subject: ConsulRequest.Subject, _ known: UInt64, _ wait: UInt64, isStale: Bool,
         _ past: ConsulPast
     ) -> String? {
         let shown = call.lines(of: subject)
@@ -208,7 +208,7 @@ extension ConsulPast.Version {
     }
 }
 
-extension ConsulCall {
+extension ConsulExchange {
     /// Whether the client has learned nothing. Only the errors about a missing session or check are answers.
     fileprivate var isUnanswered: Bool {
         status == 0 || status == 429

@@ -15,7 +15,7 @@ struct ConsulWorkload {
     /// `nil` in a run without these clients.
     var settings: ConsulSettings?
     /// The calls that have ended, with or without an answer.
-    var calls: [ConsulCall] = []
+    var calls: [ConsulExchange] = []
     /// The highest revision that any member is known to have applied.
     var revision: UInt64 = 0
     var hasShortHistory = false
@@ -23,7 +23,7 @@ struct ConsulWorkload {
     var isHopeless = false
 }
 
-struct ConsulCall {
+struct ConsulExchange {
     let request: ConsulRequest
     let invokedAt: UInt64
     /// The call must take effect at one of these revisions.
@@ -72,7 +72,7 @@ final class ConsulClient: WireClient {
     private let number: Int
     private var requestsLeft = 60
     private var connection: WireConnection?
-    private var call: ConsulCall?
+    private var call: ConsulExchange?
     /// The last index of each subject.
     private var indexes: [ConsulRequest.Subject: UInt64] = [:]
     private var isDone = false
@@ -114,7 +114,7 @@ final class ConsulClient: WireClient {
         link.conversation.trace?("asks \(method) \(target) \(body)")
         connection.send(method, target, body: body)
         link.send(&connection.inFlight)
-        call = ConsulCall(
+        call = ConsulExchange(
             request: request, invokedAt: simulation.now, revisions: simulation.appliedRevision...UInt64.max)
     }
 
@@ -156,7 +156,7 @@ final class ConsulClient: WireClient {
         return true
     }
 
-    private func learn(from call: ConsulCall) {
+    private func learn(from call: ConsulExchange) {
         switch call.request {
         case .read(let subject, _, _, _) where call.index > 0:
             indexes[subject] = call.index

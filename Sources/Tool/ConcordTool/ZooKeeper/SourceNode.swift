@@ -85,7 +85,7 @@
         func imported(as key: Key) throws(SkipReason) -> ImportedNode {
             var node = ImportedNode(key: key, value: value)
             node.acl = try acl()
-            let times = 0..<Int64(DecimalText.limit)
+            let times = 0..<Int64(DecimalDigits.limit)
             guard times.contains(valueStat.createdAt), times.contains(valueStat.modifiedAt) else {
                 throw SkipReason("its ctime or mtime is out of range")
             }

@@ -145,8 +145,8 @@ import Testing
         #expect(min(counts[0], counts[1]) > Sweep.scaled(1_000), "\(counts)")
     }
 
-    @Test func `a history of 100,000 transactions is checked correctly`() {
-        var store = LargeStore(seed: 1, transactions: Sweep.size(100_000, debug: 1000))
+    @Test(.optimized) func `a history of 100,000 transactions is checked correctly`() {
+        var store = LargeStore(seed: 1, transactions: 100_000)
         #expect(ListAppendChecker.check(store.operations) == .valid)
         store.hideAnAcknowledgedAppend()
         #expect(ListAppendChecker.check(store.operations).violation?.operations.count ?? .max <= 4)

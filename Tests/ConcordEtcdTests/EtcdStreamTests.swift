@@ -18,6 +18,22 @@ import Testing
         _ = connection.call(("etcdserverpb.KV/Txn", ""), [WireMessage(EtcdTransaction(then: steps))])
     }
 
+    @Test func `a member that does not know a new token yet does not refuse its watch`() {
+        let etcd = EtcdHarness()
+        _ = etcd.issueToken("old", Right(.etcd, .read))
+        etcd.pass(100)
+        etcd.unreachable = [etcd.follower]
+        let token = etcd.issueToken("new", Right(.etcd, .read))
+        let connection = etcd.dial()
+        _ = connection.call(Self.watch, [creation()], metadata: [("token", token)])
+        var events = etcd.exchange(connection)
+        etcd.pass(1500)
+        etcd.unreachable = []
+        etcd.pass(1500)
+        events += etcd.exchange(connection)
+        #expect(messages(events).map { [$0.number(3, "created"), $0.number(4, "canceled")] } == [[1, 0]])
+    }
+
     @Test func `an unknown method is unimplemented, and the connection goes on`() {
         let etcd = EtcdHarness()
         let connection = etcd.dial()

@@ -1,12 +1,11 @@
-import ConcordScenarios
 import ConcordSimulator
 import Testing
 
 /// In a debug build, these runs check exclusive access in every module.
 @Suite struct SeedKindTests {
-    @Test(arguments: 0...11 as ClosedRange<UInt64>) func `a seed of every kind is clean`(billions: UInt64) {
-        let seed = billions * 1_000_000_000 + 1
-        let result = SeedResult.runScenario(seed: seed) ?? SeedResult.run(SimulationPlan(seed: seed))
+    /// The episodes of the scenarios run in the targets of their modules.
+    @Test(arguments: [SeedKind.tree, .api, .holders, .mixed]) func `a seed of each model is clean`(kind: SeedKind) {
+        let result = SeedResult.run(SimulationPlan(seed: kind.seeds.lowerBound + 1))
         #expect(result.problems == [])
     }
 }

@@ -55,16 +55,15 @@ extension SeedResult {
         return SeedResult(scenario: seed, stepsCount: scenario.stepsCount, problems: problems)
     }
 
-    /// Each kind has a billion seeds.
     private static func kind(ofSeed seed: UInt64) -> (any Scenario.Type)? {
-        switch seed / 1_000_000_000 {
-        case 5: EtcdScenario.self
-        case 6: ConsulScenario.self
-        case 7: HTTPScenario.self
-        case 8: ZooKeeperScenario.self
-        case 9: StateScenario.self
-        case 10: ReplicaScenario.self
-        case 11: DNSScenario.self
+        switch SeedKind(of: seed) {
+        case .etcdScenario: EtcdScenario.self
+        case .consulScenario: ConsulScenario.self
+        case .httpScenario: HTTPScenario.self
+        case .zooKeeperScenario: ZooKeeperScenario.self
+        case .stateScenario: StateScenario.self
+        case .replicaScenario: ReplicaScenario.self
+        case .dnsScenario: DNSScenario.self
         default: nil
         }
     }

@@ -62,7 +62,13 @@ extension ReplicaScenario {
     private func expireToken() throws {
         let (leader, followers) = try formWithAccess()
         let (member, ttl) = (followers[0], 2000 + random.below(100))
-        let (caller, start) = (try createToken([Right(.backups, .read)], ttl: ttl, at: leader), cluster.now)
+        let isRotated = rotate(false, true)
+        let caller = try createToken([Right(.backups, .read)], ttl: isRotated ? nil : ttl, at: leader)
+        if isRotated {
+            let digest = [UInt8](repeating: 3, count: 32)
+            try apply(.access(.rotateToken(id: [0x62], digest: digest, overlapMilliseconds: ttl)), at: leader)
+        }
+        let start = cluster.now
         try cluster.pass(100)
         try isolate(member)
         let calls = [caller, .anonymous].map { cluster.send(Self.localBackup, to: member, as: $0) }

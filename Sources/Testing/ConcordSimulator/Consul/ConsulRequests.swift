@@ -82,7 +82,7 @@ package struct ConsulRequests {
 
     package mutating func session() -> ConsulSessionID {
         var id = random.draw(
-            from: sessions.isEmpty ? [ConsulSessionID(lease: LeaseID(1), secret: 1)] : sessions.suffix(3))
+            from: sessions.isEmpty ? [ConsulSessionID(lease: LeaseID(1 << 20), secret: 1)] : sessions.suffix(3))
         if random.chance(percent: 5) { id.secret ^= 1 }
         return id
     }

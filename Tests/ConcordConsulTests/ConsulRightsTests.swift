@@ -34,6 +34,17 @@ import Testing
         }
     }
 
+    @Test func `a member without a leader does not call a new token unknown, even in a stale read`() {
+        let consul = ConsulHarness(level: 5)
+        let old = consul.issueToken("old", Right(.services, .read))
+        consul.pass(100)
+        consul.unreachable = [consul.follower]
+        let new = consul.issueToken("new", Right(.services, .read))
+        consul.pass(5000)
+        #expect(consul.fetch("GET /v1/health/service/web?stale", token: old).status == 200)
+        #expect(consul.fetch("GET /v1/health/service/web?stale", token: new).status == 500)
+    }
+
     @Test func `a name with a slash is not below the right on its first part, and the members have one name`() {
         let consul = ConsulHarness(level: 5)
         let token = consul.issueToken("app", service(.write, "/web"), service(.write, "/Consul"))

@@ -165,8 +165,21 @@ final class ConsulCall {
     /// Goes on with a state that includes every write that was complete before now.
     func afterBarrier(isPatient: Bool = false, _ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
-        let isOptional = request.method == .get && allowsStale
-        let step = { [self] (state: StateMachine) in attempt { () throws(ConsulReply) in try body(state) } }
+        awaitBarrier(isOptional: request.method == .get && allowsStale, isPatient: isPatient, body)
+    }
+
+    private func awaitBarrier(
+        isOptional: Bool, isPatient: Bool, _ body: @escaping (StateMachine) throws(ConsulReply) -> Void
+    ) {
+        let step = { [self] (state: StateMachine) in
+            do throws(ConsulReply) {
+                try body(state)
+            } catch {
+                // A member that lags may not know a new token or right yet.
+                guard isOptional, error.response.status == 403 else { return respond(error) }
+                awaitBarrier(isOptional: false, isPatient: isPatient, body)
+            }
+        }
         if isOptional, !gateway.member.isReady { return frontEnd.barriers.appendReady(self, step) }
         if gateway.member.isInOutage { return respond(.noLeader) }
         frontEnd.barriers.append(self, isOptional: isOptional, isPatient: isPatient, step)

@@ -212,7 +212,7 @@ extension ConsulScenario {
         func refusalsCount() -> Int {
             var page = MetricsText()
             gateway.metrics.write(to: &page)
-            return MetricsPage(page.text).total("concord_overload_refusals_total", ["reason": reason]) ?? 0
+            return ScrapedMetrics(page.text).total("concord_overload_refusals_total", ["reason": reason]) ?? 0
         }
         let before = refusalsCount()
         try body()

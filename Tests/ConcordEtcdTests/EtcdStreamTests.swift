@@ -20,10 +20,10 @@ import Testing
 
     @Test func `a member that does not know a new token yet does not refuse its watch`() {
         let etcd = EtcdHarness()
-        _ = etcd.issueToken("old", Right(.etcd, .read))
+        _ = etcd.issueToken("old", Right(.read, etcd: EtcdRange([0], end: [0])))
         etcd.pass(100)
         etcd.unreachable = [etcd.follower]
-        let token = etcd.issueToken("new", Right(.etcd, .read))
+        let token = etcd.issueToken("new", Right(.read, etcd: EtcdRange([0], end: [0])))
         let connection = etcd.dial()
         _ = connection.call(Self.watch, [creation()], metadata: [("token", token)])
         var events = etcd.exchange(connection)

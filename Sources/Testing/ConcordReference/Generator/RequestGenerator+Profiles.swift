@@ -45,7 +45,8 @@ extension RequestGenerator {
             ]
         case .tenants, .besideGuests:
             return [
-                family(4, needed) { $0.writeNode() }, family(5) { $0.readNode() }, family(14) { $0.transaction() }, family(3, needed) { $0.orderedWrite() },
+                family(4, needed) { $0.writeNode() }, family(5) { $0.readNode() }, family(14) { $0.transaction() },
+                family(3, needed) { $0.orderedWrite() },
                 family(3) { $0.watch() }, family(4, needed) { $0.leaseRequest() }, family(3) { $0.lockRequest() },
                 family(1) { $0.guardRequest() }, family(14) { $0.topicRequest() },
                 family(usesTokens ? 8 : 0, needed) { $0.accessRequest() },
@@ -72,7 +73,9 @@ extension RequestGenerator {
     private func holderWrite() -> APIRequest {
         // This path is the one that is most often guarded.
         var request = chance(25) ? APIRequest(pick(["PUT", "DELETE"]), "/v1/kv/{path}", "a/b") : writeNode()
-        if request.header("Concord-Fencing-Token") == nil { addFencingTokens(request.path == "/a/b" ? 70 : 20, to: &request) }
+        if request.header("Concord-Fencing-Token") == nil {
+            addFencingTokens(request.path == "/a/b" ? 70 : 20, to: &request)
+        }
         return request
     }
 

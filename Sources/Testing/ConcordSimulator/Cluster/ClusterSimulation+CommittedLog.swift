@@ -73,7 +73,8 @@ extension ClusterSimulation {
             }
             operations.append(
                 CommittedOperation(
-                    revision: Int64(agreed.outcome.revision.rawValue), function: recorded.function, key: .text(recorded.key.text),
+                    revision: Int64(agreed.outcome.revision.rawValue), function: recorded.function,
+                    key: .text(recorded.key.text),
                     argument: recorded.argument))
         }
         return (operations.map(foreign.removed), foreign)

@@ -76,7 +76,9 @@ final class EtcdClient: WireClient {
     }
 
     /// gRPC's libraries send no call before the server's settings.
-    func awaitedRequest(on link: WireLink) -> UInt64? { speaksJSON || link.channel.sentBytes > 0 ? call?.invokedAt : nil }
+    func awaitedRequest(on link: WireLink) -> UInt64? {
+        speaksJSON || link.channel.sentBytes > 0 ? call?.invokedAt : nil
+    }
 
     func leave() {
         if let call = call.take() { simulation.etcd.calls.append(call) }

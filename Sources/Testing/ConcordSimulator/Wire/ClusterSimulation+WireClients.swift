@@ -52,7 +52,9 @@ extension ClusterSimulation {
         }
         if [.etcd, .mixed].contains(plan.kind) { startEtcdClients() }
         if [.consul, .mixed].contains(plan.kind) { startConsulClients() }
-        if !plan.classes.isEmpty, plan.seed % 11 == 5 { events.schedule(.wire(.holdBack), at: SimulationPlan.wireStartMicroseconds + 300_000) }
+        if !plan.classes.isEmpty, plan.seed % 11 == 5 {
+            events.schedule(.wire(.holdBack), at: SimulationPlan.wireStartMicroseconds + 300_000)
+        }
     }
 
     func checkWireClients() {
@@ -82,7 +84,9 @@ extension ClusterSimulation {
     private func holdBackFollower() {
         guard let laggard = members.first(where: { $0.isUp && !$0.isLeader }) else { return }
         traceEvent("\(laggard.name) is held back")
-        for other in members where other !== laggard { network.slow(from: other.position, to: laggard.position, byMicroseconds: 170_000) }
+        for other in members where other !== laggard {
+            network.slow(from: other.position, to: laggard.position, byMicroseconds: 170_000)
+        }
         wire.laggard = laggard
     }
 
@@ -117,7 +121,8 @@ extension ClusterSimulation {
     private func connect(_ seat: WireSeat) {
         var random = SeededRandom(seed: wire.random.below(.max))
         let laggard = wire.laggard != nil && healing == nil && chance(50) ? wire.laggard : nil
-        guard let member = laggard ?? drawMember(&random), !member.isPaused, member.running?.shutdown.isUnderWay == false,
+        guard let member = laggard ?? drawMember(&random), !member.isPaused,
+            member.running?.shutdown.isUnderWay == false,
             let ingress = member.ingress
         else { return }
         openTurn(of: member)
@@ -242,14 +247,18 @@ extension ClusterSimulation {
 
     /// A member that stops as planned answers what it has received, if only with an error.
     func checkOwesNothing(_ link: WireLink) {
-        guard plan.hasTrueClocks, let owed = link.owedRequest, owed == link.seat.client.awaitedRequest(on: link) else { return }
+        guard plan.hasTrueClocks, let owed = link.owedRequest, owed == link.seat.client.awaitedRequest(on: link) else {
+            return
+        }
         problem("\(link.member.name) stops without answering what \(link.seat.name) has asked at \(owed) µs")
     }
 
     func beginShutdown(of member: SimulatedMember) {
         for link in wire.links where link.member === member {
             let hasArrived = link.process == member.process && link.conversation.output.isEmpty
-            if hasArrived, !link.conversation.isHindered { link.owedRequest = link.seat.client.awaitedRequest(on: link) }
+            if hasArrived, !link.conversation.isHindered {
+                link.owedRequest = link.seat.client.awaitedRequest(on: link)
+            }
             link.conversation.isHindered = true
         }
         openTurn(of: member)

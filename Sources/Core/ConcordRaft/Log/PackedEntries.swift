@@ -1,6 +1,6 @@
 /// Consecutive entries of one term and kind, which take eight bytes each while they are evicted.
 struct PackedEntries: Sendable {
-    private struct Stub {
+    private struct Slot {
         /// The milliseconds since `clock`.
         var elapsed: UInt32
         var evictedBytes: UInt32
@@ -13,8 +13,8 @@ struct PackedEntries: Sendable {
     private let term: Term
     private let clock: UInt64
     private let kind: EntryKind
-    private var stubs: [Stub] = []
-    /// The payloads in the order of `stubs`, up to the last one that is in memory.
+    private var slots: [Slot] = []
+    /// The payloads in the order of `slots`, up to the last one that is in memory.
     private var payloads: [[UInt8]] = []
 
     init(_ first: Entry) {
@@ -22,7 +22,7 @@ struct PackedEntries: Sendable {
         _ = append(first)
     }
 
-    var endIndex: LogIndex { LogIndex(firstIndex.rawValue + UInt64(stubs.count)) }
+    var endIndex: LogIndex { LogIndex(firstIndex.rawValue + UInt64(slots.count)) }
     var cachedBytes: Int { payloads.reduce(0) { $0 + $1.count } }
 
     /// Setting an entry changes only whether it is evicted.
@@ -30,14 +30,14 @@ struct PackedEntries: Sendable {
         get {
             let offset = offset(of: index)
             var entry = Entry(
-                index: index, term: term, clock: clock + UInt64(stubs[offset].elapsed), kind: kind,
+                index: index, term: term, clock: clock + UInt64(slots[offset].elapsed), kind: kind,
                 payload: offset < payloads.count ? payloads[offset] : [])
-            entry.evictedBytes = stubs[offset].evictedBytes
+            entry.evictedBytes = slots[offset].evictedBytes
             return entry
         }
         set {
             let offset = offset(of: index)
-            stubs[offset].evictedBytes = newValue.evictedBytes
+            slots[offset].evictedBytes = newValue.evictedBytes
             guard offset < payloads.count || !newValue.payload.isEmpty else { return }
             while payloads.count <= offset { payloads.append([]) }
             payloads[offset] = newValue.payload
@@ -48,10 +48,10 @@ struct PackedEntries: Sendable {
 
     /// - Returns: false if the entry does not fit.
     mutating func append(_ entry: Entry) -> Bool {
-        guard entry.term == term, entry.kind == kind, stubs.count < Self.countMax,
+        guard entry.term == term, entry.kind == kind, slots.count < Self.countMax,
             let elapsed = UInt32(exactly: entry.clock - clock)
         else { return false }
-        stubs.append(Stub(elapsed: elapsed, evictedBytes: 0))
+        slots.append(Slot(elapsed: elapsed, evictedBytes: 0))
         self[entry.index] = entry
         return true
     }
@@ -59,8 +59,8 @@ struct PackedEntries: Sendable {
     mutating func keep(_ range: Range<LogIndex>) {
         let range = range.clamped(to: firstIndex..<endIndex)
         let offsets = offset(of: range.lowerBound)..<offset(of: range.upperBound)
-        guard offsets != stubs.indices else { return }
-        stubs = Array(stubs[offsets])
+        guard offsets != slots.indices else { return }
+        slots = Array(slots[offsets])
         payloads = Array(payloads[offsets.clamped(to: payloads.indices)])
         firstIndex = range.lowerBound
     }

@@ -17,6 +17,8 @@ await() { until eval "$1" >/dev/null 2>&1; do sleep 0.1; done; }
 
 # Waits for the line "ready", as a reader does.
 cluster() {
+    # A background job opens its log late, so the "ready" of an earlier cluster could still be there.
+    rm -f dev.log
     concordd dev "$@" >dev.log 2>&1 &
     dev=$!
     await "grep '^ready' dev.log"

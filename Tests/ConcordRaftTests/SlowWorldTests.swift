@@ -79,6 +79,44 @@ struct SlowWorldTests {
         #expect((waits ? 750...1000 : 250...500).contains(node.now - start))
     }
 
+    /// A candidate of term 2 with a quick disk, which hangs once, while it stores the vote.
+    private func candidateAfterHang() -> TestNode {
+        var node = follower(afterGap: 50)
+        node.passDeadline()
+        node.diskIsHeld = true
+        node.receive(message(2, 1, 1, preVoteResponse(2, true)))
+        node.turn(at: node.now + 5000)
+        _ = node.finishWrites()
+        node.diskIsHeld = false
+        return node
+    }
+
+    @Test(arguments: [(false, false, 250...1000), (true, false, 750...1500), (true, true, 10_000...12_000)])
+    func `one hang prolongs no wait for a member that may be gone`(
+        hasRival: Bool, rivalTriesAgain: Bool, wait: ClosedRange<Int>
+    ) {
+        var node = candidateAfterHang()
+        let start = node.now
+        node.receive(message(3, 1, 2, voteResponse(2, false)))
+        if hasRival { node.receive(message(3, 1, 2, voteRequest(0, 0))) }
+        if rivalTriesAgain { node.receive(message(3, 1, 3, preVoteRequest(0, 0))) }
+        while node.role != .preCandidate { node.passDeadline() }
+        #expect(wait.contains(Int(node.now - start)))
+    }
+
+    @Test func `a stalled process is not taken for a slow disk`() {
+        var node = TestNode(1)
+        node.passDeadline()
+        node.diskIsHeld = true
+        node.receive(message(2, 1, 0, preVoteResponse(1, true)))
+        let start = node.now + 5000
+        node.raft.allowForStall(now: start)
+        node.turn(at: start)
+        _ = node.finishWrites()
+        while node.role == .candidate { node.passDeadline() }
+        #expect(node.now - start <= 1000)
+    }
+
     @Test func `a member names what keeps it from having a leader`() {
         var node = TestNode(1)
         node.passDeadline()

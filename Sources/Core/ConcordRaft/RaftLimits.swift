@@ -25,6 +25,8 @@ package enum RaftLimits {
     package static let marginTimeoutsMax: UInt64 = 6
     /// The most that is added to a wait for disks because writes are slow: four writes of two seconds.
     package static let diskAllowanceMillisecondsMax: UInt64 = 8000
+    /// A shorter delay of a write is never taken for a hang, since its allowance costs an election little.
+    static let diskOutlierMillisecondsMin: UInt64 = 500
     /// The maximum number of pending read barriers.
     package static let barriersMax = 65_536
 }

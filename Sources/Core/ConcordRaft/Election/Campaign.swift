@@ -20,11 +20,17 @@ struct ContestedElection: Sendable {
     private var best: (last: LastEntry, id: MemberID)?
     /// When the latest rival appeared; `nil` while there is only one candidate.
     private var contestedAt: UInt64?
+    /// Whether the best candidate has shown that it is still there.
+    private(set) var isBestTryingAgain = false
 
     mutating func add(_ candidate: MemberID, last: LastEntry, in term: Term, now: UInt64) {
         if term > self.term { self = ContestedElection(term: term) }
         if let best, best.id != candidate { contestedAt = now }
         if best.map({ (last, candidate) > $0 }) ?? true { best = (last, candidate) }
+    }
+
+    mutating func heardPreVote(of member: MemberID, for term: Term) {
+        if term > self.term, member == best?.id { isBestTryingAgain = true }
     }
 
     /// Since when this member has had to let a better candidate go first; `nil` if it need not.

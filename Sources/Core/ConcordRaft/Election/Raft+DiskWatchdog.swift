@@ -17,6 +17,9 @@ extension Raft {
         min(4 * persistence.writeMilliseconds, settings.diskAllowanceMillisecondsMax)
     }
 
+    /// The same for a member that may be gone. One hang of this disk is no reason to wait for such a member.
+    var usualDiskAllowance: UInt64 { min(4 * persistence.usualWriteMilliseconds, diskAllowance) }
+
     /// A disk that is always slow does not hang.
     @inline(__always) private var diskHangTimeout: UInt64 {
         settings.diskHangTimeoutMilliseconds + diskAllowance

@@ -28,7 +28,8 @@ extension Raft {
     /// Whether an election waits for this member's disk, or for those of the members that have encouraged it to
     /// campaign. That election has not had its chance yet, so this member neither starts nor supports another one.
     private var awaitsDisks: Bool {
-        isStoringVote || !campaign.awaited.isEmpty && now < timer.voteStoredAt + (isVoteSplit ? 1 : 2) * diskAllowance
+        guard !isStoringVote, !campaign.awaited.isEmpty else { return isStoringVote }
+        return now < timer.voteStoredAt + (isVoteSplit ? usualDiskAllowance : 2 * diskAllowance)
     }
 
     /// Whether a quorum has answered this candidate without electing it. A member that is still awaited may be gone.
@@ -43,7 +44,8 @@ extension Raft {
     /// The rival needs up to two timeouts and a round trip to try again, and must then store its vote.
     private var defersToRival: Bool {
         guard let since = contest.deferringSince(id, in: term) else { return false }
-        return now < max(since, timer.voteStoredAt) + settings.marginMillisecondsMax / 2 + 2 * diskAllowance
+        let allowance = contest.isBestTryingAgain ? diskAllowance : usualDiskAllowance
+        return now < max(since, timer.voteStoredAt) + settings.marginMillisecondsMax / 2 + 2 * allowance
     }
 
     @inline(__always) var isStoringVote: Bool {
@@ -159,13 +161,14 @@ extension Raft {
         if isQuorum(votes + [member]) { becomeLeader() }
     }
 
-    /// Answers a pre-vote request. Apart from `yieldPreVote`, this changes no state and resets no timer. Otherwise a
+    /// Answers a pre-vote request. Apart from `yieldPreVote`, this resets no timer. Otherwise a
     /// member that can never win could keep the others from campaigning.
     mutating func handlePreVoteRequest(_ message: Message, _ request: Message.VoteRequest) {
         let isFree = !awaitsDisks || givesWay(to: message.from)
         let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
         // A candidate that gives way withdraws. If late votes still elected it, the requester would depose it at once.
         if granted, awaitsDisks { becomeFollower(of: nil) }
+        contest.heardPreVote(of: message.from, for: message.term)
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)
         if role == .leader { leaderState.lastCampaignAt = now }

@@ -28,6 +28,11 @@ struct PersistenceTracker: Sendable {
     private(set) var writeMilliseconds: UInt64 = 0
     /// The writes up to this one were pending while the process stalled, so their times say nothing about the disk.
     private var lastUntimed = WriteSequence.zero
+    /// Set while the disk may just have hung once: the average before that, and the last write that had to wait for it.
+    private var outlier: (usualMilliseconds: UInt64, through: WriteSequence)?
+
+    /// The average without a delay that no later write has confirmed yet.
+    var usualWriteMilliseconds: UInt64 { outlier?.usualMilliseconds ?? writeMilliseconds }
 
     init(durableIndex: LogIndex) {
         self.durableIndex = durableIndex
@@ -94,8 +99,21 @@ struct PersistenceTracker: Sendable {
         durableIndex = max(durableIndex, pending[count - 1].reach)
         if pending[0].sequence > lastUntimed {
             let taken = now - pending[0].issuedAt
+            if outlier != nil || taken > RaftLimits.diskOutlierMillisecondsMin, !isFirst { followOutlier(taken) }
             writeMilliseconds = isFirst ? taken : (3 * writeMilliseconds + taken) / 4
         }
         pending.discardFirst(count)
+    }
+
+    /// The first write after an outlier tells a hang, which is forgotten, from a disk that has become slow.
+    @inline(never) private mutating func followOutlier(_ taken: UInt64) {
+        let isUnusual = taken > RaftLimits.diskOutlierMillisecondsMin + 4 * usualWriteMilliseconds
+        guard let outlier else {
+            if isUnusual { outlier = (writeMilliseconds, lastIssued) }
+            return
+        }
+        guard pending[0].sequence > outlier.through else { return }
+        if !isUnusual, 8 * taken < writeMilliseconds { writeMilliseconds = outlier.usualMilliseconds }
+        self.outlier = nil
     }
 }

@@ -44,7 +44,7 @@ extension Replica {
         var commands = 0
         var bytes = 0
         while let entry = backlog.first, commands < start.appliedCommandsPerTurn,
-            bytes < ReplicaLimits.appliedBytesPerTurn, !isHalting, !tracksChanges || !watchersMustRead()
+            bytes < ReplicaLimits.appliedBytesPerTurn, !isHalting, !polls.tracksChanges || !watchersMustRead()
         {
             var estimate = 0
             let evictedBefore = state.eventCounts().evicted
@@ -69,7 +69,7 @@ extension Replica {
         precondition(entry.index == appliedIndex.next, "an entry was applied out of order")
         if entry.kind == .commands {
             guard decodeCommands(entry) else { return nil }
-            if tracksChanges, state.revision > polls.notifiedRevision, decoded.hasBulk { return dropDecoded() }
+            if polls.tracksChanges, state.revision > polls.notifiedRevision, decoded.hasBulk { return dropDecoded() }
             if let threshold = start.jobThreshold {
                 estimate = estimatedWork(of: entry, limit: threshold)
                 guard estimate <= threshold else { return applyOnCopy(entry, estimate: &estimate, limit: threshold) }
@@ -136,7 +136,6 @@ extension Replica {
         appliedIndex = entry.index
         let bytes = UInt64(entry.payload.count + Entry.overheadBytes)
         snapshots.applied(bytes: bytes)
-        heldLogBytes += bytes
     }
 
     mutating func finishFirstEntry(changes: Int) {

@@ -8,12 +8,12 @@ import ConcordStorage
 
 /// Tracks whether the local disk is full and, on the leader, which followers' disks are.
 struct DiskSpaceTracker: Sendable {
-    var isFull = false
+    private(set) var isFull = false
     /// When to next report the full disk to the leader.
     private(set) var reportDueAt = UInt64.max
     /// When each member last reported a full disk.
     private var fullSince: [MemberID: UInt64] = [:]
-    var transferRotation = TransferTargetRotation()
+    private var transferRotation = TransferTargetRotation()
 
     var nextDeadline: UInt64 { reportDueAt }
 
@@ -25,6 +25,13 @@ struct DiskSpaceTracker: Sendable {
     mutating func follow(_ raftStatus: RaftStatus, now: UInt64) {
         transferRotation = TransferTargetRotation(notBefore: now + ReplicaLimits.fullDiskReportMilliseconds)
         reportDueAt = isFull && raftStatus.role == .follower && raftStatus.leader != nil ? 0 : .max
+    }
+
+    mutating func measured(isFull: Bool) { self.isFull = isFull }
+
+    mutating func nextTarget(of candidates: [MemberID], now: UInt64) -> MemberID? {
+        precondition(isFull, "only a full disk is a reason to hand over")
+        return transferRotation.next(of: candidates, now: now, pause: ReplicaLimits.fullDiskTransferMilliseconds)
     }
 
     mutating func reportAgain(at time: UInt64) { reportDueAt = time }
@@ -60,7 +67,7 @@ extension Replica {
     /// Handles the local disk becoming full or having free space again.
     mutating func diskSpace(isFull: Bool) {
         guard isFull != space.isFull else { return }
-        space.isFull = isFull
+        space.measured(isFull: isFull)
         guard let leader = raftStatus.leader, leader != record.id else { return }
         send(.diskSpace(isFull: isFull), to: leader)
         space.reportAgain(at: isFull ? now + ReplicaLimits.fullDiskReportMilliseconds : .max)
@@ -84,8 +91,7 @@ extension Replica {
         let candidates = transferCandidates {
             !space.isFull($0, now: now) && !comparison.isDiverged($0)
         }
-        let pause = ReplicaLimits.fullDiskTransferMilliseconds
-        guard let target = space.transferRotation.next(of: candidates, now: now, pause: pause) else { return }
+        guard let target = space.nextTarget(of: candidates, now: now) else { return }
         _ = self.raft?.transferLeadership(to: target)
     }
 

@@ -6,13 +6,8 @@ import ConcordStorage
 extension Replica {
     /// Evicts old entries, and asks the disk for those that are needed again.
     mutating func manageLogCache() {
-        if let index = unreadableThrough, let newest = snapshots.newest?.identity.index, newest >= index,
-            newest <= appliedIndex
-        {
-            // Followers get the snapshot instead. The files stay until two snapshots cover them.
-            raft?.release(upTo: newest)
-            unreadableThrough = nil
-        }
+        // Followers get the snapshot instead. The files stay until two snapshots cover them.
+        if let index = snapshots.takeCoverOfUnreadable(applied: appliedIndex) { raft?.release(upTo: index) }
         // Reading is faster than applying, so it waits until the backlog is short.
         if backlog.bytes < RaftLimits.inflightBytesMax, !isStateDiverged { raft?.readUndeliveredEntries() }
         let reader = logBackup?.replay.index.next
@@ -29,6 +24,6 @@ extension Replica {
     mutating func logUnreadable(from first: LogIndex) {
         guard first <= appliedIndex else { return effects.halt = .unreadableLog(first) }
         raft?.entriesUnreadable(from: first)
-        unreadableThrough = appliedIndex
+        snapshots.logIsUnreadable(through: appliedIndex)
     }
 }

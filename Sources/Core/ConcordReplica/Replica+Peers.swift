@@ -29,7 +29,7 @@ extension Replica {
         guard case .raft(let message) = message else { return receive(other: message, from: sender) }
         guard message.from == sender, message.to == record.id else { return }
         notifyIfRemoved(sender)
-        if !hasCaughtUp, withholdsVote(message) { return }
+        if !reads.hasCaughtUp, withholdsVote(message) { return }
         raft?.receive(message)
     }
 

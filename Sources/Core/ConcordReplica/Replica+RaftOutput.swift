@@ -34,8 +34,7 @@ extension Replica {
             for barrier in exchange(&raftOutput.readyBarriers, with: []) { reads.ready(barrier) }
         }
         if !raftOutput.lostBarriers.isEmpty {
-            for barrier in exchange(&raftOutput.lostBarriers, with: []) { reads.lost(barrier) }
-            nextBarrierAt = now + ReplicaLimits.refusedRetryMilliseconds
+            for barrier in exchange(&raftOutput.lostBarriers, with: []) { reads.lost(barrier, now: now) }
         }
         if let raftStatus = raftOutput.raftStatus.take() { raftStatusChanged(to: raftStatus) }
         if let transfer = raftOutput.abandonedTransfer.take() { transferAbandoned(transfer) }
@@ -49,8 +48,8 @@ extension Replica {
         self.raftStatus = raftStatus
         noteLeaderURL()
         outage.follow(raftStatus, now: now)
-        nextBarrierAt = nil
-        leaderOperationsMayBeDue = true
+        reads.resumeBarriers(dueBy: .max)
+        proposals.reconsider()
         effects.notices.append(.raftStatus(raftStatus))
         // Resend the keep-alives and position requests that went to the old leader.
         keepAlives.askAgain(askedUntil: UInt64.max)

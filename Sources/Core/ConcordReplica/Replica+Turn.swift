@@ -63,14 +63,14 @@ extension Replica {
         let hasChanged = exchange(&followedStateVersion, with: stateVersion) != stateVersion
         if hasChanged { followHiddenLeases() }
         startTrackingLeases()
-        if hasChanged || polls.count > 0 || tracksChanges { wakePolls() }
+        if hasChanged || polls.hasListeners { wakePolls() }
     }
 
     /// Makes the leader's own proposals, which derive from the state just applied. A configuration is in force as soon
     /// as it is appended, so the connections follow at once.
     private mutating func leadCluster() {
         if isLeader, state.membership.change.isSet { driveMembership() }
-        if isLeader, leaderOperationsMayBeDue { proposeLeaderOperations() }
+        if isLeader, proposals.mayBeDue { proposeLeaderOperations() }
         processRaftOutput()
         if !peers.follows(configurationAt: raftPosition.configurationIndex) { followConfiguration() }
         if now >= outage.nextReport { reportMovedMembers() }
@@ -87,7 +87,7 @@ extension Replica {
 
     /// Answers reads last, so that they see this turn's entries and barriers, and the woken polls are among them.
     private mutating func answerRequests() {
-        if let index = reads.firstConfirmed, index <= appliedIndex { hasCaughtUp = true }
+        reads.follow(applied: appliedIndex)
         if reads.hasConfirmed { answerReads() }
         if logBackup.isSet { continueLogBackup() }
     }
@@ -96,7 +96,7 @@ extension Replica {
     private mutating func finishTurn() {
         // Installing or releasing a snapshot, or a backup of the log, may have changed what there is to do.
         if raftMayHaveOutput { raftPosition = consensus?.takePosition() ?? raftPosition }
-        if raftPosition.hasCacheWork || unreadableThrough != nil { manageLogCache() }
+        if raftPosition.hasCacheWork || snapshots.unreadableThrough != nil { manageLogCache() }
         noteClusterClock(raftPosition.clusterClock)
     }
 }

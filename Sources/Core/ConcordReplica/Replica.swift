@@ -47,7 +47,7 @@ package struct Replica: Sendable {
 
     var now: UInt64
     var wallMilliseconds: UInt64 = 0
-    var lastClusterClock: (value: UInt64, seenAt: UInt64) = (.max, 0)
+    var clockEstimate = ClockEstimate()
     var raftStatus: RaftStatus
     var outage: Outage
     var peers = PeerDirectory()
@@ -67,12 +67,7 @@ package struct Replica: Sendable {
 
     // Reads.
     var reads: ReadTable
-    /// When to retry after a rejected read barrier. No barrier starts while this is set.
-    var nextBarrierAt: UInt64?
     var positionReads: PositionReads
-    /// Whether this member has applied the index of a read barrier since it started. Local reads wait for this: before
-    /// restarting, the member may have served entries that were durable only on other members.
-    var hasCaughtUp = false
     var logBackup: LogBackup?
 
     // Leases and locks.
@@ -80,11 +75,6 @@ package struct Replica: Sendable {
     var leaseExpiry = LeaseExpiry()
     var lockWaits = LockWaits()
     var polls = PollTable()
-    var tracksChanges = false
-    /// Whether a snapshot replaced the state in this turn.
-    var stateWasReplaced = false
-    /// Set during shutdown, when long polls and lock waits return immediately.
-    var endsWaits = false
 
     // Health checks.
     var probes: ProbeTable
@@ -104,15 +94,11 @@ package struct Replica: Sendable {
     var snapshots: SnapshotTracker
     var snapshotTransfers = SnapshotTransfers()
     var incoming: IncomingSnapshot?
-    /// Bytes of entries applied since the log was last compacted.
-    var heldLogBytes: UInt64 = 0
-    /// The applied index when the disk last failed to deliver an entry, until a snapshot covers it.
-    var unreadableThrough: LogIndex?
 
     var durability = DurabilityGate()
-    var nextRequestCheck: UInt64 = 0
+    private var nextRequestCheck: UInt64 = 0
     /// The requests that `dropAbandoned` has yet to look for.
-    var abandoned: Set<RequestID> = []
+    private(set) var abandoned: Set<RequestID> = []
 
     // Divergence detection.
     var comparison: HashComparison
@@ -120,21 +106,11 @@ package struct Replica: Sendable {
     var divergence: Divergence
     var snapshotRequests = SnapshotRequests()
 
-    // Leader operations.
-    /// The position of the last leader operation this member proposed.
-    var lastLeaderOperation = (term: Term.zero, index: LogIndex.zero)
-    /// Whether the leader must recheck for due operations.
-    var leaderOperationsMayBeDue = true
+    var proposals = LeaderProposals()
 
     // Disk space and memory.
     var space = DiskSpaceTracker()
     var vitals = VitalsBoard()
-
-    // Membership.
-    /// The position of the last membership command this member proposed.
-    var lastMembershipCommand = (term: Term.zero, index: LogIndex.zero)
-    /// Whether the batch being built contains a membership command.
-    var batchHasMembershipCommand = false
 
     package init(_ start: ReplicaStart) {
         self.start = start
@@ -192,7 +168,7 @@ package struct Replica: Sendable {
         case .resign: raft?.resign()
         case .stepDown: stepDown()
         case .endWaits:
-            endsWaits = true
+            polls.endWaits()
             cutPollsShort()
             endLockWaits(dueBy: .max)
         }
@@ -208,7 +184,7 @@ package struct Replica: Sendable {
     @inline(__always) func ownDeadline(clock: UInt64) -> UInt64 {
         if !backlog.isEmpty && entryJob == nil || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
         var deadline = writes.nextDeadline
-        deadline = min(deadline, nextBarrierAt ?? .max)
+        deadline = min(deadline, reads.nextBarrierAt ?? .max)
         deadline = min(deadline, nextStateCheck)
         deadline = min(deadline, space.nextDeadline)
         deadline = min(deadline, snapshots.nextDeadline(after: now))
@@ -246,7 +222,7 @@ package struct Replica: Sendable {
             if self.now >= stalls.nextCheck { reportStalledMembers() }
         }
         writes.tick(now: self.now)
-        if let at = nextBarrierAt, at <= self.now { nextBarrierAt = nil }
+        reads.resumeBarriers(dueBy: self.now)
         if self.now >= nextStateCheck { checkState() }
     }
 

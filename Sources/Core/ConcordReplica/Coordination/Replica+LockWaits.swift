@@ -18,7 +18,7 @@ extension Replica {
         // A retry gets the stored "queued" outcome even if the lock has been granted since.
         settle(claim)
         // A new waiter would delay shutdown.
-        if endsWaits { endLockWaits(dueBy: .max) }
+        if polls.endsWaits { endLockWaits(dueBy: .max) }
         return true
     }
 

@@ -7,10 +7,10 @@ extension Replica {
     /// Answers a long poll if there is a message or an error to report, and parks it otherwise.
     mutating func answerPoll(_ read: PendingRead, _ poll: Poll, for messages: TopicRead, stepsTaken: inout Int) {
         let answer = answer(poll.query, stepsTaken: &stepsTaken)
-        guard now < poll.until, !endsWaits, case .topic(.page(let page)) = answer, page.messages.isEmpty else {
+        guard now < poll.until, !polls.endsWaits, case .topic(.page(let page)) = answer, page.messages.isEmpty else {
             return reply(read.request, .answer(answer))
         }
-        if polls.count == 0, !tracksChanges { polls.markSeen(state) }
+        if !polls.hasListeners { polls.markSeen(state) }
         var (poll, messages) = (poll, messages)
         messages.from = .offset(page.next)
         poll.query = .topic(.messages(messages))

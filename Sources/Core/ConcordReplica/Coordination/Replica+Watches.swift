@@ -91,8 +91,8 @@ extension Replica {
 
     /// Sets whether each turn reports its changes, which is needed while watches exist. Call before the turn's inputs.
     package mutating func trackChanges(_ isWatched: Bool) {
-        if isWatched, !tracksChanges { polls.markSeen(state) }
-        tracksChanges = isWatched
+        if isWatched, !polls.tracksChanges { polls.markSeen(state) }
+        polls.trackChanges(isWatched)
     }
 
     /// Whether watchers must read this turn's changes before another entry is applied.
@@ -100,7 +100,7 @@ extension Replica {
     /// An entry's events are only guaranteed to stay in the history until the next entry begins. A turn therefore ends
     /// after an entry that fills the history, and before one that might.
     @inline(__always) var mustNotifyWatchers: Bool {
-        tracksChanges && state.revision > polls.notifiedRevision && state.fillsHistory(since: polls.historyMark)
+        polls.tracksChanges && state.revision > polls.notifiedRevision && state.fillsHistory(since: polls.historyMark)
     }
 
     /// Returns the starting point of a watch whose read barrier has completed.

@@ -79,7 +79,7 @@ extension Replica {
             settleClaims()
         } else {
             settleAllClaims()
-            stateWasReplaced = true
+            polls.stateWasReplaced()
         }
         finishFirstEntry(changes: applied.changesCount)
     }

@@ -43,13 +43,13 @@ extension Replica {
         let before = targets
         guard peers.record(peer) else { return }
         noteLeaderURL()
-        leaderOperationsMayBeDue = true
+        proposals.reconsider()
         if peers.isMember(peer.id), targets != before { effects.targets = targets }
     }
 
     /// Refreshes the dial targets and rechecks for due operations after a leader operation is applied.
     mutating func leaderOperationApplied() {
-        leaderOperationsMayBeDue = true
+        proposals.reconsider()
         effects.targets = targets
         noteLeaderURL()
     }
@@ -59,20 +59,15 @@ extension Replica {
     /// Proposes any due leader operations, valid only in this term. To avoid deciding on stale state, the leader first
     /// waits until the first entry of its term and its previous operations are applied.
     mutating func proposeLeaderOperations() {
-        guard leaderOperationsMayBeDue, mayShareState, effects.halt == nil, raftStatus.role == .leader, let raft,
+        guard proposals.mayBeDue, mayShareState, effects.halt == nil, raftStatus.role == .leader, let raft,
             let start = raft.leadershipStart,
             appliedIndex >= start,
-            lastLeaderOperation.term != raftStatus.term || appliedIndex >= lastLeaderOperation.index
+            proposals.operation.isSettled(in: raftStatus.term, applied: appliedIndex)
         else { return }
         let decisions = dueLeaderOperations(raft.configuration)
-        guard !decisions.isEmpty else {
-            leaderOperationsMayBeDue = false
-            return
-        }
-        // A rejected proposal is recomputed in the next turn.
-        guard case .accepted(let index, let term) = proposeAsLeader(decisions) else { return }
-        lastLeaderOperation = (term, index)
-        leaderOperationsMayBeDue = false
+        guard !decisions.isEmpty else { return proposals.foundNothingDue() }
+        let result = proposeAsLeader(decisions)
+        proposals.proposedOperations(result)
     }
 
     /// Proposes one entry of operations that are valid only in this term.

@@ -75,7 +75,7 @@ extension Replica {
     private var dueConfiguration: Configuration? {
         guard let change = state.members.change, let raft, let start = raft.leadershipStart,
             appliedIndex >= max(start, raft.configurationIndex),
-            lastMembershipCommand.term != raft.raftStatus.term || appliedIndex >= lastMembershipCommand.index,
+            proposals.membershipCommand.isSettled(in: raft.raftStatus.term, applied: appliedIndex),
             let next = change.nextConfiguration(after: raft.configuration, isCaughtUp: { raft.isCaughtUp($0) })
         else { return nil }
         // A joint configuration cannot be rolled back, so enter it only if a quorum is reachable and a quorum has not
@@ -87,14 +87,6 @@ extension Replica {
         configuration.hasQuorum { $0 == record.id || !comparison.isDiverged($0) }
     }
 
-    /// Records the log position of the batch just proposed if it contains a membership command.
-    mutating func recordMembershipCommand(_ result: ProposeResult) {
-        if batchHasMembershipCommand, case .accepted(let index, let term) = result {
-            lastMembershipCommand = (term, index)
-        }
-        batchHasMembershipCommand = false
-    }
-
     /// Applies a committed configuration entry.
     mutating func applyConfiguration(_ entry: Entry) {
         guard let configuration = Configuration(payload: entry.payload) else {
@@ -103,7 +95,7 @@ extension Replica {
         }
         state.configure(configuration.members.map(\.applied))
         noteLeaderURL()
-        leaderOperationsMayBeDue = true
+        proposals.reconsider()
         if state.members.wasMember(record.id.rawValue) { handleRemoval(at: entry.index) }
     }
 
@@ -175,7 +167,7 @@ extension Replica {
         let addresses = leaving.map { (id: $0.id, address: address(of: $0)) }
         peers.follow(raft.configuration, at: raft.configurationIndex, leaving: addresses, now: now)
         effects.targets = targets
-        leaderOperationsMayBeDue = true
+        proposals.reconsider()
     }
 
     /// The sorted addresses of all peers this member should be connected to.

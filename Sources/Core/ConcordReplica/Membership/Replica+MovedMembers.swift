@@ -8,9 +8,9 @@ struct Outage: Sendable {
     /// When the outage began; `nil` while there is a leader.
     private(set) var since: UInt64?
     /// Whether the addresses in the startup member list are being dialled too.
-    var looksForMembers = false
+    private(set) var looksForMembers = false
     /// When to next report moved members to the leader.
-    var nextReport: UInt64 = 0
+    private(set) var nextReport: UInt64 = 0
 
     init(since: UInt64) {
         self.since = since
@@ -19,6 +19,13 @@ struct Outage: Sendable {
     mutating func follow(_ raftStatus: RaftStatus, now: UInt64) {
         since = raftStatus.leader == nil ? since ?? now : nil
     }
+
+    mutating func lookForMembers(_ looks: Bool) {
+        precondition(!looks || since != nil, "a member with a leader needs no other addresses")
+        looksForMembers = looks
+    }
+
+    mutating func reported(now: UInt64) { nextReport = now + ReplicaLimits.resendMilliseconds }
 
     /// Returns whether the outage has lasted at least `milliseconds`.
     func isLong(now: UInt64, milliseconds: UInt64) -> Bool {
@@ -43,7 +50,7 @@ extension Replica {
 
     mutating func lookForMovedMembers() {
         guard raft != nil, !start.listed.isEmpty, outage.looksForMembers != isLongOutage else { return }
-        outage.looksForMembers.toggle()
+        outage.lookForMembers(isLongOutage)
         effects.targets = targets
     }
 
@@ -54,7 +61,7 @@ extension Replica {
     /// that no handshake with a downgraded leader can come between the check and the send.
     mutating func reportMovedMembers() {
         guard now >= outage.nextReport, let leader = raftStatus.leader, leader != record.id else { return }
-        outage.nextReport = now + ReplicaLimits.resendMilliseconds
+        outage.reported(now: now)
         let sharedLevel = min(start.advertisedFeatureLevel, peers[leader]?.featureLevel ?? 0)
         guard max(state.featureLevel, sharedLevel) >= ReplicaLimits.memberMetFeatureLevel else { return }
         for member in state.members.members where member.id != leader.rawValue {

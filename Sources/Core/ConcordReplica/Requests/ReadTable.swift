@@ -67,7 +67,12 @@ struct ReadTable {
     private var jobs: [Job] = []
     private var hasDeferred = false
     /// The index of the first barrier confirmed since this member started.
-    private(set) var firstConfirmed: LogIndex?
+    private var firstConfirmed: LogIndex?
+    /// Whether this member has applied that index. Local reads wait for this: before restarting, the member may have
+    /// served entries that were durable only on other members.
+    private(set) var hasCaughtUp = false
+    /// When to retry after a rejected barrier. No barrier starts while this is set.
+    private(set) var nextBarrierAt: UInt64?
     private var lastBarrier: UInt64
     private(set) var count = 0
 
@@ -103,7 +108,7 @@ struct ReadTable {
     /// this member must apply before it serves local reads.
     /// - Returns: a unique barrier id, or `nil` if no reads are waiting or too many barriers are in flight.
     mutating func beginBarrier() -> UInt64? {
-        guard needsBarrier, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else { return nil }
+        guard needsBarrier, nextBarrierAt == nil, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else { return nil }
         lastBarrier += 1
         awaitingBarrier.append(Group(barrier: lastBarrier, reads: newReads))
         newReads = []
@@ -117,10 +122,15 @@ struct ReadTable {
     }
 
     /// Requeues the reads of a failed barrier for the next one.
-    mutating func lost(_ barrier: UInt64) {
+    mutating func lost(_ barrier: UInt64, now: UInt64) {
+        nextBarrierAt = now + ReplicaLimits.refusedRetryMilliseconds
         guard let position = awaitingBarrier.firstIndex(where: { $0.barrier == barrier }) else { return }
         newReads.append(contentsOf: awaitingBarrier.remove(at: position).reads)
     }
+
+    mutating func resumeBarriers(dueBy time: UInt64) { if let at = nextBarrierAt, at <= time { nextBarrierAt = nil } }
+
+    mutating func follow(applied: LogIndex) { if let index = firstConfirmed, index <= applied { hasCaughtUp = true } }
 
     /// Removes and returns the reads that can be answered from the applied state.
     mutating func takeAnswerable(applied: LogIndex, revision: Revision) -> [PendingRead] {

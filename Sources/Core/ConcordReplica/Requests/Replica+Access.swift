@@ -46,7 +46,7 @@ package struct AccessGate: Sendable {
 extension Replica {
     package var accessGate: AccessGate {
         var gate = AccessGate()
-        gate.isCatchingUp = !hasCaughtUp
+        gate.isCatchingUp = !reads.hasCaughtUp
         if state.isAccessEnabled {
             (gate.table, gate.version, gate.clock) = (state.access, state.access.digest, accessClock)
             gate.isEnabled = true
@@ -59,14 +59,12 @@ extension Replica {
     /// The cluster clock, extrapolated since the leader last reported it, so that tokens also expire on a member that
     /// is cut off.
     @inline(__always) var accessClock: UInt64 {
-        let clock = heardClusterClock
-        return clock == lastClusterClock.value ? clock + (now - lastClusterClock.seenAt) : clock
+        clockEstimate.extrapolating(heardClusterClock, now: now)
     }
 
     /// Also runs at the end of a turn, so that a pause before the next one counts.
     @inline(__always) mutating func noteClusterClock(_ raftClock: UInt64) {
-        let clock = max(state.clock, raftClock)
-        if clock != lastClusterClock.value { lastClusterClock = (clock, now) }
+        clockEstimate.hear(max(state.clock, raftClock), now: now)
     }
 
     /// Whether the leader should propose `AccessOperation.expire`. Logging an expiry makes it final.

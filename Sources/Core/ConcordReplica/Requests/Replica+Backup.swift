@@ -23,8 +23,8 @@ extension Replica {
         // Without a leader, a local backup waits: if none is elected, it must include the unapplied log entries.
         if raftStatus.leader == nil, read.isLocalBackup { return reads.append(read) }
         var read = read
-        read.skipsBarrier = hasCaughtUp
-        if hasCaughtUp { reads.appendLocal(read) } else { reads.append(read) }
+        read.skipsBarrier = reads.hasCaughtUp
+        if reads.hasCaughtUp { reads.appendLocal(read) } else { reads.append(read) }
     }
 
     /// Replies with a copy-on-write copy of the state, which takes constant time.

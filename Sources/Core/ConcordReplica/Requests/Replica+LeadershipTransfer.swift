@@ -139,7 +139,7 @@ extension Replica {
     mutating func stepDown() {
         guard raft?.raftStatus.role == .leader else { return }
         switch raft?.transferLeadership(to: nil) {
-        case .underWay: transfers.isSteppingDown = true
+        case .underWay: transfers.beginSteppingDown()
         case .alreadyLeads, .notLeader, .busy, .unknownMember, .notVoter, .noCandidate, .unresponsive, nil:
             raft?.resign()
         }
@@ -148,7 +148,7 @@ extension Replica {
     /// Handles a Raft status change. Remote requesters need no reply, since they see the new leader themselves.
     mutating func updateTransfers(_ raftStatus: RaftStatus) {
         _ = transfers.takeWaiters()
-        transfers.isSteppingDown = false
+        transfers.endSteppingDown()
         resolveTransfers()
     }
 }

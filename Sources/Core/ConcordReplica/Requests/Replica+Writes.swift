@@ -94,14 +94,14 @@ extension Replica {
             command.operation = command.operation.stamped(leaderTime: wallMilliseconds)
             return EncodedCommand(command)
         case .lease(.evict(let lease, _)): leaseExpiry.willEvict(lease)
-        default: batchHasMembershipCommand = true
+        default: proposals.batchedMembershipCommand()
         }
         return encoded
     }
 
     private mutating func propose(_ batch: consuming CommandBatch, of origins: [Origin]) {
         let result = raft?.propose(batch.payload()) ?? .notLeader
-        recordMembershipCommand(result)
+        proposals.proposedBatch(result)
         if leaseExpiry.hasUnproposedEvictions { leaseExpiry.proposedEvictions(result) }
         switch result {
         case .accepted: break

@@ -56,7 +56,7 @@ struct TransferTable {
     /// On the leader, the requesters of the transfer in progress.
     private(set) var waiters: [Waiter] = []
     /// Whether the transfer in progress is part of a shutdown.
-    var isSteppingDown = false
+    private(set) var isSteppingDown = false
     private var lastID: UInt64
 
     /// - Parameter boot: prefixes the ids, so that a response from before a restart matches no new request.
@@ -97,4 +97,7 @@ struct TransferTable {
         defer { waiters = [] }
         return waiters
     }
+
+    mutating func beginSteppingDown() { isSteppingDown = true }
+    mutating func endSteppingDown() { isSteppingDown = false }
 }

@@ -13,8 +13,8 @@ struct RunDirectory: Sendable {
     /// The peers that have told what they remember, or cannot.
     private var witnesses: Set<MemberID> = []
     /// Whether to ask the leader how far this member's log reaches, in place of a peer's `Recollection`.
-    var wantsPosition = false
-    var positionRequest: (id: UInt64, term: Term, at: UInt64)?
+    fileprivate(set) var wantsPosition = false
+    fileprivate var positionRequest: (id: UInt64, term: Term, at: UInt64)?
 
     init(boot: UInt64, seed: UInt64, now: UInt64) {
         var random = SeededRandom(seed: seed ^ boot << 32)

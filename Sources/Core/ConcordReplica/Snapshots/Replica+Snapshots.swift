@@ -5,132 +5,17 @@ import ConcordStorage
 
 // Taking, sending and installing snapshots.
 
-/// Tracks the local snapshots and when the next one is due.
-struct SnapshotTracker: Sendable {
-    /// The durable snapshots, newest first.
-    private(set) var kept: [StoredSnapshot] = []
-    private(set) var isCreating = false
-    /// Whether a retained snapshot was found corrupt. A replacement is taken immediately, because the compacted part of
-    /// the log now has too few copies on disk, or none.
-    private(set) var needsReplacement = false
-    /// Bytes of entries applied since the newest snapshot.
-    private(set) var logBytes: UInt64 = 0
-    /// The commands, or the nodes that they changed, since the newest snapshot was begun.
-    private var changesCount: UInt64 = 0
-    /// What the snapshot in progress covers, which is added back if it fails.
-    private var taken: (bytes: UInt64, changes: UInt64) = (0, 0)
-    /// The current backoff in milliseconds after running out of disk space.
-    private var pause: UInt64 = 0
-    private var notBefore: UInt64 = 0
-
-    /// When the newest snapshot became available.
-    private(set) var newestAt: UInt64
-
-    init(_ restored: RestoredSnapshot?, now: UInt64) {
-        newestAt = now
-        guard let restored else { return }
-        kept = [restored.snapshot] + (restored.older.map { [$0] } ?? [])
-    }
-
-    var newest: StoredSnapshot? { kept.first }
-
-    mutating func add(_ snapshot: StoredSnapshot, now: UInt64) {
-        newestAt = now
-        needsReplacement = false
-        kept.removeAll { $0.identity.index == snapshot.identity.index }
-        kept.append(snapshot)
-        kept.sort { $0.identity.index > $1.identity.index }
-        if kept.count > StorageLimits.snapshotsKept { kept.removeLast(kept.count - StorageLimits.snapshotsKept) }
-    }
-
-    mutating func applied(bytes: UInt64) { logBytes += bytes }
-    mutating func applied(changes: Int) { changesCount += UInt64(changes) }
-
-    /// No log lies between the state and a snapshot that was just installed.
-    mutating func stateReplaced() { (logBytes, changesCount) = (0, 0) }
-
-    mutating func lost(_ identity: SnapshotIdentity) {
-        guard kept.contains(where: { $0.identity == identity }) else { return }
-        kept.removeAll { $0.identity == identity }
-        needsReplacement = true
-    }
-
-    /// The index up to which the log can be compacted. It is that of the older snapshot, which is the fallback if the
-    /// newest one is corrupt.
-    var releasable: LogIndex? {
-        kept.count < StorageLimits.snapshotsKept ? nil : kept.last?.identity.index
-    }
-
-    func isDue(_ settings: SnapshotSettings, now: UInt64) -> Bool {
-        !isCreating && now >= notBefore && isLogLong(settings)
-    }
-
-    /// Whether the log is larger than a snapshot, or would take a restart much longer to apply.
-    private func isLogLong(_ settings: SnapshotSettings) -> Bool {
-        guard logBytes >= settings.logBytes else { return false }
-        let snapshotBytes = newest?.identity.bytes ?? 0
-        let replayBytes = logBytes + changesCount * ReplicaLimits.replayBytesPerChange
-        return logBytes >= snapshotBytes || replayBytes >= max(settings.replayBytes, snapshotBytes / 2)
-    }
-
-    mutating func begin() {
-        isCreating = true
-        (taken, logBytes, changesCount) = ((logBytes, changesCount), 0, 0)
-    }
-
-    mutating func made() {
-        isCreating = false
-        pause = 0
-    }
-
-    /// Abandons the snapshot in progress.
-    mutating func dropped() { isCreating = false }
-
-    /// Records that the snapshot in progress ran out of disk space.
-    mutating func creationFailed() {
-        guard isCreating else { return }
-        isCreating = false
-        logBytes += taken.bytes
-        changesCount += taken.changes
-    }
-
-    /// Backs off after writing or receiving a snapshot ran out of disk space. Other work in progress continues.
-    /// - Returns: the retry delay in milliseconds.
-    mutating func postpone(now: UInt64) -> UInt64 {
-        pause = min(max(2 * pause, ReplicaLimits.snapshotRetryMilliseconds), ReplicaLimits.snapshotRetryMillisecondsMax)
-        notBefore = now + pause
-        return pause
-    }
-
-    /// Returns whether the out-of-space backoff is still in effect.
-    func isPostponed(now: UInt64) -> Bool { now < notBefore }
-
-    func nextDeadline(after now: UInt64) -> UInt64 { isPostponed(now: now) ? notBefore : .max }
-}
-
-/// A snapshot this member is receiving.
-struct IncomingSnapshot: Sendable {
-    var identity: SnapshotIdentity
-    var sender: MemberID
-    /// Bytes passed to the snapshot worker.
-    var taken: UInt64 = 0
-    /// Bytes the snapshot worker has written; at most `taken`.
-    var written: UInt64 = 0
-
-    var isWhole: Bool { taken == identity.bytes }
-}
-
 extension Replica {
     // MARK: Taking snapshots
 
     @inline(__always) var mayNeedSnapshot: Bool {
-        snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsReplacement || unreadableThrough != nil
+        snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsRepair
             || !snapshotRequests.isEmpty || space.isFull
     }
 
     mutating func makeSnapshotIfDue() {
         let mayBegin = !snapshots.isCreating && !snapshots.isPostponed(now: now)
-        let isWanted = isSnapshotWanted || snapshots.needsReplacement || unreadableThrough != nil || snapshotFreesDisk
+        let isWanted = isSnapshotWanted || snapshots.needsRepair || snapshotFreesDisk
         let isDue = snapshots.isDue(start.snapshots, now: now)
         guard mayShareState, mayBegin && isWanted || isDue, let cluster = record.clusterID,
             let base = raft?.base(at: appliedIndex), appliedIndex > snapshots.newest?.identity.index ?? .zero
@@ -170,8 +55,7 @@ extension Replica {
             effects.notices.append(.snapshotUnusable(identity))
         case .received(let identity, let count):
             guard let incoming, incoming.identity == identity else { return }
-            // Clamp the count, since the result may belong to an earlier attempt that was discarded.
-            self.incoming?.written = min(count, incoming.taken)
+            self.incoming?.wrote(count)
             send(.snapshotStatus(SnapshotStatus(identity: identity, received: count)), to: incoming.sender)
         case .installed(let snapshot, let newState):
             // If the snapshot turns out to be of no use, this is the last reference to its state.
@@ -229,10 +113,10 @@ extension Replica {
         let patience = max(
             ReplicaLimits.snapshotLogsHeldMax * start.snapshots.logBytes,
             ReplicaLimits.snapshotIntervalsHeldMax * newestBytes)
-        if heldLogBytes < patience, let needed = neededLogIndex(raft) { index = min(index, needed) }
+        if snapshots.heldLogBytes < patience, let needed = neededLogIndex(raft) { index = min(index, needed) }
         guard index > raft.releasedIndex else { return }
         self.raft?.release(upTo: index)
-        if index == releasable { heldLogBytes = 0 }
+        snapshots.logReleased(upTo: index)
         effects.releasedLog = index
     }
 
@@ -312,22 +196,14 @@ extension Replica {
             incoming = IncomingSnapshot(identity: chunk.identity, sender: sender)
             effects.snapshotJobs.append(.discardReceived)
         }
-        incoming?.sender = sender
-        guard let taken = incoming?.taken, !isQueueFull(for: chunk) else { return }
+        incoming?.follow(sender)
+        let isFull = incoming?.isQueueFull(for: chunk, windowBytes: start.snapshots.windowBytes) == true
+        guard let taken = incoming?.taken, !isFull else { return }
         guard !chunk.bytes.isEmpty, chunk.offset == taken else {
             return send(.snapshotStatus(SnapshotStatus(identity: chunk.identity, received: taken)), to: sender)
         }
-        incoming?.taken += UInt64(chunk.bytes.count)
+        incoming?.take(chunk)
         effects.snapshotJobs.append(.receive(chunk.identity, cluster: cluster, bytes: chunk.bytes))
-    }
-
-    /// Returns whether the chunk would exceed one window of unwritten data. If so, it is dropped and the sender
-    /// retries.
-    private func isQueueFull(for chunk: SnapshotChunk) -> Bool {
-        guard let incoming, incoming.taken > incoming.written, chunk.bytes.isEmpty || chunk.offset == incoming.taken
-        else { return false }
-        let queued = incoming.taken - incoming.written
-        return queued + UInt64(max(chunk.bytes.count, 1)) > UInt64(start.snapshots.windowBytes)
     }
 
     /// Discards a partly received snapshot if this member has caught up from the log in the meantime.
@@ -352,7 +228,7 @@ extension Replica {
         effects.notices.append(.snapshotInstalled(base.position.index))
         answerWritesFromState()
         settleAllClaims()
-        stateWasReplaced = true
+        polls.stateWasReplaced()
         if state.members.wasMember(record.id.rawValue) { handleRemoval(at: appliedIndex) }
     }
 

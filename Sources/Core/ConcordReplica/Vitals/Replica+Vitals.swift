@@ -33,7 +33,7 @@ extension Replica {
         for member in peers.members where member.id != record.id && exchangesVitals(with: member.id) {
             send(.vitals(own), to: member.id)
         }
-        leaderOperationsMayBeDue = true
+        proposals.reconsider()
     }
 
     mutating func receive(_ reported: Vitals, from sender: MemberID) {

@@ -280,7 +280,7 @@ let package = Package(
                 "ConcordScripted", "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordChecker", "ConcordBackup", "ConcordGateway", "ConcordEndpoints", "ConcordEtcd",
                 "ConcordHTTP", "ConcordHTTP2", "ConcordAPI", "ConcordConsul", "ConcordZooKeeper", "ConcordReference",
-                "ConcordFrontEnds",
+                "ConcordFrontEnds", "ConcordClient", "ConcordTestKit",
             ]),
         module("ConcordReference", ["ConcordBytes"]),
         module(

@@ -37,6 +37,8 @@
         heap[child] = scheduled
     }
 
+    @inlinable package var nextTime: UInt64? { heap.first?.time }
+
     @inlinable package mutating func next() -> (time: UInt64, event: Event)? {
         guard let first = heap.first else { return nil }
         let last = heap.removeLast()

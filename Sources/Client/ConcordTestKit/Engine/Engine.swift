@@ -56,7 +56,7 @@ final class Engine: Sendable {
     func client(on host: Int, options: ConcordClient.Options) throws(ConcordError) -> ConcordClient {
         let endpoints = world.withLock { world in
             world.clients[host] = World.Client()
-            return world.members.map(\.clientURL)
+            return world.endpoints.map(\.clientURL)
         }
         var environment = ClientEnvironment(
             now: { self.now }, sleep: { await self.sleep($0, on: host) },

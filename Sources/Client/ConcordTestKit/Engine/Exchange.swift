@@ -2,6 +2,20 @@ import ConcordBytes
 import ConcordClient
 import ConcordHTTP
 
+/// The member's end of an `Exchange`.
+protocol ExchangeTarget: AnyObject {
+    var host: Host { get }
+    var timeline: Timeline { get }
+    /// Takes a complete HTTP request.
+    func accept(_ exchange: Exchange, _ bytes: [UInt8])
+    /// Handles a connection that the client has closed.
+    func abandon(_ exchange: Exchange)
+}
+
+extension ExchangeTarget {
+    var clientURL: String { "http://\(host.name):1" }
+}
+
 /// One request and its response, on a connection of its own.
 final class Exchange {
     /// What the task that sent the request is told.
@@ -14,7 +28,7 @@ final class Exchange {
     let client: Host
     /// Whether the connection breaks instead of carrying the response.
     var losesAnswer = false
-    private let member: MemberMachine
+    private let member: any ExchangeTarget
     private let timeline: Timeline
     private let isStreamed: Bool
     /// `nil` once the client has closed the connection.
@@ -25,7 +39,7 @@ final class Exchange {
     private var lastActivity: UInt64
 
     init(
-        number: UInt64, from client: Host, to member: MemberMachine, isStreamed: Bool,
+        number: UInt64, from client: Host, to member: any ExchangeTarget, isStreamed: Bool,
         _ signals: AsyncStream<Signal>.Continuation
     ) {
         self.number = number
@@ -43,10 +57,7 @@ final class Exchange {
         timeline.schedule(on: client, at: timeline.now) { [self] in
             guard signals != nil else { return }
             timeline.note(client, "#\(number) to \(member.host.name): \(request.method) \(request.target)")
-            timeline.send(from: client, to: member.host) { [self] in
-                guard let server = member.server else { return breakOff(.notSent("the connection was refused")) }
-                server.accept(self, Exchange.encode(request))
-            }
+            timeline.send(from: client, to: member.host) { [self] in member.accept(self, Exchange.encode(request)) }
         }
         expire(after: timeout.virtualMicroseconds)
     }
@@ -60,7 +71,7 @@ final class Exchange {
             timeline.note(client, "#\(number) answered \(reply.status) at revision \(reply.position.revision)")
         case .failure(let failure):
             timeline.note(client, "#\(number) failed: \(failure)")
-            timeline.send(from: client, to: member.host) { [self] in member.server?.abandon(self) }
+            timeline.send(from: client, to: member.host) { [self] in member.abandon(self) }
         }
     }
 

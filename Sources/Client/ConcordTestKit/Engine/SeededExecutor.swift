@@ -48,7 +48,7 @@ package final class SeededExecutor: TaskExecutor {
 
     /// Runs `body`, and takes over every job that this thread submits to the global executor meanwhile. An executor
     /// preference alone is not enough, because unstructured tasks do not inherit it.
-    private func capturingJobs<Value>(_ body: () -> Value) -> Value {
+    func capturingJobs<Value>(_ body: () -> Value) -> Value {
         // Safe: `self` outlives the capture, and an `UnownedJob` is the runtime's pointer to a job.
         unsafe concord_capture_jobs(Unmanaged.passUnretained(self).toOpaque()) { context, job in
             let executor = unsafe Unmanaged<SeededExecutor>.fromOpaque(context).takeUnretainedValue()

@@ -39,6 +39,7 @@ final class Timeline {
         random = SeededRandom(seed: seed)
     }
 
+    var nextTime: UInt64? { events.nextTime }
     var milliseconds: UInt64 { now / 1000 }
 
     /// Draws the duration of a message or disk write.

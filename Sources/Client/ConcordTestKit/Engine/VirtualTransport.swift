@@ -32,7 +32,7 @@ struct VirtualTransport: ConcordTransport {
         guard !Task.isCancelled else { throw .cancelled }
         let (signals, continuation) = AsyncStream.makeStream(of: Exchange.Signal.self)
         let number = try engine.world.withLock { world throws(TransportFailure) in
-            guard let member = world.members.first(where: { $0.host.name == endpoint.host }) else {
+            guard let member = world.endpoints.first(where: { $0.host.name == endpoint.host }) else {
                 throw .notSent("the virtual cluster has no member \(endpoint.host)")
             }
             guard let exchange = world.open(from: host, to: member, isStreamed: take != nil, continuation) else {

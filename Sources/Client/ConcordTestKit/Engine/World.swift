@@ -14,17 +14,19 @@ final class World {
     /// The members' hosts, followed by those of the processes.
     private(set) var hosts: [Host] = []
     private(set) var members: [MemberMachine] = []
+    /// The members that run outside this world.
+    var externalMembers: [ExternalMember] = []
     /// The clients by host number.
     var clients: [Int: Client] = [:]
     /// What probes find, by `HOST:PORT`. Other targets pass.
     var targets: [String: HealthStatus] = [:]
-    private var exchanges: [UInt64: Exchange] = [:]
+    private(set) var exchanges: [UInt64: Exchange] = [:]
     private var lastExchange: UInt64 = 0
     private var lastSide = 0
 
     init(seed: UInt64, membersCount: Int) {
         timeline = Timeline(seed: seed)
-        members = (1...membersCount).map { MemberMachine(addHost("member-\($0)"), in: self) }
+        members = (0..<membersCount).map { MemberMachine(addHost("member-\($0 + 1)"), in: self) }
         for member in members { member.start() }
     }
 
@@ -68,9 +70,11 @@ final class World {
 
     // MARK: Requests
 
+    var endpoints: [any ExchangeTarget] { members + externalMembers }
+
     /// - Returns: `nil` if the client is closed.
     func open(
-        from host: Int, to member: MemberMachine, isStreamed: Bool, _ signals: AsyncStream<Exchange.Signal>.Continuation
+        from host: Int, to member: any ExchangeTarget, isStreamed: Bool, _ signals: AsyncStream<Exchange.Signal>.Continuation
     ) -> Exchange? {
         guard let client = clients[host], !client.isClosed else { return nil }
         lastExchange += 1

@@ -7,7 +7,7 @@ import ConcordState
 import ConcordStorage
 
 /// The parts of a member that outlive its process: its host and its disk.
-final class MemberMachine {
+final class MemberMachine: ExchangeTarget {
     static let build = "virtual"
 
     let host: Host
@@ -24,7 +24,6 @@ final class MemberMachine {
         disk = SimulatedDisk(seed: timeline.random.next())
     }
 
-    var clientURL: String { "http://\(host.name):1" }
     var peerAddress: String { "\(host.name):2" }
 
     /// The other members that are up and on this side of the network.
@@ -34,6 +33,13 @@ final class MemberMachine {
 
     /// Returns what a probe finds. No partition lies between a member and a target.
     func health(of target: String) -> HealthStatus { world.targets[target] ?? .passing }
+
+    func accept(_ exchange: Exchange, _ bytes: [UInt8]) {
+        guard let server else { return exchange.breakOff(.notSent("the connection was refused")) }
+        server.accept(exchange, bytes)
+    }
+
+    func abandon(_ exchange: Exchange) { server?.abandon(exchange) }
 
     /// Recovers from the disk and connects to the other members.
     func start() {

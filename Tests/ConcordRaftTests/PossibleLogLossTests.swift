@@ -134,6 +134,14 @@ struct PossibleLogLossTests {
         #expect(grants(&node, 3, 6, last(3, 6)))
     }
 
+    @Test(arguments: [(4, true), (5, false)] as [(UInt64, Bool)])
+    func `losses of the log at different times are not reported as one loss of a quorum`(term: UInt64, isLost: Bool) {
+        var node = withLogLoss([1, 1, 2], claim: last(3, 6), isConfirmed: true)
+        node.receive(answer(of: 2, 4, last(2, 3), withLogLoss: true, to: node))
+        node.receive(answer(of: 3, term, last(2, 4), to: node))
+        #expect(node.raft.isLogLossUnrecoverable == isLost)
+    }
+
     @Test func `lost entries that no quorum could have held are abandoned`() {
         var node = withLogLoss([1, 1, 2], claim: last(3, 6), isConfirmed: true)
         node.receive(answer(of: 2, 4, last(2, 5), to: node))

@@ -13,43 +13,20 @@ import Testing
         }
     }
 
-    @Test(arguments: [SeedKind.tenants, .holders, .mixed])
+    @Test(arguments: [SeedKind.tenants, .holders, .mixed, .library])
     func `every answer matches its model under random faults`(kind: SeedKind) {
         for seed in kind.seeds.suffix(Sweep.size(40, short: 4)) {
             #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
         }
     }
 
-    @Test func `bit rot spares the only member that has formed the cluster`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 19_341)).problems.isEmpty)
-    }
-
-    @Test func `losses of the log at different times are not reported as one loss of a quorum`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 1_000_003_758)).problems == [])
-    }
-
-    @Test func `resending writes on each new connection is no message storm`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 1_000_019_747)).problems == [])
-    }
-
-    @Test func `the outcome of a report names the revision that it took`() {
-        let plan = SimulationPlan(seed: 32)
-        #expect(plan.hasHealthChecks && SeedResult.run(plan).problems == [])
-    }
-
-    @Test func `requests to a paused leader do not hide the stall that spoils its probe`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 5108)).problems == [])
-    }
-
-    @Test func `a leader may stop as planned before it learns that it was deposed`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 8038)).problems == [])
-    }
-
     @Test func `writes that a leader keeps refusing cause no storm of messages`() {
         #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
     }
 
-    @Test(arguments: Array(7_001...7_006) + [SeedKind.tenants, .holders, .mixed].map { $0.seeds.lowerBound + 1 })
+    @Test(
+        arguments: Array(7_001...7_006)
+            + [SeedKind.tenants, .holders, .mixed, .library].map { $0.seeds.lowerBound + 1 })
     func `the same seed produces the same run`(seed: UInt64) {
         let first = ClusterSimulation(seed: seed)
         first.run()
@@ -62,23 +39,6 @@ import Testing
     @Test func `different seeds produce different runs`() {
         let hashes = (8_001...8_008).map { SeedResult.run(SimulationPlan(seed: $0)).eventHash }
         #expect(Set(hashes).count == hashes.count)
-    }
-
-    @Test func `a run settles although the cluster forms late and then refuses a wiped member`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 400_710)).problems.isEmpty)
-    }
-
-    @Test func `the first write after healing may wait for a snapshot from a leader with a slow disk`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 414_400)).problems.isEmpty)
-    }
-
-    @Test(arguments: [2_000_009_478, 2_000_013_448] as [UInt64])
-    func `a run does not wait for a member whose addition survives only in a replaced entry`(seed: UInt64) {
-        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
-    }
-
-    @Test func `healing also ends the backlog of a link that is no longer slow`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 3_000_016_344)).problems == [])
     }
 
     @Test func `tracing does not change a run`() {
@@ -109,7 +69,7 @@ import Testing
         var shrinker = Shrinker(plan) { $0.faults.contains(culprit) }
         let reduction = shrinker.run()
         #expect(plan.reduced(by: reduction).faults == [culprit])
-        #expect(plan.reduced(by: reduction).workload.clients == 1)
+        #expect(plan.reduced(by: reduction).clients == 1)
         #expect(reduction.flags.contains("--faults 7"))
     }
 

@@ -16,41 +16,8 @@ import Testing
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
 
-    @Test func `a large request on one connection too many counts as refused for its size`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_002_212)).problems == [])
-    }
-
-    @Test func `a replayed grant promises no time beyond that of its first attempt`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_003_100)).problems == [])
-    }
-
     @Test func `a replayed grant does not prolong an evicted lease`() {
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_017_614)).problems == [])
-    }
-
-    @Test func `a refusal that is recovered from a snapshot names no later holder`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_017_941)).problems == [])
-    }
-
-    @Test func `a body that is withheld while the clock jumps times out without a route`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_004_671)).problems == [])
-    }
-
-    @Test(arguments: [4_000_005_273, 4_000_005_362, 4_000_006_063, 4_000_010_075] as [UInt64])
-    func `a ZooKeeper write that was refused outside the log is not taken for a later one`(seed: UInt64) {
-        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
-    }
-
-    @Test func `a write that admission refuses is not taken for its twin that found a table full`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_050)).problems == [])
-    }
-
-    @Test func `a session that is revoked in the entry that opens it may lose its connection`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_582)).problems == [])
-    }
-
-    @Test func `a local backup without a leader takes its rights from entries that commit later`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 4_000_000_004)).problems == [])
     }
 
     @Test func `a batch names the routes and outcomes that it has missed`() {

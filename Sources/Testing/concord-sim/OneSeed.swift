@@ -63,7 +63,7 @@ struct OneSeed {
     private func printDetails(_ plan: SimulationPlan) {
         let classes = plan.classes.sorted().map(\.rawValue).joined(separator: ", ")
         report.write(
-            "\(plan.members) members, \(plan.workload.clients) clients, faults for \(plan.faultyMicroseconds / 1000) ms: "
+            "\(plan.members) members, \(plan.clients) clients, faults for \(plan.faultyMicroseconds / 1000) ms: "
                 + "\(classes.isEmpty ? "none" : classes)\n")
         if let world = plan.worldText { report.write(world + "\n") }
         for (number, fault) in plan.faults.enumerated() {

@@ -55,6 +55,7 @@ package struct HistoryChecker {
         model.clock = max(model.clock, entry.clock)
         for command in entry.commands where problems.isEmpty {
             model.command = command
+            model.featureLevel = command.featureLevel
             apply(command.action, of: entry)
             if case .expireNodes = command.action {} else { model.removeNodes(dueAt: 0) }
             for var revision in model.commits {

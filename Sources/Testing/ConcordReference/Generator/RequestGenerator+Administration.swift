@@ -121,7 +121,15 @@ extension RequestGenerator {
         for name in others where chance(5) {
             settings[name] = ClusterModel.defaultSettings[name].map { .number($0 + 1) }
         }
-        if profile == .besideGuests || hasOldMembers {
+        if profile == .tree {
+            settings = settings.filter { ClusterModel.settingLevels[$0.key] == nil }
+            // The model counts neither the registrants' instances nor the records that have expired.
+            if conditions.hasRegistrants { settings["state_nodes_max"] = nil }
+            if conditions.isLong {
+                settings = settings.filter { !["clients_max", "idempotency_keys_max"].contains($0.key) }
+            }
+            if settings.isEmpty { settings["value_bytes_max"] = .number(1 << 20) }
+        } else if profile == .besideGuests || conditions.hasOldMembers {
             settings = settings.filter { $0.key.hasPrefix("lease") || $0.key.hasPrefix("history") }
         }
         if !isFirst, settings.count > 1, chance(50) { settings["lease_ttl_min_ms"] = nil }
@@ -175,7 +183,7 @@ extension RequestGenerator {
             request = APIRequest("POST", "/v1/cluster/leader")
             request.document = maybe(80, ["to": maybe(70, pick(["member-1", "member-2", "nobody"]))])
         case 8, 9:
-            guard !changesMembers else { break }
+            guard !conditions.changesMembers else { break }
             request = APIRequest(pick(["POST", "POST", "DELETE"]), "/v1/cluster/change")
             guard request.method == "POST" else { break }
             let addition: [JSON]? = maybe(60, known.member).map {

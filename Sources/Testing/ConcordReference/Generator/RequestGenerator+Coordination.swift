@@ -7,14 +7,14 @@ extension RequestGenerator {
             profile == .holders
             ? ["600ms", "1s", "1s", "1s", "3s"] : ["100ms", "300ms", "600ms", "1s", "1s", "2s", "2s", "24h"]
         request.document = ["ttl": pick(ttls)]
-        guard !hasOldMembers else { return request }
+        guard !conditions.hasOldMembers else { return request }
         request.add(header: "Concord-Process", maybe(30, pick(["host=db1&pid=42", "user=root&program=backup.sh"])))
         return request
     }
 
     func leaseRequest() -> APIRequest {
         var request: APIRequest
-        switch below(hasOldMembers ? 19 : 20) {
+        switch below(conditions.hasOldMembers ? 19 : 20) {
         case 0..<6: request = grant()
         case 6..<10: request = APIRequest("POST", "/v1/leases/{id}/keepalive", lease())
         case 10..<13:

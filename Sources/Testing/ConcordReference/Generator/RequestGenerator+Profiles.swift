@@ -2,6 +2,8 @@
 
 extension RequestGenerator {
     package enum Profile {
+        /// Plain nodes and their settings, which every feature level has, with many retries.
+        case tree
         /// Every route, also malformed, and ZooKeeper's protocol.
         case wholeAPI
         /// Transactions, topics and watches, while tokens and roles change.
@@ -15,10 +17,26 @@ extension RequestGenerator {
             switch self {
             case .wholeAPI: 40
             case .tenants: 80
-            case .holders: 0
+            case .holders, .tree: 0
             case .besideGuests: 100
             }
         }
+    }
+
+    /// What else happens in a run, and rules some requests out.
+    package struct Conditions {
+        /// The simulation changes the members, which no request may disturb.
+        package var changesMembers = false
+        /// The cluster may stay below the last feature level.
+        package var hasOldMembers = false
+        /// The times in a member's history may be corrupt.
+        package var hasBadMemory = false
+        /// Others register instances, and set the threshold for a panic.
+        package var hasRegistrants = false
+        /// Idempotency records expire.
+        package var isLong = false
+
+        package init() {}
     }
 
     typealias Family = (weight: Int, draw: (RequestGenerator) -> APIRequest)
@@ -32,6 +50,11 @@ extension RequestGenerator {
             (weight * pick(factors), draw)
         }
         switch profile {
+        case .tree:
+            return [
+                family(14, needed) { $0.writeNode() }, family(12, needed) { $0.readNode() },
+                family(1) { $0.settingsOrMembers() },
+            ]
         case .wholeAPI:
             return [
                 family(14, needed) { $0.writeNode() }, family(12) { $0.readNode() }, family(7) { $0.transaction() },
@@ -58,6 +81,11 @@ extension RequestGenerator {
                 family(4, needed) { $0.guardRequest() }, family(6) { $0.instanceRequest() },
             ]
         }
+    }
+
+    private func settingsOrMembers() -> APIRequest {
+        guard chance(50) else { return changeSettings(isFirst: false) }
+        return APIRequest("GET", conditions.hasRegistrants || chance(50) ? "/v1/cluster" : "/v1/cluster/settings")
     }
 
     /// Compares values by their order, in a node whose name only begins like the prefix of a role.

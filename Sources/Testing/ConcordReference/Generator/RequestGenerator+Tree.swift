@@ -11,7 +11,8 @@ extension RequestGenerator {
 
     /// The members `lease`, `ttl` and `container`.
     private func kind() -> JSON {
-        switch below(20) {
+        guard profile != .tree else { return [:] }
+        return switch below(20) {
         case 0..<5: ["lease": lease()]
         case 5, 6: ["lease": "none"]
         case 7, 8: ["ttl": pick(["1ms", "150ms", "400ms", "1h"])]
@@ -53,7 +54,7 @@ extension RequestGenerator {
 
     func readNode() -> APIRequest {
         var request = nodeRequest("GET", chance(15) ? "/" : path())
-        switch below(10) {
+        switch below(conditions.hasBadMemory ? 8 : 10) {
         case 0..<4:
             flag("raw", 30, of: &request)
             request.add(
@@ -70,7 +71,7 @@ extension RequestGenerator {
             request.add("values", maybe(40, chance(50)))
             request.add("limit", maybe(50, limit()))
         }
-        addWait(25, to: &request)
+        addWait(profile == .tree ? 3 : 25, to: &request)
         if request["wait"] == nil { request.add("revision", maybe(30, revision())) }
         if request.flag("history"), request["wait"] == nil, request["revision"] == nil {
             request.add("time_ms", maybe(40, 1 << 50))

@@ -33,10 +33,7 @@ package final class RequestGenerator {
     let usesTokens: Bool
     /// Whether some ACLs keep ZooKeeper's clients out.
     let usesACLs: Bool
-    /// Whether the simulation changes the members, which no request may then disturb.
-    let changesMembers: Bool
-    /// Whether the cluster may stay at feature level 3.
-    let hasOldMembers: Bool
+    let conditions: Conditions
     var errands = Errands()
     /// The token of the clients of etcd and Consul.
     package private(set) var guestToken: String?
@@ -50,15 +47,14 @@ package final class RequestGenerator {
     private var sequences: [Int: Int] = [:]
     private var setUpCount = 0
 
-    package init(seed: UInt64, _ profile: Profile, changesMembers: Bool, hasOldMembers: Bool) {
+    package init(seed: UInt64, _ profile: Profile, _ conditions: Conditions) {
         random = SeededRandom(seed: seed ^ 0x4150_4920_4745)
         usesTokens = random.chance(percent: profile.tokensPercent)
         usesACLs = random.chance(percent: 30)
         unusualPercent = random.chance(percent: 25) && profile == .wholeAPI ? 40 : 4
         isWide = random.chance(percent: 8)
         self.profile = profile
-        self.changesMembers = changesMembers
-        self.hasOldMembers = hasOldMembers
+        self.conditions = conditions
         families = drawFamilies(seed: seed)
     }
 
@@ -122,7 +118,7 @@ package final class RequestGenerator {
     /// - Parameter client: client 0 uses the admin socket, and sets the cluster up.
     package func next(for client: Int, certificate: String?) -> APIRequest {
         // Any write may be sent twice, and by another client.
-        if chance(7), var again = recent(writes), again.isLocal == (client == 0) {
+        if chance(profile == .tree ? 20 : 7), var again = recent(writes), again.isLocal == (client == 0) {
             again.certificate = certificate
             return again
         }
@@ -145,7 +141,7 @@ package final class RequestGenerator {
     }
 
     private func draw() -> APIRequest {
-        if known.leases.isEmpty { return grant() }
+        if known.leases.isEmpty, profile != .tree { return grant() }
         var rest = below(families.reduce(0) { $0 + $1.weight })
         let family = families.first { family in
             rest -= family.weight
@@ -167,7 +163,7 @@ package final class RequestGenerator {
             request.add("timeout", maybe(60, pick(["300ms", "300ms", "1s", "1s", "2s", "1ms", "60s"])))
         }
         let token = maybe(
-            usesTokens ? 90 : 3,
+            usesTokens ? 90 : profile == .tree ? 0 : 3,
             chance(profile == .tenants ? 40 : 55) ? known.adminToken : maybe(97, recent(known.bearerTokens)) ?? "wrong")
         request.add(header: "Authorization", token.map { "Bearer " + $0 })
         request.add(header: "Concord-Cluster", maybe(10, known.cluster))
@@ -286,7 +282,7 @@ extension RequestGenerator {
     }
 
     func addFencingTokens(_ percent: Int, to request: inout APIRequest) {
-        guard chance(percent), case let tokens = fencingTokens(), !tokens.isEmpty else { return }
+        guard profile != .tree, chance(percent), case let tokens = fencingTokens(), !tokens.isEmpty else { return }
         request.add(
             header: "Concord-Fencing-Token", tokens.map { "\($0.token); lock=\"\($0.lock)\"" }.joined(separator: ", "))
     }

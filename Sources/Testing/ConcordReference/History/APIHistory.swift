@@ -121,6 +121,8 @@ package struct LoggedCommand {
     let floor: Int
     /// The token with the digest that the command stores, if a client has received it.
     package var issuedToken: String?
+    /// Whether the product did not know its idempotency key or its client.
+    package var lacksRetryRecord = false
     /// The feature level at which it is applied.
     package var featureLevel = Int.max
     /// In a run with guests, all leases whose expiry by this command takes a revision.

@@ -5,6 +5,7 @@
 struct ClusterModel {
     private(set) var revision = 0
     var epoch = 0
+    var featureLevel = 1
     /// The cluster clock.
     var clock = 0
     /// The oldest revision in the history. When the history is trimmed is up to the product, so the log supplies this.
@@ -38,6 +39,11 @@ struct ClusterModel {
         "client_open_max": 1024, "lease_ttl_min_ms": 1000, "service_panic_percent": 1,
         "etcd_request_bytes_max": 3 << 19,
         "etcd_txn_ops_max": 128,
+    ]
+
+    /// The feature levels of the settings that the first one lacks.
+    static let settingLevels = [
+        "lease_ttl_min_ms": 3, "service_panic_percent": 4, "etcd_request_bytes_max": 4, "etcd_txn_ops_max": 4,
     ]
 
     init(_ archive: Archive) {
@@ -95,13 +101,15 @@ struct ClusterModel {
         func some(_ members: JSON) -> ModelReply { ModelReply(200, JSON.including(members.members)) }
         switch request.route {
         case "GET /v1/cluster/settings":
-            return ModelReply(200, ["feature_level": 5, "settings": JSON.object(settings.mapValues(\.json))])
+            let shown = settings.filter { Self.settingLevels[$0.key, default: 1] <= featureLevel }
+            return ModelReply(200, ["feature_level": featureLevel, "settings": JSON.object(shown.mapValues(\.json))])
         case "PUT /v1/cluster/settings":
             let panic = setting("service_panic_percent")
             for (name, value) in request.body["settings"]?.members ?? [:] { settings[name] = value.number }
             if setting("service_panic_percent") != panic { commit() }
             return ModelReply(200, request.body)
-        case "GET /v1/cluster": return some(["feature_level": 5, "members": JSON.any, "cluster_id": JSON.any])
+        case "GET /v1/cluster":
+            return some(["feature_level": featureLevel, "members": JSON.any, "cluster_id": JSON.any])
         case "POST /v1/cluster/leader":
             guard request.body["to"] != .string("nobody") else { throw .problem("not_found") }
             let name = request.body["to"] ?? .any

@@ -1,7 +1,9 @@
-/// The outcomes that the cluster remembers for `Idempotency-Key` and `Concord-Client`. No run lasts long enough to forget one.
+/// The outcomes that the cluster remembers for `Idempotency-Key` and `Concord-Client`.
+/// When an old one is forgotten is up to the product, so the log tells.
 struct Retries {
     private struct Client {
         var done = 0
+        var heardAt = 0
         var outcomes: [Int: Outcome] = [:]
     }
 
@@ -9,6 +11,7 @@ struct Retries {
         /// Equal for requests that ask for the same thing.
         let operation: Int
         let reply: ModelReply
+        let clock: Int
 
         func replay(of operation: Int, _ model: ClusterModel) -> ModelReply {
             guard operation == self.operation else { return Retries.refusal("idempotency_conflict", model) }
@@ -24,18 +27,21 @@ struct Retries {
     /// Applies a request from the log, unless it has been applied before.
     mutating func serve(_ request: APIRequest, operation: Int, on model: inout ClusterModel) -> ModelReply {
         if let denial = model.denial(of: request) { return denial }
+        let forgottenUpTo = model.command?.lacksRetryRecord == true ? model.clock - 600_000 : -1
         if let key = request.header("Idempotency-Key") {
+            if keys[key]?.clock ?? .max <= forgottenUpTo { keys[key] = nil }
             if let known = keys[key] { return known.replay(of: operation, model) }
             guard keys.count < model.setting("idempotency_keys_max") else {
                 return Retries.refusal("overloaded", model)
             }
             let reply = Retries.stored(model.serve(request))
-            keys[key] = Outcome(operation: operation, reply: reply)
+            keys[key] = Outcome(operation: operation, reply: reply, clock: model.clock)
             return reply
         }
         guard let parts = request.header("Concord-Client")?.split(separator: "; ") else { return model.serve(request) }
         let numbers = parts.dropFirst().compactMap { Int($0.drop { !$0.isNumber }) }
         let (id, sequence) = (parts[0], numbers[0])
+        if clients[id]?.heardAt ?? .max <= forgottenUpTo { clients[id] = nil }
         if clients[id] == nil {
             guard sequence == 1 else { return Retries.refusal("client_expired", model) }
             guard clients.count < model.setting("clients_max") else { return Retries.refusal("overloaded", model) }
@@ -50,7 +56,8 @@ struct Retries {
             return Retries.refusal("overloaded", model)
         }
         let reply = Retries.stored(model.serve(request))
-        client.outcomes[sequence] = Outcome(operation: operation, reply: reply)
+        client.outcomes[sequence] = Outcome(operation: operation, reply: reply, clock: model.clock)
+        client.heardAt = model.clock
         return reply
     }
 

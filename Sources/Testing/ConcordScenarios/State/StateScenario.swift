@@ -64,6 +64,8 @@ final class StateScenario: Scenario {
             Episode("the estimate of a write includes its evictions", checkEstimatedEvictions),
             Episode("paged queues and arrays keep their elements, and reuse their slots", checkPages),
             Episode("an index keeps its order through insertions and removals", checkDrawnIndex),
+            Episode(
+                "a compound operation that is refused at any stage leaves no trace", if: seed % 4 == 0, checkStages),
             Episode("the estimate of each operation is its work", if: seed % 4 == 2, checkEstimates),
         ]
     }

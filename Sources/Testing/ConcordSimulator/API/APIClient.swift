@@ -19,9 +19,13 @@ struct APIWorkload {
 
 extension ClusterSimulation {
     func startAPIClients(_ profile: RequestGenerator.Profile) {
-        let generator = RequestGenerator(
-            seed: plan.seed, profile, changesMembers: plan.classes.contains(.membership),
-            hasOldMembers: plan.classes.contains(.upgrade))
+        var conditions = RequestGenerator.Conditions()
+        conditions.changesMembers = plan.classes.contains(.membership)
+        conditions.hasOldMembers = plan.classes.contains(.upgrade)
+        conditions.hasBadMemory = plan.classes.contains(.badMemory)
+        conditions.hasRegistrants = plan.hasHealthChecks
+        conditions.isLong = plan.isLong
+        let generator = RequestGenerator(seed: plan.seed, profile, conditions)
         var api = APIWorkload(generator: generator)
         if chance(30) { wire.hurryPercent = wire.random.draw(from: [10, 50]) }
         if profile == .wholeAPI, chance(10) {
@@ -34,7 +38,7 @@ extension ClusterSimulation {
         api.zooKeeper.containerDelayMilliseconds = UInt64(api.history.containerDelayMilliseconds)
         let timeouts = APIHistory.sessionMilliseconds
         api.zooKeeper.sessionMilliseconds = UInt64(timeouts.lowerBound)...UInt64(timeouts.upperBound)
-        let httpCount = plan.workload.clients + (profile == .wholeAPI ? 2 : 1)
+        let httpCount = plan.clients + (profile == .wholeAPI ? 2 : 1)
         let sessionsCount =
             profile == .wholeAPI ? wire.random.draw(from: [0, 1, 2, 3]) : profile == .besideGuests ? 1 : 0
         let clients = (0..<httpCount + sessionsCount).map {
@@ -43,7 +47,8 @@ extension ClusterSimulation {
         clients[httpCount - 1].isSlow = chance(20) && profile == .wholeAPI
         api.isAuditing = chance(50)
         self.api = api
-        for client in clients { start(client) }
+        let meetsFormation = profile == .tree && !plan.classes.isEmpty
+        for client in clients { start(client, at: meetsFormation ? 100_000 : SimulationPlan.wireStartMicroseconds) }
     }
 
     func scheduleErrands() {
@@ -60,7 +65,9 @@ extension ClusterSimulation {
     }
 
     /// Whether the clients of the whole API have had their time in the healed cluster.
-    var isFinaleOver: Bool { mustServeSince.map { now > $0 + 1_200_000 } ?? false }
+    var isFinaleOver: Bool {
+        mustServeSince.map { now > $0 + (plan.kind.profile == .tree ? 400_000 : 1_200_000) } ?? false
+    }
 }
 
 /// A client of the HTTP API or of ZooKeeper's protocol, which asks what `RequestGenerator` draws.

@@ -49,8 +49,9 @@ struct CallLabels {
     func calls(for command: Command) -> [APICall] {
         guard let origin = command.origin else { return [] }
         return labels[Process(member: origin.member, boot: origin.boot), default: []].filter { label in
+            // Below feature level 3, principals stay out of the log.
             guard label.retry == command.retry, label.tokens == command.tokens,
-                label.principal.bytes == command.principal
+                label.principal.bytes == command.principal || command.principal.isEmpty && command.featureLevel < 3
             else { return false }
             guard label.call.request.asksForSecret else {
                 return label.operation == command.operation.stamped(leaderTime: 0)

@@ -60,7 +60,9 @@ extension ClusterSimulation {
                     operations.append(command.operation.essence)
                 }
                 let number = command.retry == .none ? nil : operations.firstIndex(of: command.operation.essence)
-                if plan.kind == .mixed, command.operation.isOfGuest {
+                if plan.kind == .mixed && command.operation.isOfGuest
+                    || plan.hasHealthChecks && command.operation.isOfRegistrant
+                {
                     action = .ofGuest
                 } else {
                     action = (calls.isEmpty ? command.operation.action : nil) ?? .call(calls, operation: number ?? 0)
@@ -69,6 +71,7 @@ extension ClusterSimulation {
             var logged = LoggedCommand(
                 action, wallMilliseconds: command.wallMilliseconds, revision: state.revision.rawValue,
                 floor: state.historyFloor.rawValue)
+            logged.lacksRetryRecord = committed.lacksRetryRecord
             logged.featureLevel = Int(state.featureLevel)
             if plan.kind == .mixed { logged.expiredLeases = committed.expired.map { Int($0.rawValue) } }
             if case .lock(.schedule(.start(let start))) = command.operation {
@@ -94,6 +97,15 @@ extension ShapeCoverage {
 }
 
 extension CommittedCommand {
+    fileprivate var lacksRetryRecord: Bool {
+        if case .client(let call) = command.retry, call.sequence > 1 { return outcome.refusalCode == .clientExpired }
+        // A conflict with a number is about a client's sequence.
+        if case .refused(let refusal) = outcome.verdict, refusal.code == .conflict, refusal.number != nil {
+            return false
+        }
+        return !outcome.replayed && outcome.refusalCode != .idempotencyConflict
+    }
+
     fileprivate var situation: Sometimes? {
         if [.forbidden, .unauthenticated].contains(outcome.refusalCode) { return .deniedInApply }
         return switch (command.operation, outcome.verdict) {
@@ -117,13 +129,22 @@ extension Operation {
         }
     }
 
+    /// Whether `HealthModel` checks it.
+    fileprivate var isOfRegistrant: Bool {
+        switch self {
+        case .service, .lease: true
+        case .changeSettings(let values): values.first?.setting == .servicePanicPercent
+        default: false
+        }
+    }
+
     /// What the model must do for a command that is no request of the HTTP API; `nil` if it must be one.
     fileprivate var action: LoggedCommand.Action? {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
         switch self {
         case .raiseFeatureLevel, .memberInfo, .changeMembers, .cancelMemberChange, .lease(.prolong):
             return LoggedCommand.Action.none
-        case .put(let put) where ["/0", "/1", "/2"].contains(put.key.text):
+        case .put(let put) where put.key.isRegister:
             return .direct(APIRequest(put: put.key.text, value: put.value ?? []))
         case .lease(.expire(let leases)):
             let timers = leases.filter(\.isHidden).map {

@@ -1,4 +1,3 @@
-import ConcordChecker
 import ConcordModel
 import ConcordRaft
 import ConcordState
@@ -53,35 +52,6 @@ extension ClusterSimulation {
             }
         }
     }
-
-    /// Returns the committed changes to the clients' tree, and the revisions that changed something else. The
-    /// changes let the checker decide which operations with an unknown outcome took effect.
-    func replayCommitted() -> ([CommittedOperation], ForeignRevisions) {
-        var newest = Revision.zero
-        var operations: [CommittedOperation] = []
-        var foreign = ForeignRevisions()
-        var nodesCount: UInt64 = 0
-        forEachCommittedCommand { agreed, state in
-            if state.nodesCount > max(nodesCount, state.setting(.stateNodesMax)) {
-                problem("entry \(agreed.index.rawValue) grows the state to \(state.nodesCount) nodes, beyond its limit")
-            }
-            nodesCount = state.nodesCount
-            guard agreed.outcome.revision > newest, !agreed.outcome.replayed else { return }
-            defer { newest = agreed.outcome.revision }
-            guard let recorded = agreed.command.operation.recorded else {
-                return foreign.append(newest.rawValue + 1...agreed.outcome.revision.rawValue)
-            }
-            operations.append(
-                CommittedOperation(
-                    revision: Int64(agreed.outcome.revision.rawValue), function: recorded.function,
-                    key: .text(recorded.key.text),
-                    argument: recorded.argument))
-        }
-        return (operations.map(foreign.removed), foreign)
-    }
-
-    /// The clients' history, prepared for the tree checker.
-    var treeHistory: [RecordedOperation] { replayCommitted().1.removed(from: seen.history) }
 
     /// The committed log in readable form, one command per line.
     package var committedLog: [String] {

@@ -1,5 +1,4 @@
 import ConcordBytes
-import ConcordChecker
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
@@ -16,6 +15,8 @@ enum HealingStage {
     case offered
     /// The members outside the quorum are fully isolated.
     case restCutOff
+    /// Each member of the quorum must serve a write and a read, before a new leader could cure one that is stuck.
+    case eachServes
     /// Leadership is transferred to a member that cannot take over, so the transfer must be abandoned.
     case failedTransfer
     /// The target of the failed transfer is healthy again.
@@ -51,6 +52,9 @@ extension ClusterSimulation {
         case .quorumHealed: healQuorum()
         case .offered: offerWrites()
         case .restCutOff: isolateOthers()
+        case .eachServes:
+            for position in settledVoters?.healed ?? [] { demandService(of: members[position], timeout: 250) }
+            events.schedule(.stage(.failedTransfer), at: now + 320_000)
         case .failedTransfer: attemptImpossibleTransfer()
         case .targetHealed:
             if let cut = healthyTransfer?.cut { network.heal(from: cut.from, to: cut.to) }
@@ -68,7 +72,7 @@ extension ClusterSimulation {
                 guard healing?.quorum.contains(member.position) == false, !member.isPaused else { continue }
                 problem("\(member.name) still leads, and has reached nobody for ten election timeouts")
             }
-            for number in clients.indices where clients[number].pending == nil { wake(number, at: now) }
+            for member in usableMembers { demandService(of: member, timeout: 3000) }
             if plan.hasHealthChecks { beginHealthFinale() }
             events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
             events.schedule(.stage(.strandedStopped), at: now + ClusterSimulation.lastStageMicroseconds / 2)
@@ -108,7 +112,8 @@ extension ClusterSimulation {
         for member in members {
             if quorum.contains(member.position) { heal(member, &random) } else { keepBroken(member, &random) }
         }
-        breakAllConnectionsOfClients()
+        // Only what is asked from now on shows progress.
+        for member in members { member.waiting = [:] }
         reconnectAll()
         events.schedule(.stage(.offered), at: now + 10_000)
         let hung = members.filter { $0.isUp && $0.diskIsBusy && !quorum.contains($0.position) }
@@ -203,7 +208,7 @@ extension ClusterSimulation {
                 network.cut(from: other.position, to: member.position)
             }
         }
-        events.schedule(.stage(.failedTransfer), at: now + ClusterSimulation.promiseMicroseconds)
+        events.schedule(.stage(.eachServes), at: now + ClusterSimulation.promiseMicroseconds)
     }
 
     private func reconnectAll() {
@@ -220,12 +225,10 @@ extension ClusterSimulation {
 
     // MARK: Final checks
 
-    /// Limits the checker's search to a few seconds. A normal run needs far fewer configurations.
-    private static let configurationsMax = 2_000_000
-
     /// Whether all clients have finished and the quorum's members have applied the same log.
     var isAtRest: Bool {
-        guard let healing, healing.stage == .served, clientsAreDone, wire.clients.allSatisfy(\.isDone),
+        guard let healing, healing.stage == .served, library?.isDone != false, wire.clients.allSatisfy(\.isDone),
+            usableMembers.allSatisfy(\.waiting.isEmpty),
             membershipChangesAreSettled, healthIsSettled
         else { return false }
         let quorum = remainingMembers(healing.quorum)
@@ -257,23 +260,15 @@ extension ClusterSimulation {
             }
         }
         if let state = first?.replica.state { checkImage(of: state) }
-        for number in clients.indices { clients[number].giveUpPostponed(&seen) }
-        endBursts()
+        if let state = first?.replica.state { checkLibrary(against: state) }
         checkMessages()
-        if plan.kind.hasWireClients { return checkWireClients() }
-        let limits = CheckLimits(configurationsMax: ClusterSimulation.configurationsMax)
-        let (operations, foreign) = replayCommitted()
+        checkRegisters()
+        checkWireClients()
         if plan.hasHealthChecks { checkHealth(at: quorum) }
-        let history = foreign.removed(from: seen.history)
-        switch Checker.checkTree(history, limits: limits, committed: operations) {
-        case .valid: break
-        case .violation(let violation): problem(violation.explanation + describe(violation.operations))
-        case .unknown(let why): problem("no verdict on the clients' history: \(why)")
-        }
     }
 
     /// Checks that the state survives a round trip through its snapshot image.
-    private func checkImage(of state: StateMachine) {
+    func checkImage(of state: StateMachine) {
         do throws(StateImageError) {
             var reader = StateImageReader(featureLevelMax: .max)
             for piece in state.image { try reader.read(piece) }
@@ -284,14 +279,6 @@ extension ClusterSimulation {
         } catch {
             problem("the image of a state cannot be read: \(error)")
         }
-    }
-
-    func describe(_ operations: [RecordedOperation]) -> String {
-        operations.map { operation in
-            "\n  \(operation.invokedTime ?? 0)–\(operation.returnedTime.map { "\($0)" } ?? "") \(operation.process) "
-                + "\(operation.function) \(operation.key.map { "\($0)" } ?? "") \(operation.argument) → "
-                + "\(operation.outcome) \(operation.result) \(operation.revision.map { "r\($0)" } ?? "")"
-        }.joined()
     }
 
     func recordCoverage() {

@@ -24,14 +24,10 @@ struct JobRaces {
     /// The member whose next read job is slow.
     var slowReader: Int?
     var readRacesLeft = 5
-    /// The pending listings, each with the highest revision that a member had applied when it was sent.
-    var listings: [RequestID: Revision] = [:]
+    var listings: [RequestID] = []
 }
 
 extension ClusterSimulation {
-    /// Marks a scripted listing in `SimulatedMember.waiting`.
-    static let lister = -9
-
     func startJobs(_ effects: ReplicaEffects, of member: SimulatedMember) {
         guard plan.jobThreshold != nil else { return }
         let appliesEntry = member.running?.withReplica { $0.appliesEntryInJob } == true
@@ -110,8 +106,7 @@ extension ClusterSimulation {
 
     /// Lists the tree, writes, and lists it again while the first listing's job still runs.
     private func raceWithReadJob(of member: SimulatedMember) -> UInt64? {
-        if jobRaces.slowReader == member.position, jobRaces.listings.keys.contains(where: { member.waiting[$0] != nil })
-        {
+        if jobRaces.slowReader == member.position, jobRaces.listings.contains(where: { member.waiting[$0] != nil }) {
             jobRaces.slowReader = nil
             events.schedule(.perform(.burst(member, process: member.process, requests: 2)), at: now + 1000)
             events.schedule(.perform(.listing(member)), at: now + 20_000)
@@ -126,20 +121,16 @@ extension ClusterSimulation {
 
     func requestListing(at member: SimulatedMember) {
         guard member.isUp, !member.isPaused else { return }
-        lastRequest += 1
-        let id = RequestID(lastRequest)
         let sound = members.filter { $0.damage == nil }
-        jobRaces.listings[id] = sound.compactMap { $0.running?.withReplica { $0.revision } }.max() ?? .zero
+        let least = sound.compactMap { $0.running?.withReplica { $0.revision } }.max() ?? .zero
         let query = ListQuery(key: .root, scope: .subtree, detail: .names, nodesMax: 100, bytesMax: 1 << 20)
         let body = ReplicaRequest.Body.read(.list(query), .linearizable, minimum: .zero)
-        submit(member, ReplicaRequest(id: id, timeoutMilliseconds: 500, body: body), by: ClusterSimulation.lister)
-    }
-
-    func handleListing(_ reply: ReplicaReply, by member: SimulatedMember) {
-        guard let least = jobRaces.listings.removeValue(forKey: reply.id), case .answer = reply.result,
-            reply.revision < least, member.damage == nil
-        else { return }
-        problem("\(member.name) lists revision \(reply.revision.rawValue) after \(least.rawValue) was applied")
+        let id = ask(member, body, timeout: 500) { simulation, reply, member in
+            guard case .answer = reply.result, reply.revision < least, member.damage == nil else { return }
+            simulation.problem(
+                "\(member.name) lists revision \(reply.revision.rawValue) after \(least.rawValue) was applied")
+        }
+        jobRaces.listings.append(id)
     }
 }
 

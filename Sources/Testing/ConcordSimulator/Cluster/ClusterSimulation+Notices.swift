@@ -25,7 +25,7 @@ extension ClusterSimulation {
         case .snapshotInstalled(let index):
             traceEvent("\(member.name) installs a snapshot up to \(index.rawValue)")
             coverage.count(.installedSnapshots)
-            seen.snapshotInstalledAt[member.position] = now
+            member.snapshotInstalledAt = now
             handleInstalledSnapshot(member)
         case .snapshotRefused(let identity):
             problem("\(member.name) received an invalid snapshot: \(identity)")

@@ -67,7 +67,7 @@ extension ClusterSimulation {
         member.targets = Set(replica.targets)
         member.running = Member(replica, environment: environment(of: member), now: start.now)
         member.loop = SimulatedLoop(self, member)
-        if plan.kind.hasWireClients { startIngress(of: member) }
+        startIngress(of: member)
         setWriteLimit(of: member)
         member.knownID = data.member.record.id
         member.highestAnnouncedLevel = max(member.highestAnnouncedLevel, replica.advertisedFeatureLevel)
@@ -194,10 +194,8 @@ extension ClusterSimulation {
             if cuttingPower { member.disk.cutPower() } else { member.disk.kill() }
         }
         traceEvent("\(member.name) \(cuttingPower ? "loses power" : "is killed")")
-        let clients = member.waiting.sorted { $0.key.rawValue < $1.key.rawValue }
         forgetDamageOfMemory(member)
         member.resetProcess()
-        for (request, client) in clients { handleConnectionLoss(of: client, request) }
         for other in members where other.isUp {
             network.close(member.position, other.position)
             guard let id, !network.isCut(from: member.position, to: other.position) else { continue }

@@ -24,7 +24,7 @@ final class SimulatedLoop: MemberOwner {
         simulation.perform(effects, of: member)
     }
 
-    func observeStatus() { if simulation.plan.kind.hasWireClients { simulation.noteProgress(of: member) } }
+    func observeStatus() { simulation.noteProgress(of: member) }
     func flushPorts() { member.ingress?.port.flush() }
 }
 

@@ -1,11 +1,11 @@
 package import ConcordReference
 import ConcordBytes
-import ConcordChecker
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordState
 import ConcordStorage
+import ConcordTestKit
 
 /// Simulates a whole cluster on one thread in virtual time, with network, disk, clock and process faults. The same plan
 /// always produces the same run.
@@ -27,7 +27,8 @@ package final class ClusterSimulation {
         case probed(SimulatedMember, process: UInt64, ProbeFlight)
         case restart(SimulatedMember)
         case resume(SimulatedMember, process: UInt64)
-        case client(Int)
+        case trickle
+        case library
         case wire(WireWorkload.Event)
         case health(HealthEvent)
         case endurance(Endurance.Event)
@@ -38,7 +39,6 @@ package final class ClusterSimulation {
     }
 
     package let plan: SimulationPlan
-    package internal(set) var seen: ClientObservations
     package internal(set) var problems: [String] = []
     package internal(set) var coverage = Coverage()
     package internal(set) var shapes = ShapeCoverage()
@@ -54,8 +54,6 @@ package final class ClusterSimulation {
     var network: SimulatedNetwork
     var invariants: ClusterInvariants
     var leaderClocks = LeaderClocks()
-    var clients: [SimulatedClient] = []
-    var clientRandom: [SeededRandom] = []
     var lastRequest: UInt64 = 0
     var wire: WireWorkload
     var etcd: EtcdWorkload
@@ -63,26 +61,20 @@ package final class ClusterSimulation {
     var api: APIWorkload?
     var health: HealthWorkload
     var endurance: Endurance?
-    /// Burst requests awaiting a response.
-    var bursts: [RequestID: BurstRequest] = [:]
-    var burstsEnded = 0
-    /// Leadership transfer requests awaiting a response.
-    var transfers: [RequestID: TransferRequest] = [:]
-    /// Pending backup requests, each with the commit index at the time it was sent.
-    var backups: [RequestID: LogIndex] = [:]
+    var library: LibraryWorkload?
+    var registers = RegisterHistory()
     var leaderChurn: LeaderChurn?
     /// Clients start no operations before this time.
     var quietUntil: UInt64 = 0
     /// All requested membership changes.
     var membershipRequests: [RequestID: MembershipRequest] = [:]
-    /// Requests that failed in the `served` stage, with the position of the responding member. Each is a violation
+    /// Requests that failed in the healed quorum, with the position of the responding member. Each is a violation
     /// unless that member was being removed.
     var unserved: [(position: Int, what: String)] = []
     var upgrades = Upgrades()
     /// The random source for fault decisions made during the run.
     var faultRandom: SeededRandom
     var jobRaces: JobRaces
-    var operationsEnded = 0
     /// The leadership transfer in progress in the healed quorum, if any.
     var healthyTransfer: HealthyTransfer?
     /// Every request sent at or after this time must be served.
@@ -128,17 +120,8 @@ package final class ClusterSimulation {
         self.members = members
         faultRandom = SeededRandom(seed: random.next())
         jobRaces = JobRaces(random: SeededRandom(seed: plan.seed ^ 0x4A4F_4253))
-        seen = ClientObservations(
-            membersCount: plan.classes.contains(.membership) ? nil : plan.members, hasJobs: plan.jobThreshold != nil)
-        if plan.kind.hasWireClients {
-            startWireClients()
-        } else if let endurance = plan.endurance {
-            startEndurance(endurance)
-        } else {
-            clients = SimulatedClient.all(of: plan.workload, random: &random)
-        }
-        clientRandom = clients.map { _ in SeededRandom(seed: random.next()) }
-        for client in clients { events.schedule(.client(client.number), at: random.below(500_000)) }
+        if let endurance = plan.endurance { startEndurance(endurance) } else { startWireClients() }
+        events.schedule(.trickle, at: random.below(500_000))
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
         if plan.hasHealthChecks { startRegistrants() }
         for member in members {
@@ -153,12 +136,9 @@ package final class ClusterSimulation {
         self.init(plan: SimulationPlan(seed: seed))
     }
 
-    /// What the clients saw, as JSON lines.
-    package var historyLines: String { HistoryWriter.lines(treeHistory) }
-
     /// The number of answers that clients recorded.
     package var operationsCount: Int {
-        seen.operations.count + etcd.calls.count + consul.calls.count
+        registers.calls.count + (library?.requestsCount ?? 0) + etcd.calls.count + consul.calls.count
             + (api?.history.calls.count ?? 0)
     }
 
@@ -173,6 +153,7 @@ package final class ClusterSimulation {
             }
         }
         if problems.isEmpty { checkTheEnd() }
+        library?.clients.end()
         recordCoverage()
         if plan.kind == .tree { runComponentTrials() }
     }
@@ -245,7 +226,8 @@ package final class ClusterSimulation {
         case .connect(let dialer, let acceptor): connect(dialer, acceptor)
         case .restart(let member): restart(member)
         case .resume(let member, let process): if member.process == process { resume(member) }
-        case .client(let number): runClient(number)
+        case .trickle: trickle()
+        case .library: runLibrary()
         case .wire(let event): run(event)
         case .health(let event): run(event)
         case .endurance(let event): run(event)

@@ -29,7 +29,6 @@ package enum Occurrence: String, CaseIterable, Sendable {
     case clockJumps = "clock jumps"
     case pauses
     case crashesOfLeaders = "crashes of a leader"
-    case retries
     case replays
     case unknownOutcomes = "unknown outcomes"
     case truncatedEntries = "truncated entries"
@@ -81,6 +80,8 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case oldBuildRefused = "a build below the cluster's feature level was refused"
     case snapshotWithoutSpace = "a snapshot ran out of disk space"
     case segmentWithoutSpace = "a member kept running without space for the next segment"
+    case followerReserveUsedUp = "a disk stayed full until a follower's log had no room left"
+    case leaderReserveUsedUp = "disks stayed full until a leader's log had no room left"
     case fullLeaderTransfers = "a leader with a full disk began a leadership transfer"
     case noQuorumWithSpace = "a write was refused because no quorum had disk space"
     case overloadedMember = "a member refused a request because too many were pending"
@@ -139,6 +140,11 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case snapshotInBadWorld = "a snapshot was sent while links or disks were slow"
     case rollbackNoticed = "a member noticed that its directory was rolled back"
     case directoryRemoved = "the directory of a running member was removed"
+    case libraryReplayed = "the library repeated a write that had taken effect"
+    case libraryOutcomeUnknown = "the library gave a write up without knowing its outcome"
+    case libraryHolderOverlapped = "a holder began while one that had lost its lease still ran"
+    case libraryItemRetaken = "an item of a work queue was handed out again"
+    case libraryWatchRestarted = "the library's watch started again from the whole state"
 }
 
 /// Coverage counters for one run or for many.

@@ -29,7 +29,7 @@ extension SimulationPlan {
         }
         plan.faults.removeAll { reduction.without.contains($0.faultClass) }
         plan.classes.subtract(reduction.without)
-        if let clients = reduction.clients { plan.workload.keepClients(clients) }
+        if let clients = reduction.clients { plan.clients = min(plan.clients, clients) }
         if let milliseconds = reduction.faultyMilliseconds {
             plan.faultyMicroseconds = min(faultyMicroseconds / 1000, milliseconds) * 1000
             plan.faults.removeAll { $0.time >= plan.faultyMicroseconds }
@@ -58,7 +58,7 @@ package struct Shrinker {
             attempt { $0.without.insert(faultClass) }
         }
         fewerFaults()
-        for clients in [1, 2, 3] where clients < plan.workload.clients {
+        for clients in [1, 2, 3] where clients < plan.clients {
             if attempt({ $0.clients = clients }) { break }
         }
         endEarlier()

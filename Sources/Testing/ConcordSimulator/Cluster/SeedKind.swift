@@ -2,7 +2,7 @@ import ConcordReference
 
 /// What a seed runs. Each kind has a billion seeds, in this order, so that a new kind changes no run of another.
 package enum SeedKind: String, CaseIterable, Sendable {
-    /// Tree clients and registrants, which talk to the replica, and the trials of components.
+    /// Plain nodes at every feature level, registrants, and the trials of components.
     case tree
     case tenants, etcd, consul, api
     case etcdScenario = "etcd-scenario"
@@ -17,6 +17,8 @@ package enum SeedKind: String, CaseIterable, Sendable {
     case holders
     /// All protocols on the same members, with tokens.
     case mixed
+    /// Programs that use the client library.
+    case library
 
     package static let seedsCount: UInt64 = 1_000_000_000
 
@@ -30,6 +32,7 @@ package enum SeedKind: String, CaseIterable, Sendable {
     /// What the clients of the HTTP API ask, if there are any.
     var profile: RequestGenerator.Profile? {
         switch self {
+        case .tree, .badWorld: .tree
         case .api: .wholeAPI
         case .tenants: .tenants
         case .holders: .holders
@@ -37,9 +40,6 @@ package enum SeedKind: String, CaseIterable, Sendable {
         default: nil
         }
     }
-
-    /// Whether the clients speak to the front ends, in bytes.
-    var hasWireClients: Bool { profile != nil || self == .etcd || self == .consul }
 
     /// The situations that a batch of these seeds must reach.
     package var situations: [Sometimes] {
@@ -53,6 +53,7 @@ package enum SeedKind: String, CaseIterable, Sendable {
         case .etcd: all(from: .etcdReadInJob, through: .etcdLockPassedOn)
         case .consul: all(from: .consulQueryWoken, through: .consulTransactionFailed)
         case .badWorld: all(from: .leaderKilledInBadWorld, through: .directoryRemoved)
+        case .library: all(from: .libraryReplayed, through: .libraryWatchRestarted)
         case .mixed: [.leaseExpired, .tokenRevoked] + Self.etcd.situations + Self.consul.situations
         default: []
         }

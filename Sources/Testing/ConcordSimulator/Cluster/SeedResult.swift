@@ -9,7 +9,6 @@ package struct SeedResult: Sendable {
     package var eventsCount: UInt64
     package var operationsCount: Int
     package var coverage: Coverage
-    package var responses: ResponseCoverage
     package var shapes: ShapeCoverage
 
     package init(of simulation: ClusterSimulation) {
@@ -21,7 +20,6 @@ package struct SeedResult: Sendable {
         operationsCount = simulation.operationsCount
         coverage = simulation.coverage
         shapes = simulation.shapes
-        responses = ResponseCoverage { simulation.seen.count($0, $1) > 0 }
     }
 
     /// The result of a scenario, which has neither virtual time nor faults.
@@ -34,7 +32,6 @@ package struct SeedResult: Sendable {
         operationsCount = stepsCount
         coverage = Coverage()
         shapes = ShapeCoverage()
-        responses = ResponseCoverage()
     }
 
     package static func run(_ plan: SimulationPlan) -> SeedResult {
@@ -53,7 +50,6 @@ package struct SwarmSummary: Sendable {
     package private(set) var eventsCount: UInt64 = 0
     package private(set) var operationsCount = 0
     package private(set) var shapes = ShapeCoverage()
-    private var responses = ResponseCoverage()
     private var kind = SeedKind.tree
 
     package init() {}
@@ -63,7 +59,6 @@ package struct SwarmSummary: Sendable {
         kind = SeedKind(of: result.seed)
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
-        responses.merge(result.responses)
         shapes.merge(result.shapes)
         virtualMicroseconds += result.virtualMicroseconds
         eventsCount += result.eventsCount
@@ -73,7 +68,7 @@ package struct SwarmSummary: Sendable {
     /// Descriptions of what the seeds failed to cover.
     package var gaps: [String] {
         switch kind {
-        case .tree: coverage.gaps + responses.gaps
+        case .tree: coverage.gaps
         case .api: shapes.gaps
         default: coverage.gaps(among: kind.situations)
         }

@@ -58,8 +58,7 @@ final class SimulatedMember {
     var tickAt: UInt64?
     /// The last index at which the state hash was compared with the other members'.
     var checkedIndex = LogIndex.zero
-    /// The sender of each pending request: a client number, or a negative marker such as `ClusterSimulation.burst`.
-    var waiting: [RequestID: Int] = [:]
+    var waiting: [RequestID: ClusterSimulation.ReplyHandler] = [:]
     /// The deadline of each pending request, in milliseconds on the member's clock.
     var deadlines: [RequestID: UInt64] = [:]
     var answered: Set<RequestID> = []
@@ -85,6 +84,7 @@ final class SimulatedMember {
     var runningBuild = SimulatedBuild()
     /// The highest index that any of its processes has applied.
     var highestAppliedIndex = 0
+    var snapshotInstalledAt: UInt64 = 0
     /// How many times the member's address has changed.
     var moves = 0
     /// The highest feature level that the member has advertised.

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordModel
 package import ConcordRaft
+import ConcordReference
 package import ConcordReplica
 
 /// The parameters that a seed determines before the run starts. A failing run is shrunk by reducing its plan.
@@ -14,7 +15,17 @@ package struct SimulationPlan: Sendable {
     private let drawnSpares: Int
     package var classes: Set<FaultClass>
     package var faults: [PlannedFault]
-    package var workload: ClientWorkload
+    /// The number of clients of each protocol, apart from one or two that have special roles.
+    package var clients: Int
+    /// The mean time between two direct requests, if there are any between the bursts.
+    private(set) var trickleMicroseconds: UInt64?
+    /// Clients pause for the second half of every period of this length.
+    private(set) var quietSpanMicroseconds: UInt64?
+    /// Whether faults last so long, and writes are so large, that reserves run out: the log's last segment, the log that
+    /// is held for a follower, the room for pending writes, and the allowance for a slow disk.
+    let outlastsReserves: Bool
+    /// Whether the run outlasts the ten minutes for which idempotency records are kept.
+    let isLong: Bool
     /// The length of the fault phase, in virtual microseconds.
     package var faultyMicroseconds: UInt64
     /// Whether peer messages are encoded and decoded in transit.
@@ -45,15 +56,17 @@ package struct SimulationPlan: Sendable {
     static let stateChecks = StateCheckSettings(
         reportMilliseconds: 250, disagreementTimeoutMilliseconds: 3000, stepMilliseconds: 10, pauseMilliseconds: 400)
 
-    /// Wire clients and their faults start this late, because a member that is lost earlier keeps the feature level
-    /// from rising.
+    /// Clients that need a feature level start this late, and so do their faults: a member that is lost earlier keeps the
+    /// level from rising.
     static let wireStartMicroseconds: UInt64 = 800_000
 
     /// Whether all clocks stay within the drift bound. Lease timing is guaranteed only then.
     var hasTrueClocks: Bool { classes.isDisjoint(with: [.wildDrift, .clockJump]) }
 
     /// The feature level that the clients need. Leases came with level 3.
-    var featureLevelMin: UInt16 { !kind.hasWireClients ? 1 : classes.contains(.upgrade) ? 3 : ModelLimits.featureLevel }
+    var featureLevelMin: UInt16 {
+        kind.profile == .tree ? 1 : classes.contains(.upgrade) ? 3 : ModelLimits.featureLevel
+    }
 
     package init(seed: UInt64) {
         self.seed = seed
@@ -66,12 +79,12 @@ package struct SimulationPlan: Sendable {
         // These faults are excluded because a permanently lost member would have to be tolerable in every later
         // configuration.
         if classes.contains(.membership) { classes.subtract([.wipe, .bitRot, .badMemory]) }
-        // The models compare the stored outcomes that memory corruption alters, and all but holders need the last level.
-        if kind.hasWireClients { classes.subtract(kind == .holders ? [.badMemory] : [.upgrade, .badMemory]) }
+        let isTree = kind.profile == .tree
+        // Other clients see the times that memory corruption alters, and all but holders need the last level.
+        if !isTree { classes.subtract(kind == .holders ? [.badMemory] : [.upgrade, .badMemory]) }
         // Only without faults is it known when each answer is due.
-        if kind.profile != nil, seed.isMultiple(of: kind == .api ? 3 : 7) { classes = [] }
-        // A few runs outlast the ten-minute retention of idempotency records.
-        let isLong = random.chance(percent: 2) && kind == .tree
+        if kind.profile != nil, !isTree, seed.isMultiple(of: kind == .api ? 3 : 7) { classes = [] }
+        isLong = random.chance(percent: 2) && kind == .tree
         faultyMicroseconds = isLong ? 700_000_000 : 1_000_000 + random.below(7_000_000)
         encodesMessages = random.chance(percent: 25)
         segmentBytes = [16 << 10, 32 << 10, 64 << 10, 256 << 10][Int(random.below(4))]
@@ -86,31 +99,41 @@ package struct SimulationPlan: Sendable {
             turns.chance(percent: 70) ? ReplicaLimits.appliedCommandsPerTurn : 1 + Int(turns.below(5))
         var limits = SeededRandom(seed: seed ^ 0x5045_4E44)
         pendingWriteBytesMax = limits.chance(percent: 6) ? 400 << Int(limits.below(4)) : ReplicaLimits.waitingBytesMax
-        // This constant gives no jobs to the seeds that are recorded for planted bugs in other features.
         var jobs = SeededRandom(seed: seed ^ 0x4A_4F00_5935_9800)
         jobThreshold = jobs.chance(percent: 15) ? jobs.draw(from: [0, 0, 1, 2, 4]) : nil
         slowJobsPercent = jobs.draw(from: [0, 1, 5, 20])
-        // This constant does the same for health checks.
         var health = SeededRandom(seed: seed ^ 0x4845_005C_9596_7000)
-        hasHealthChecks = health.chance(percent: 24) && !kind.hasWireClients
+        hasHealthChecks = health.chance(percent: 24) && isTree
         let chunkBytes = [100, 700, 5000, 256 << 10][Int(random.below(4))]
         snapshots = SnapshotSettings(
             logBytes: [300, 2000, 10_000, 40_000, 64 << 20][Int(random.below(5))], chunkBytes: chunkBytes,
             windowBytes: chunkBytes * (1 + Int(random.below(4))))
-        var workload = ClientWorkload.drawn(from: &random)
-        workload.operationsMax = 100 << Int(random.below(4))
-        if isLong { workload.slowDown(toMicroseconds: 4_000_000) }
-        if classes.contains(.wildDrift) || classes.contains(.clockJump) {
-            workload.keyLifetimeMicroseconds = 200_000_000
-        }
-        if kind.hasWireClients { workload.retryModes = Array(repeating: .key, count: 2 + Int(random.below(3))) }
-        self.workload = workload
+        clients = (isTree ? 1 : 2) + Int(random.below(3))
+        outlastsReserves = random.chance(percent: 8) && kind == .tree && !isLong
         faults = []
+        if outlastsReserves { shrinkReserves(&random) }
         if kind == .badWorld || kind == .holders && seed.isMultiple(of: 10) { enterBadWorld(&random) }
-        faults = drawFaults(&random, isLong: isLong)
-        guard kind.hasWireClients else { return }
+        faults = drawFaults(&random)
+        if isTree { drawPace(&random) } else { delayFaults() }
+    }
+
+    private mutating func delayFaults() {
         for index in faults.indices { faults[index].time += SimulationPlan.wireStartMicroseconds }
         faultyMicroseconds += SimulationPlan.wireStartMicroseconds
+    }
+
+    private mutating func drawPace(_ random: inout SeededRandom) {
+        guard endurance == nil else { return }
+        trickleMicroseconds = faultyMicroseconds / (outlastsReserves ? 300 : random.draw(from: [10, 50, 150, 300]))
+        if random.chance(percent: 30) { quietSpanMicroseconds = 1_000_000 + random.below(4_000_000) }
+    }
+
+    private mutating func shrinkReserves(_ random: inout SeededRandom) {
+        classes.insert(random.draw(from: [.diskFull, .diskFull, .hungDisk, .slowLink, .pause]))
+        faultyMicroseconds += 10_000_000
+        segmentBytes = 16 << 10
+        pendingWriteBytesMax = min(pendingWriteBytesMax, 16 << 10)
+        snapshots = SnapshotSettings(logBytes: 10_000, chunkBytes: 5000, windowBytes: 10_000)
     }
 
     private mutating func enterBadWorld(_ random: inout SeededRandom) {
@@ -146,10 +169,11 @@ package struct SimulationPlan: Sendable {
         return drawn
     }
 
-    private func drawFaults(_ random: inout SeededRandom, isLong: Bool) -> [PlannedFault] {
+    private func drawFaults(_ random: inout SeededRandom) -> [PlannedFault] {
         let striking = classes.filter { !$0.isContinuous }.sorted()
         guard !striking.isEmpty else { return [] }
-        let longest: UInt64 = isLong ? 60_000_000 : [60_000, 200_000, 500_000, 1_500_000][Int(random.below(4))]
+        let usual: UInt64 = random.draw(from: [60_000, 200_000, 500_000, 1_500_000])
+        let longest = isLong ? 60_000_000 : outlastsReserves ? 3_000_000 : usual
         var faults: [PlannedFault] = []
         var time = random.below(longest)
         while time < faultyMicroseconds {

@@ -52,7 +52,7 @@ extension ClusterSimulation {
         consul.settings = settings
         // With tokens, two spellings are two services.
         if api != nil { consul.requests.registeredNames = ["Web", "db"] }
-        for number in 0...plan.workload.clients + 1 { start(ConsulClient(self, number: number)) }
+        for number in 0...plan.clients + 1 { start(ConsulClient(self, number: number)) }
     }
 
     fileprivate var appliedRevision: UInt64 {

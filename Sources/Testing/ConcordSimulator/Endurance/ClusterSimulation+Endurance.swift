@@ -61,8 +61,7 @@ extension ClusterSimulation {
         switch event {
         case .requests:
             for member in members where owesAnswers(member) {
-                demand(at: member, key: "/\(faultRandom.below(3))", value: Array("e\(lastRequest)".utf8))
-                demand(at: member, key: "/\(faultRandom.below(3))", value: nil)
+                demandService(of: member, timeout: plan.promiseMicroseconds / 1000)
             }
             checkTerm()
             let next = now + plan.endMicroseconds / 25
@@ -73,12 +72,12 @@ extension ClusterSimulation {
     }
 
     func owesAnswers(_ member: SimulatedMember) -> Bool {
-        healing == nil && member.isUp && !(member === endurance?.victim && endurance?.isVictimExcused == true)
+        member.isUp && !(member === endurance?.victim && endurance?.isVictimExcused == true)
     }
 
-    private func demand(at member: SimulatedMember, key: String, value: [UInt8]?) {
+    private func demand(at member: SimulatedMember, register: UInt64, value: [UInt8]) {
         guard let promise = endurance?.plan.promiseMicroseconds else { return }
-        request(at: member, key: Key(text: key), value: value, timeoutMilliseconds: promise / 1000, isOwed: true)
+        request(at: member, key: .register(register), value: value, timeout: promise / 1000, isOwed: true)
     }
 
     private func checkTerm() {
@@ -122,7 +121,7 @@ extension ClusterSimulation {
         case (.snapshot, 4): start(victim)
         case (.largeValues, 1...3), (.snapshot, 1...3):
             let value = [UInt8](repeating: UInt8(ascii: "a") + UInt8(number), count: plan.valueBytes)
-            demand(at: faultRandom.draw(from: running), key: "/large\(number)", value: value)
+            demand(at: faultRandom.draw(from: running), register: 3 + number, value: value)
         case (.killedLeader, 0), (.killedLeader, 3):
             guard let leader else { return }
             coverage.reached(.leaderKilledInBadWorld)
@@ -157,7 +156,7 @@ extension ClusterSimulation {
         case 4:
             start(victim)
             restart(victim)
-            demand(at: victim, key: "/0", value: Array("reverted".utf8))
+            demand(at: victim, register: 0, value: Array("reverted".utf8))
         default: break
         }
     }

@@ -27,7 +27,7 @@ extension ClusterSimulation {
             budgets.pendingEvents = wire.random.draw(from: [1, 6, 1000])
         }
         etcd.budgets = budgets
-        for number in 0...plan.workload.clients { start(EtcdClient(self, speaksJSON: number > 0 && chance(25))) }
+        for number in 0...plan.clients { start(EtcdClient(self, speaksJSON: number > 0 && chance(25))) }
     }
 }
 

@@ -10,7 +10,7 @@ extension ClusterSimulation {
     func hang(_ member: SimulatedMember, _ random: inout SeededRandom) {
         guard member.isUp else { return }
         coverage.count(.hungDisks)
-        let until = now + 300_000 + random.below(4_000_000)
+        let until = now + 300_000 + random.below(plan.outlastsReserves ? 14_000_000 : 4_000_000)
         member.diskDelay = (0, 0)
         beginHang(of: member)
         events.schedule(.diskDone(member, process: member.process, work: member.diskWork), at: until)
@@ -52,6 +52,9 @@ extension ClusterSimulation {
             return problem("\(member.name) hit a disk-full error that was not injected: \(error)")
         }
         coverage.reached(.segmentWithoutSpace)
+        if !member.diskIsBusy, !member.unfinishedWrites.isEmpty {
+            coverage.reached(member.isLeader ? .leaderReserveUsedUp : .followerReserveUsedUp)
+        }
         var disk = member.disk
         do throws(StorageError) {
             try preparation.discard(on: &disk)

@@ -112,6 +112,7 @@ extension ClusterSimulation {
     }
 
     func duration(_ random: inout SeededRandom) -> UInt64 {
+        if plan.outlastsReserves, random.chance(percent: 60) { return 4_000_000 + random.below(10_000_000) }
         let longest: UInt64 = [100_000, 600_000, 3_000_000][Int(random.below(3))]
         return 10_000 + random.below(longest)
     }
@@ -261,7 +262,7 @@ extension ClusterSimulation {
         // Unless it has exited by then, the process is killed.
         let end = random.chance(percent: 70) ? now + random.below(400_000) : nil
         if let end { events.schedule(.perform(.stopping(member, process: member.process)), at: end) }
-        if plan.kind.hasWireClients, end ?? .max < plan.faultyMicroseconds {
+        if end ?? .max < plan.faultyMicroseconds {
             beginShutdown(of: member)
         } else {
             step(member, random.chance(percent: 70) ? .stepDown : .resign)

@@ -24,8 +24,6 @@ struct MembershipRequest {
 }
 
 extension ClusterSimulation {
-    /// Marks a membership change request in `SimulatedMember.waiting`.
-    static let memberChanger = -3
     private static let membersMost = 7
 
     // MARK: Requests
@@ -50,15 +48,11 @@ extension ClusterSimulation {
     }
 
     func requestMembershipChange(_ operation: ChangeMembersOperation?, at member: SimulatedMember) {
-        lastRequest += 1
-        let id = RequestID(lastRequest)
-        membershipRequests[id] = MembershipRequest(operation: operation)
         coverage.count(.memberChanges)
         traceEvent("\(member.name) is asked for \(operation.map { "\($0)" } ?? "a cancel")")
         let body = ReplicaRequest.Body.write(operation.map { .changeMembers($0) } ?? .cancelMemberChange, .none)
-        submit(
-            member, ReplicaRequest(id: id, timeoutMilliseconds: 300 + faultRandom.below(3000), body: body),
-            by: ClusterSimulation.memberChanger)
+        let id = ask(member, body, timeout: 300 + faultRandom.below(3000)) { $0.handleMembershipReply($1, at: $2) }
+        membershipRequests[id] = MembershipRequest(operation: operation)
     }
 
     /// Sometimes schedules a crash or partition during the change, in addition to the planned faults.

@@ -117,7 +117,7 @@ extension ClusterSimulation {
         if let other = hashes.updateValue(hash, forKey: index), other != hash {
             problem("the state of \(member.name) diverges at index \(index.rawValue)")
         }
-        if member.ingress != nil, backupHashes[index] == nil {
+        if plan.kind == .api, backupHashes[index] == nil {
             backupHashes[index] = member.running?.withReplica { $0.state.withoutHistory.stateHash }
         }
         mixIntoEventHash(UInt64(truncatingIfNeeded: hash))

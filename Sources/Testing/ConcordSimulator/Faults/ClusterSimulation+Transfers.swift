@@ -37,9 +37,6 @@ struct HealthyTransfer {
 }
 
 extension ClusterSimulation {
-    /// Marks a leadership transfer request in `SimulatedMember.waiting`.
-    static let transfer = -2
-
     // MARK: Under faults
 
     func moveLeadership(_ random: inout SeededRandom) {
@@ -101,17 +98,12 @@ extension ClusterSimulation {
             case .member(let member): byName ? member.name : member.id?.description ?? member.name
             case .nobody: byName ? "member-0" : MemberID(7).description
             }
-        lastRequest += 1
-        let id = RequestID(lastRequest)
-        transfers[id] = TransferRequest(target: target, askedAt: now, expected: expected)
+        let request = TransferRequest(target: target, askedAt: now, expected: expected)
         traceEvent("\(member.name) is asked to transfer leadership to \(text ?? "another one")")
-        submit(
-            member, ReplicaRequest(id: id, timeoutMilliseconds: timeout, body: .transferLeadership(to: text)),
-            by: ClusterSimulation.transfer)
+        ask(member, .transferLeadership(to: text), timeout: timeout) { $0.finish(request, with: $1, by: $2) }
     }
 
-    func handleTransferReply(_ reply: ReplicaReply, by member: SimulatedMember) {
-        guard let request = transfers.removeValue(forKey: reply.id) else { return }
+    private func finish(_ request: TransferRequest, with reply: ReplicaReply, by member: SimulatedMember) {
         traceEvent("\(member.name) answers the transfer request: \(reply.result)")
         if request.expected != .anything, now > request.askedAt + ClusterSimulation.moveMicroseconds {
             problem("a transfer took \(now - request.askedAt) µs in a healed cluster")
@@ -191,7 +183,7 @@ extension ClusterSimulation {
     }
 
     /// The healed voters and the total number of voters, or `nil` without a leader or during a membership change.
-    private var settledVoters: (healed: [Int], count: Int)? {
+    var settledVoters: (healed: [Int], count: Int)? {
         guard let quorum = healing?.quorum.sorted(), let leader = leaderOfQuorum?.running else { return nil }
         let membership = leader.withReplica { $0.state.members }
         guard membership.change == nil, membership.members.allSatisfy({ $0.role == .voter }) else { return nil }

@@ -14,9 +14,6 @@ enum HealthEvent: CaseIterable {
 }
 
 extension ClusterSimulation {
-    /// Marks such a client's request in `SimulatedMember.waiting`.
-    static let registrant = -10
-
     func startRegistrants() {
         for event in HealthEvent.allCases { events.schedule(.health(event), at: 400_000) }
     }
@@ -58,8 +55,6 @@ extension ClusterSimulation {
             return write(.lease(.grant(ttlMilliseconds: 2000)), .grant)
         }
         let instance = HealthWorkload.instances[number]
-        // The instance's node counts towards the limits that other clients run into.
-        seen.asked.add(.put(PutOperation(key: instance.key, value: Array(repeating: 0, count: 1500))))
         write(.service(.registerWithHealth(instance, health.drawRegistration(of: number))), at: member)
     }
 
@@ -87,19 +82,13 @@ extension ClusterSimulation {
 
     private func ask(_ body: ReplicaRequest.Body, _ request: HealthWorkload.Request?, at chosen: SimulatedMember?) {
         guard let member = chosen ?? drawMember(&health.random), !member.isPaused else { return }
-        lastRequest += 1
-        let id = RequestID(lastRequest)
-        health.requests[id] = request
         traceEvent("a registrant asks \(member.name): \(body)")
-        submit(member, ReplicaRequest(id: id, timeoutMilliseconds: 700, body: body), by: ClusterSimulation.registrant)
+        ask(member, body, timeout: 700) { simulation, reply, _ in simulation.finish(request, with: reply) }
     }
 
-    func handleRegistrantReply(_ reply: ReplicaReply) {
-        mixIntoEventHash(reply.id.rawValue)
+    private func finish(_ request: HealthWorkload.Request?, with reply: ReplicaReply) {
         if case .leases(let renewals) = reply.result, renewals.first?.status == .expired { health.lease = nil }
-        guard let request = health.requests.removeValue(forKey: reply.id), case .outcome(let outcome) = reply.result,
-            case .applied = outcome.verdict
-        else { return }
+        guard let request, case .outcome(let outcome) = reply.result, case .applied = outcome.verdict else { return }
         switch request {
         case .grant: health.lease = LeaseID(outcome.revision.rawValue)
         case .report(let position): health.reports[position].acknowledgedAt = now

@@ -91,7 +91,6 @@ struct HealthWorkload {
 
     var registrations: [Int: InstanceRegistration] = [:]
     var lease: LeaseID?
-    var requests: [RequestID: Request] = [:]
     var racesLeft = 10
 
     var reports: [Report] = []

@@ -52,6 +52,7 @@ extension ClusterSimulation {
         }
         if [.etcd, .mixed].contains(plan.kind) { startEtcdClients() }
         if [.consul, .mixed].contains(plan.kind) { startConsulClients() }
+        if plan.kind == .library { startLibrary() }
         if !plan.classes.isEmpty, plan.seed % 11 == 5 {
             events.schedule(.wire(.holdBack), at: SimulationPlan.wireStartMicroseconds + 300_000)
         }
@@ -64,10 +65,12 @@ extension ClusterSimulation {
         if consul.settings != nil { checkConsulClients() }
     }
 
-    func start(_ client: any WireClient, at time: UInt64 = SimulationPlan.wireStartMicroseconds) {
+    @discardableResult
+    func start(_ client: any WireClient, at time: UInt64 = SimulationPlan.wireStartMicroseconds) -> WireSeat {
         let seat = WireSeat(client, name: "client \(wire.clients.count)")
         wire.clients.append(seat)
         wake(seat, at: time)
+        return seat
     }
 
     func run(_ event: WireWorkload.Event) {
@@ -92,7 +95,7 @@ extension ClusterSimulation {
 
     // MARK: A client
 
-    private func wake(_ seat: WireSeat, at time: UInt64) {
+    func wake(_ seat: WireSeat, at time: UInt64) {
         seat.wakeAt = time
         events.schedule(.wire(.beat(seat)), at: time)
     }
@@ -110,7 +113,7 @@ extension ClusterSimulation {
         // The clients share their beats, so that their requests meet.
         let beat = mustServeSince != nil ? 60_000 : healing != nil ? 500_000 : max(plan.faultyMicroseconds / 50, 20_000)
         wake(seat, at: (now / beat + 1) * beat + wire.random.below(2000))
-        guard seat.client.isReady else { return }
+        guard seat.client.isReady, !isQuiet || library != nil else { return }
         if seat.link == nil { connect(seat) }
         guard let link = seat.link else { return }
         seat.client.act(on: link)
@@ -121,10 +124,14 @@ extension ClusterSimulation {
     private func connect(_ seat: WireSeat) {
         var random = SeededRandom(seed: wire.random.below(.max))
         let laggard = wire.laggard != nil && healing == nil && chance(50) ? wire.laggard : nil
-        guard let member = laggard ?? drawMember(&random), !member.isPaused,
-            member.running?.shutdown.isUnderWay == false,
-            let ingress = member.ingress
-        else { return }
+        if let member = laggard ?? drawMember(&random) { connect(seat, to: member) }
+    }
+
+    /// Leaves the seat without a link if the member accepts none.
+    func connect(_ seat: WireSeat, to member: SimulatedMember) {
+        guard !member.isPaused, member.running?.shutdown.isUnderWay == false, let ingress = member.ingress else {
+            return
+        }
         openTurn(of: member)
         wire.connectionsCount += 1
         let address = "10.0.\(wire.connectionsCount / 256).\(wire.connectionsCount % 256)"
@@ -160,11 +167,8 @@ extension ClusterSimulation {
     private func shortenHistory(to revisions: UInt64, at member: SimulatedMember) {
         guard !member.isPaused, healing == nil else { return }
         wire.historyRevisions = nil
-        lastRequest += 1
         let change = Operation.changeSettings([SettingValue(.historyRevisionsMax, revisions)])
-        step(
-            member,
-            .request(ReplicaRequest(id: RequestID(lastRequest), timeoutMilliseconds: 500, body: .write(change, .none))))
+        ask(member, .write(change, .none), timeout: 500)
     }
 
     // MARK: A connection

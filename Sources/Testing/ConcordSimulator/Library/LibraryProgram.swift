@@ -1,0 +1,126 @@
+import ConcordBytes
+import ConcordClient
+import ConcordTestKit
+
+/// A user's program. Two of its tasks write, publish, take locks and work off a queue, and two follow all of that.
+struct LibraryProgram: Sendable {
+    private let process: VirtualProcess
+    private let clock: VirtualClock
+    private let ledger: SharedLedger
+
+    init(_ process: VirtualProcess, _ clock: VirtualClock, _ ledger: SharedLedger) {
+        self.process = process
+        self.clock = clock
+        self.ledger = ledger
+    }
+
+    private var client: ConcordClient { process.client }
+
+    func start() {
+        for _ in 0..<2 {
+            ledger.update { $0.workerBegan(in: process.name) }
+            process.start { _ in try await work() }
+        }
+        process.start { try await follow($0.watch("/", .subtree)) { $0.receive($1, in: process.name) } }
+        process.start { try await follow($0.messages(of: "news", from: .oldest)) { $0.receive($1, in: process.name) } }
+    }
+
+    private func below(_ bound: UInt64) -> UInt64 { ledger.update { $0.random.below(bound) } }
+
+    /// A stream may fail to start, but one that has started outlasts every outage.
+    private func follow<Element>(
+        _ stream: ConcordSequence<Element>, _ record: (inout LibraryLedger, Element) -> Void
+    ) async throws {
+        var hasStarted = false
+        while true {
+            var end = "its end"
+            do {
+                for try await element in stream {
+                    hasStarted = true
+                    ledger.update { record(&$0, element) }
+                }
+            } catch {
+                end = "\(error)"
+            }
+            try await clock.sleep(for: .milliseconds(50))
+            ledger.update { $0.expect(!hasStarted, "a stream of \(process.name) stops with \(end)") }
+        }
+    }
+
+    private func work() async throws {
+        while !ledger.update({ $0.isClosing }) {
+            let mustSucceed = ledger.update { $0.mustSucceed }
+            do {
+                if ledger.update({ $0.random.chance(percent: $0.busyPercent) }) { try await step() }
+            } catch {
+                ledger.update {
+                    $0.expect(!mustSucceed, "a call of \(process.name) fails in a healthy cluster: \(error)")
+                }
+            }
+            try await clock.sleep(for: .milliseconds(below(1000)))
+        }
+        ledger.update { $0.workerEnded() }
+    }
+
+    private func step() async throws {
+        let (ttl, wait) = (Duration.seconds(1 + below(2)), Duration.seconds(10))
+        switch below(10) {
+        case 0, 1:
+            try await client.withLock("/lock", ttl: ttl, wait: wait) {
+                try await hold("/lock", $0.lease, percent: 100, token: $0.token)
+            }
+        case 2:
+            try await client.withPermit("/permits", limit: 2, ttl: ttl, wait: wait) {
+                try await hold("/permits", $0, percent: 50)
+            }
+        case 3:
+            try await client.withReadLock("/shared", ttl: ttl, wait: wait) {
+                try await hold("/shared", $0.lease, percent: 1)
+            }
+        case 4:
+            try await client.withWriteLock("/shared", ttl: ttl, wait: wait) {
+                try await hold("/shared", $0.lease, percent: 100, token: $0.token)
+            }
+        case 5:
+            let message = ConcordValue("\(below(.max))")
+            let offset = try await client.publish(message, to: "news")
+            ledger.update { $0.place(message, at: offset) }
+        case 6:
+            let queue = client.workQueue(at: "/queue")
+            _ = try await queue.enqueue(ConcordValue(ledger.update { $0.newCounter() }))
+            _ = try await queue.withItem(ttl: ttl, wait: .milliseconds(500)) { try await complete($0) }
+        default: try await write()
+        }
+    }
+
+    private func write() async throws {
+        let counter = ledger.update { $0.newCounter() }
+        do {
+            let result = try await client.increment(counter)
+            ledger.update { ledger in
+                ledger.settle(counter, at: 1)
+                if result.replayed { ledger.reached.insert(.libraryReplayed) }
+            }
+        } catch {
+            ledger.update { ledger in
+                guard error.outcomeUnknown else { return ledger.settle(counter, at: 0) }
+                ledger.reached.insert(.libraryOutcomeUnknown)
+            }
+            throw error
+        }
+    }
+
+    private func hold(_ path: String, _ lease: ConcordLease, percent: Int, token: FencingToken? = nil) async throws {
+        let holder = ledger.update { $0.enter(path, lease, percent: percent, token: token) }
+        defer { ledger.update { $0.leave(holder) } }
+        try await clock.sleep(for: .milliseconds(below(400)))
+        try await write()
+    }
+
+    private func complete(_ item: WorkItem) async throws {
+        if item.attempt > 1 { ledger.update { _ = $0.reached.insert(.libraryItemRetaken) } }
+        try await clock.sleep(for: .milliseconds(below(400)))
+        try await item.complete(with: [.increment("\(item.value)")])
+        ledger.update { $0.settle("\(item.value)", at: 1) }
+    }
+}

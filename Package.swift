@@ -333,7 +333,8 @@ let package = Package(
                 "ConcordModel", "ConcordBytes",
             ]),
         tests("ConcordHTTPTests", ["ConcordHTTP", "ConcordBytes"]),
-        tests("ConcordLinuxTests", ["ConcordLinux", "ConcordProbe", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
+        tests("ConcordLinuxTests", ["ConcordLinux", "ConcordBytes"]),
+        tests("ConcordProbeTests", ["ConcordProbe", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         scenarioTests("ConcordReplica"),
         scenarioTests("ConcordEndpoints", ["ConcordConsole"]),
         scenarioTests("ConcordGateway"),
@@ -341,14 +342,9 @@ let package = Package(
         scenarioTests("ConcordConsul"),
         scenarioTests("ConcordZooKeeper"),
         scenarioTests("ConcordDNS"),
-        tests(
-            "ConcordServerTests",
-            [
-                "ConcordScripted", "ConcordServer", "ConcordDrivers", "ConcordReplica", "ConcordStorage", "ConcordRaft",
-                "ConcordLinux", "ConcordBytes", "ConcordCommandLine", "ConcordEndpoints", "ConcordModel", "ConcordDNS",
-                "ConcordHTTP", "ConcordGateway", "ConcordAPI", "ConcordState", "ConcordAgent", "ConcordConsul",
-                "ConcordScenarios",
-            ]),
+        tests("ConcordDriversTests", ["ConcordDrivers", "ConcordScenarios"]),
+        tests("ConcordAgentTests", ["ConcordAgent"]),
+        tests("ConcordServerTests", ["ConcordServer"]),
         tests(
             "ConcordSimulatorTests",
             [
@@ -371,6 +367,7 @@ let package = Package(
             ]),
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
         tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes"]),
+        tests("ConcordToolTests", ["ConcordTool", "ConcordScripted", "ConcordEndpoints"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(
             "ConcordBenchTests",
@@ -387,7 +384,9 @@ let package = Package(
 )
 
 /// These tests wait for real sockets and processes, and some measure them, so they run only through `.ci/test`.
-let realTimeTests = ["ConcordLinuxTests", "ConcordBenchTests", "ConcordSystemTests"]
+let realTimeTests = [
+    "ConcordLinuxTests", "ConcordProbeTests", "ConcordToolTests", "ConcordBenchTests", "ConcordSystemTests",
+]
 
 // `.ci/test` sets this variable to `all` or to the test targets to build. The programs that no test runs are then left out.
 if let names = Context.environment["CONCORD_TEST_TARGET"]?.split(separator: ",").map(String.init) {

@@ -28,4 +28,11 @@ import Testing
         ]
         #expect(bad.compactMap { TokenText.token(inFile: Array($0.utf8)) } == [])
     }
+
+    @Test func `a log line keeps a token's id and loses its secret`() {
+        let old = TokenText.token(id: "app", secret: String(repeating: "a", count: 64))
+        let new = TokenText.token(id: "app", secret: String(repeating: "b", count: 64))
+        #expect(TokenText.redacted("/a/\(old)/\(new)x") == "/a/concord_app_REDACTED/concord_app_REDACTEDx")
+        #expect(TokenText.redacted(String(old.dropLast())) == old.dropLast())
+    }
 }

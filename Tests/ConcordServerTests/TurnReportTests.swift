@@ -45,3 +45,20 @@ private final class RecordedLog: EventLog {
         #expect([50, 20, 25].map { turns.takeWork(threadNanoseconds: $0) } == [50, 0, 5])
     }
 }
+
+@Suite struct LeaderlessTimerTests {
+    @Test func `a state at 80 percent of its limit is reported every ten minutes`() {
+        var alarm = QuotaAlarm()
+        let samples: [(used: UInt64, now: UInt64)] = [(799, 0), (800, 1), (900, 600_000), (900, 600_001)]
+        let warnings = samples.map { alarm.update(used: $0.used, limit: 1000, now: $0.now) }
+        #expect(warnings == [false, true, false, true])
+    }
+
+    @Test func `a missing leader is reported after five seconds and then every ten`() {
+        var timer = LeaderlessTimer()
+        let warnings = (0..<40 as Range<UInt64>).compactMap { second in
+            timer.update(isLeaderless: second != 4 && second != 31, now: second * 1000)
+        }
+        #expect(warnings == [5000, 15_000, 25_000, 5000])
+    }
+}

@@ -92,9 +92,4 @@ import Testing
         harness.apply(.delete(DeleteOperation(key: Key(text: "/apps/billing/a"))))
         #expect(harness.exists("/apps/billing/a"))
     }
-
-    @Test func `a log line keeps a token's id and loses its secret`() {
-        #expect(TokenText.redacted("/a/\(old)/\(new)x") == "/a/concord_app_REDACTED/concord_app_REDACTEDx")
-        #expect(TokenText.redacted(String(old.dropLast())) == old.dropLast())
-    }
 }

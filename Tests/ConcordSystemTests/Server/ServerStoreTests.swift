@@ -1,7 +1,5 @@
 import ConcordClient
 import ConcordCommandLine
-import ConcordTool
-import ConcordTrials
 import Foundation
 import Testing
 
@@ -100,35 +98,6 @@ import Testing
             #expect(run.code == row.2 && (text == row.shown || text.contains(row.shown)), "\(row.line): \(text)")
         }
         withExtendedLifetime(cluster) {}
-    }
-
-    @Test func `a diff is minimal and leads from one text to the other`() {
-        let texts = (1..<32).map { String($0, radix: 2).dropFirst().map(String.init) }
-        for old in texts {
-            for new in texts where old != new {
-                let bytes = [old, new].map { Array($0.map { $0 + "\n" }.joined().utf8) }
-                let lines = LineDiff(bytes[0], bytes[1]).hunks.dropFirst()
-                let sides = ["+", "-"].map { sign in lines.filter { !$0.hasPrefix(sign) }.map { String($0.dropFirst()) }
-                }
-                #expect(sides == [old, new] && lines.count { $0.first != " " } == new.difference(from: old).count)
-            }
-        }
-    }
-
-    @Test func `the broadcast trial detects every kind of violation`() {
-        let rows: [(received: [(UInt64, Int)], String?)] = [
-            ([(1, 1), (2, 2)], nil), ([(1, 1), (2, 2), (4, 3)], "gaps"), ([(1, 1), (2, 2), (3, 2)], "duplicates"),
-            ([(1, 1), (2, 3)], "acknowledged messages missing"),
-            ([(1, 1), (2, 2), (3, 9)], "messages that nobody published"), ([(1, 1)], "subscribers that differ"),
-        ]
-        let sent = rows[0].received.map(BroadcastRecord.Message.init)
-        for (received, expected) in rows {
-            var record = BroadcastRecord(
-                acknowledged: [sent], received: [received.map(BroadcastRecord.Message.init), sent])
-            record.uncertain = [3]
-            #expect(record.violations.first?.what == expected)
-        }
-        #expect(BroadcastRecord(acknowledged: [sent.reversed()], received: [sent]).violations.count == 1)
     }
 }
 

@@ -74,4 +74,20 @@ import Testing
         #expect(queues.map { $0?.isBlocked } == [false, true, nil])
         #expect(queues[1]?.bytes == 0x17400)
     }
+
+    @Test func `the broadcast trial detects every kind of violation`() {
+        let rows: [(received: [(UInt64, Int)], String?)] = [
+            ([(1, 1), (2, 2)], nil), ([(1, 1), (2, 2), (4, 3)], "gaps"), ([(1, 1), (2, 2), (3, 2)], "duplicates"),
+            ([(1, 1), (2, 3)], "acknowledged messages missing"),
+            ([(1, 1), (2, 2), (3, 9)], "messages that nobody published"), ([(1, 1)], "subscribers that differ"),
+        ]
+        let sent = rows[0].received.map(BroadcastRecord.Message.init)
+        for (received, expected) in rows {
+            var record = BroadcastRecord(
+                acknowledged: [sent], received: [received.map(BroadcastRecord.Message.init), sent])
+            record.uncertain = [3]
+            #expect(record.violations.first?.what == expected)
+        }
+        #expect(BroadcastRecord(acknowledged: [sent.reversed()], received: [sent]).violations.count == 1)
+    }
 }

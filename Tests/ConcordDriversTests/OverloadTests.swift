@@ -5,7 +5,6 @@ import ConcordLinux
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordServer
 import Testing
 
 @Suite struct OverloadTests {

@@ -132,4 +132,17 @@ import Testing
         #expect(await run("put /a @nobody").errorOutput.contains("begins with '@'"))
         #expect(await run("put /a -- -1").code == .success)
     }
+
+    @Test func `a diff is minimal and leads from one text to the other`() {
+        let texts = (1..<32).map { String($0, radix: 2).dropFirst().map(String.init) }
+        for old in texts {
+            for new in texts where old != new {
+                let bytes = [old, new].map { Array($0.map { $0 + "\n" }.joined().utf8) }
+                let lines = LineDiff(bytes[0], bytes[1]).hunks.dropFirst()
+                let sides = ["+", "-"].map { sign in lines.filter { !$0.hasPrefix(sign) }.map { String($0.dropFirst()) }
+                }
+                #expect(sides == [old, new] && lines.count { $0.first != " " } == new.difference(from: old).count)
+            }
+        }
+    }
 }

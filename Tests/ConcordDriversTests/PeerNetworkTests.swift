@@ -1,5 +1,4 @@
 import ConcordDrivers
-import ConcordServer
 import Testing
 
 @Suite struct PeerNetworkTests {

@@ -6,7 +6,6 @@ import ConcordLinux
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
-import ConcordServer
 
 /// Runs the HTTP front end behind loopback ports. The test plays the replica, and time stands still unless it moves it.
 final class ConnectionDriver {

@@ -1,5 +1,4 @@
 import ConcordDrivers
-import ConcordServer
 import Testing
 
 @Suite struct LogLineTests {
@@ -44,23 +43,6 @@ import Testing
     func `a line for the journal starts with its priority`(level: LogLevel, priority: Int) {
         let line = LogLine.encode(wallMilliseconds: 0, level: level, event: "tested", fields: [], isForJournal: true)
         #expect(String(decoding: line, as: UTF8.self).hasPrefix("<\(priority)>{\"time\""))
-    }
-}
-
-@Suite struct LeaderlessTimerTests {
-    @Test func `a state at 80 percent of its limit is reported every ten minutes`() {
-        var alarm = QuotaAlarm()
-        let samples: [(used: UInt64, now: UInt64)] = [(799, 0), (800, 1), (900, 600_000), (900, 600_001)]
-        let warnings = samples.map { alarm.update(used: $0.used, limit: 1000, now: $0.now) }
-        #expect(warnings == [false, true, false, true])
-    }
-
-    @Test func `a missing leader is reported after five seconds and then every ten`() {
-        var timer = LeaderlessTimer()
-        let warnings = (0..<40 as Range<UInt64>).compactMap { second in
-            timer.update(isLeaderless: second != 4 && second != 31, now: second * 1000)
-        }
-        #expect(warnings == [5000, 15_000, 25_000, 5000])
     }
 }
 

@@ -2,7 +2,6 @@ import ConcordBytes
 import ConcordDrivers
 import ConcordRaft
 import ConcordReplica
-import ConcordServer
 import Testing
 
 /// Both sides of a handshake and the bytes in transit between them.

@@ -2,7 +2,6 @@ import ConcordDrivers
 import ConcordGateway
 import ConcordModel
 import ConcordReplica
-import ConcordServer
 import Testing
 
 @Suite struct StreamPortTests {

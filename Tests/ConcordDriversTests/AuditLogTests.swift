@@ -1,8 +1,7 @@
-import ConcordScenarios
-import ConcordLinux
 import ConcordDrivers
 import ConcordGateway
-import ConcordServer
+import ConcordLinux
+import ConcordScenarios
 import Foundation
 import Testing
 

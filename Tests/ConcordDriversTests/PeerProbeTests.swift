@@ -1,7 +1,6 @@
 import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
-import ConcordServer
 import Testing
 
 @Suite struct PeerProbeTests {

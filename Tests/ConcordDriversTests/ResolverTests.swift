@@ -1,6 +1,5 @@
 import ConcordDrivers
 import ConcordLinux
-import ConcordServer
 import Synchronization
 import Testing
 

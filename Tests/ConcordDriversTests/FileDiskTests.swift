@@ -1,7 +1,6 @@
 import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
-import ConcordServer
 import ConcordStorage
 import Foundation
 import Testing

@@ -73,7 +73,7 @@ import Testing
     private func answer(_ position: Int, _ result: QueryResult = .notFound) {
         let id = server.requests[position].id
         server.deliver(ReplicaReply(id: id, result: .answer(result), revision: Revision(1), epoch: Epoch(1)))
-        driver.runJobs()
+        while server.runOldestJob() {}
     }
 
     /// A list with about 2 KB per instance.

@@ -219,12 +219,28 @@ final class RawClient {
                 defer { streamed.removeFirst(end + 1) }
                 return String(decoding: streamed[..<end], as: UTF8.self)
             }
-            let size = try framingLine(deadline)
-            let count = try #require(Int(size, radix: 16))
-            guard count > 0 else { throw SystemError(operation: "read a stream", text: "it has ended") }
-            while input.count < count + 2 { try receive(deadline) }
-            streamed += input.take(count + 2).dropLast(2)
+            guard try readChunk(deadline) else { throw SystemError(operation: "read a stream", text: "it has ended") }
         }
+    }
+
+    /// Reads the rest of a chunked response, or as much as arrives before the server ends the connection.
+    func rest() throws -> (body: [UInt8], isWhole: Bool) {
+        let deadline = SystemClock.monotonicMilliseconds() + 30_000
+        do {
+            while try readChunk(deadline) {}
+            return (streamed, true)
+        } catch let error as SystemError where !error.isTimeout {
+            return (streamed + input.take(input.count), false)
+        }
+    }
+
+    /// - Returns: whether another chunk follows.
+    private func readChunk(_ deadline: UInt64) throws -> Bool {
+        let size = try framingLine(deadline)
+        let count = try #require(Int(size, radix: 16))
+        while input.count < count + 2 { try receive(deadline) }
+        streamed += input.take(count + 2).dropLast(2)
+        return count > 0
     }
 
     /// Reads a header line or a chunk size, and drops its CRLF.

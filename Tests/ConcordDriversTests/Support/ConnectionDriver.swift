@@ -7,7 +7,7 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 
-/// Runs the HTTP front end behind loopback ports. The test plays the replica, and time stands still unless it moves it.
+/// Runs the HTTP front end behind a loopback port. The test plays the replica, and time stands still unless it moves it.
 final class ConnectionDriver {
     /// The client's end of a connection, which is closed when this object is released.
     final class Client {
@@ -27,43 +27,29 @@ final class ConnectionDriver {
     private static let log = Result { try Logger(minimum: .error) }
 
     let gateway: Gateway
-    let frontEnd: HTTPFrontEnd
-    /// The client port, and then the one that stands for the admin socket.
-    private let ports: [(port: StreamPort, listener: Listener)]
+    let port: StreamPort
+    private let listener: Listener
     private let poller: Poller
     private let scratch = ScratchBuffer()
 
-    var port: StreamPort { ports[0].port }
-
-    init(connectionsMax: Int, requiresTokens: Bool = false) throws {
+    init(connectionsMax: Int) throws {
         let status = StatusView(
             id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1),
             raftStatus: RaftStatus(role: .leader, term: Term(1), leader: MemberID(1)), leaderClientURL: nil,
             commitIndex: .zero, appliedIndex: .zero, lastIndex: .zero, revision: Revision(1), epoch: Epoch(1),
             clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, agreement: .agreed, comparedIndex: .zero)
         let address = try SocketAddress.resolve(HostAndPort(host: "127.0.0.1", port: 0))[0]
-        var settings = EndpointSettings(version: "test", build: "test")
-        settings.requiresTokens = requiresTokens
         let environment = Gateway.Environment(nanoseconds: { 0 }, randomBytes: SystemRandom.bytes)
-        let gateway = Gateway(
-            member: MemberView(status: status, requiresTokens: requiresTokens), environment: environment, now: 0)
-        let (frontEnd, poller) = (HTTPFrontEnd(Endpoints(settings: settings), gateway), try Poller())
-        ports = try (0..<2).map { index in
-            let listener = try Listener(address, name: "loopback", kind: .port(index), poller: poller)
-            let limits = StreamPort.Limits(connectionsMax: index == 0 ? connectionsMax : .max)
-            let port = StreamPort(
-                "http", frontEnd, on: listener, limits: limits, gateway, log: try ConnectionDriver.log.get())
-            port.isAdmin = index == 1
-            return (port, listener)
-        }
+        gateway = Gateway(member: MemberView(status: status), environment: environment, now: 0)
+        let frontEnd = HTTPFrontEnd(Endpoints(settings: EndpointSettings(version: "test", build: "test")), gateway)
+        poller = try Poller()
+        listener = try Listener(address, name: "loopback", kind: .port(0), poller: poller)
+        let limits = StreamPort.Limits(connectionsMax: connectionsMax)
+        port = StreamPort("http", frontEnd, on: listener, limits: limits, gateway, log: try ConnectionDriver.log.get())
         gateway.add(frontEnd)
-        self.gateway = gateway
-        self.frontEnd = frontEnd
-        self.poller = poller
     }
 
-    func connect(isAdmin: Bool = false) throws -> Client {
-        let (port, listener) = ports[isAdmin ? 1 : 0]
+    func connect() throws -> Client {
         let client = try Client(port: listener.port)
         StreamSocket.waitUntilReadable(listener.number, milliseconds: 10_000)
         port.acceptAll()
@@ -78,32 +64,19 @@ final class ConnectionDriver {
             try poller.loop.wait(until: SystemClock.monotonicMilliseconds() + 2, into: &ready)
             port.runWaiting(scratch: scratch, untilNanoseconds: .max)
             for event in ready {
-                if case .port(let index) = Token(rawValue: event.token).kind {
-                    ports[index].port.handle(event, scratch: scratch)
-                }
+                if case .port = Token(rawValue: event.token).kind { port.handle(event, scratch: scratch) }
             }
             flush()
         }
         throw SystemError.timeout("wait for the connections")
     }
 
-    func flush() { for (port, _) in ports { port.flush(scratch: scratch, nanoseconds: nil) } }
+    func flush() { port.flush(scratch: scratch, nanoseconds: nil) }
 
     /// Starts a turn at this time, in which timeouts take effect.
     func tick(_ now: UInt64) {
         gateway.beginTurn(now: now, wallMilliseconds: 0)
         port.tick()
-    }
-
-    /// - Returns: whether there were any.
-    @discardableResult func runJobs() -> Bool {
-        let jobs = gateway.jobs
-        gateway.jobs = []
-        for job in jobs {
-            job.run()
-            job.finish()
-        }
-        return !jobs.isEmpty
     }
 
     /// Returns the next response, which must be small enough to arrive in one piece.

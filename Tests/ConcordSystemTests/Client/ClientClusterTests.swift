@@ -1,44 +1,15 @@
 import ConcordClient
-import ConcordLinux
 import Synchronization
 import Testing
 
-/// A three-member cluster whose members can be killed and restarted.
-private final class ThreeMemberCluster: Sendable {
-    private let scratch: ScratchDirectory
-    private let ports: [UInt16]
-    private let servers: Mutex<[ServerProcess?]>
-
-    init() throws {
-        scratch = try ScratchDirectory()
-        ports = try freePorts(6)
-        servers = Mutex([nil, nil, nil])
-        for index in 0..<3 { try start(index) }
-    }
-
-    func start(_ index: Int) throws {
-        let names = ["a", "b", "c"]
-        let list = zip(names, ports[3...]).map { "\($0)=127.0.0.1:\($1)" }.joined(separator: ",")
-        let server = try ServerProcess(
-            [
-                "serve", "--name", names[index], "--data", "\(scratch.path)/\(names[index])", "--listen",
-                "127.0.0.1:\(ports[index])", "--peer-listen", "127.0.0.1:\(ports[3 + index])", "--cluster", list,
-            ], in: scratch, name: names[index])
-        servers.withLock { $0[index] = server }
-    }
-
-    func kill(_ index: Int) {
-        let server = servers.withLock { $0[index].take() }
-        server?.process.killAndWait()
-    }
-
-    func client() throws -> ConcordClient {
+extension ServerCluster {
+    fileprivate func client() throws -> ConcordClient {
         var options = ConcordClient.Options()
         options.timeout = .seconds(60)
-        return try ConcordClient(endpoints: ports[..<3].map { "http://127.0.0.1:\($0)" }, options: options)
+        return try ConcordClient(endpoints: slots.map { "http://127.0.0.1:\($0.clientPort)" }, options: options)
     }
 
-    func leader(_ client: ConcordClient) async throws -> Int {
+    fileprivate func leader(_ client: ConcordClient) async throws -> Int {
         while true {
             for (index, endpoint) in client.endpoints.enumerated() {
                 if let status = try? await client.status(of: endpoint), status.role == "leader", status.isReady {
@@ -64,7 +35,7 @@ private final class Tally: Sendable {
 @Suite(.serialized, .timeLimit(.minutes(3))) struct ClientClusterTests {
     /// A counter exposes both duplicated writes and lost acknowledged writes.
     @Test func `every increment is applied exactly once across leader crashes`() async throws {
-        let cluster = try ThreeMemberCluster()
+        let cluster = try ServerCluster()
         let client = try cluster.client()
         defer { client.shutdown() }
         try await client.put("/counter", "0")
@@ -96,7 +67,7 @@ private final class Tally: Sendable {
     }
 
     @Test func `the client library's node operations work against a real cluster`() async throws {
-        let cluster = try ThreeMemberCluster()
+        let cluster = try ServerCluster()
         let client = try cluster.client()
         defer { client.shutdown() }
         let created = try await client.put("/a/b", "1", createsParents: true)
@@ -132,7 +103,7 @@ private final class Tally: Sendable {
     }
 
     @Test func `the URLSession transport works against a real cluster`() async throws {
-        let cluster = try ThreeMemberCluster()
+        let cluster = try ServerCluster()
         let probe = try cluster.client()
         defer { probe.shutdown() }
         let client = try ConcordClient(

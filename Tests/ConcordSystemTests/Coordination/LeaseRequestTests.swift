@@ -74,7 +74,7 @@ import Testing
         repeat {
             lease = try cluster.lease("2s")
             _ = try cluster.request("PUT", "/v1/kv/mine?lease=\(lease)", "1")
-            backup = try BackupDownload(port: cluster.servers.slots[0].clientPort).finish().body
+            backup = try cluster.servers.client(0).backup()
             // Retry if the lease could have expired before the backup was taken.
         } while try cluster.keepAlive(lease).status != 200
 

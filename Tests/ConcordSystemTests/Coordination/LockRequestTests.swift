@@ -97,14 +97,14 @@ import Testing
         let lease = try cluster.lease()
         let token = try cluster.lock("/x", lease)
         let states = try cluster.documents("/v1/locks/x?watch&progress=100ms")
-        let held = try states.nextState()
+        let held = try states.next(nil)
         #expect((held["holder"] as? [String: Any])?["token"] as? Int == token)
         #expect(try states.next("progress")["revision"] as? Int == token)
         let poll = try cluster.begin("GET", "/v1/locks/x?wait=5m&after=\(token)&timeout=60s")
         #expect(try cluster.request("DELETE", "/v1/locks/x?lease=\(lease)&token=\(token)").status == 200)
         #expect(try poll.answer().json["holder"] is NSNull)
-        var state = try states.nextState()
-        while state["holder"] is [String: Any] { state = try states.nextState() }
+        var state = try states.next(nil)
+        while state["holder"] is [String: Any] { state = try states.next(nil) }
         #expect(state["holder"] is NSNull)
     }
 

@@ -68,10 +68,10 @@ import Testing
         #expect(try cluster.request("PUT", "/v1/kv/a/b?parents", "1").status == 201)
         let watch = try cluster.documents("/v1/watch?path=/a&scope=subtree&initial")
         var nodes: [String] = []
-        var document = try #require(try watch.next())
+        var document = try watch.next()
         while let node = document["node"] as? [String: Any] {
             nodes.append(node["path"] as? String ?? "")
-            document = try #require(try watch.next())
+            document = try watch.next()
         }
         #expect(nodes.sorted() == ["/a", "/a/b"] && document["type"] as? String == "synced")
         let synced = try #require(document["revision"] as? Int)

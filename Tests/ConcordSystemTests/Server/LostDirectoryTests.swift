@@ -38,8 +38,8 @@ import Testing
         for process in cluster.processes { try process?.waitUntilLogged("directory_removed") }
         let refused = try cluster.client(0).request("PUT", "/v1/kv/lost?timeout=100ms", body: "1")
         #expect(refused.status == 503 && refused.body.contains("data directory is gone"))
-        let backup = try BackupDownload(port: cluster.slots[0].clientPort, "?consistency=local").finish()
-        #expect(backup.status == 200 && backup.body.firstRange(of: "the last copy".utf8) != nil)
+        let backup = try cluster.client(0).backup("?consistency=local")
+        #expect(backup.firstRange(of: "the last copy".utf8) != nil)
     }
 
     @Test func `a restored directory does not start as one of several listed members, unless it has run`() throws {
@@ -48,7 +48,7 @@ import Testing
         try source.start()
         try source.fill(3, bytes: 100)
         let file = "\(scratch.path)/backup"
-        try Descriptor.appending(file).writeAll(try BackupDownload(port: source.ports[0]).finish().body)
+        try Descriptor.appending(file).writeAll(try source.client().backup())
         let server = try StandaloneServer("a", in: scratch)
         let restore = ["restore", "--from", file, "--data", server.data, "--name", "a"]
         #expect(try OfflineRun(restore, in: scratch).code == .exited(code: 0))

@@ -62,7 +62,7 @@ import Testing
         try server.start()
         try server.fill(3, bytes: 100)
         let file = "\(scratch.path)/backup"
-        try Descriptor.appending(file).writeAll(try BackupDownload(port: server.ports[0]).finish().body)
+        try Descriptor.appending(file).writeAll(try server.client().backup())
         try server.stop()
         let piped = try ServerProcess(
             ["restore", "--from", "-", "--data", "\(scratch.path)/piped"], in: scratch, name: "piped",

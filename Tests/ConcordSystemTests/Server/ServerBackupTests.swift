@@ -52,41 +52,32 @@ import Testing
     }
 
     @Test func `a member streams at most two backups at once and disconnects a stalled reader`() throws {
-        let scratch = try ScratchDirectory()
-        let server = try StandaloneServer("a", in: scratch)
-        try server.start()
+        let server = try StandaloneServer()
         try server.fill(64, bytes: 1_000_000)
         let before = try server.residentBytes()
-        let slow = try BackupDownload(port: server.ports[0])
-        #expect(try slow.head() == 200)
-        let other = try BackupDownload(port: server.ports[0], "?consistency=local")
-        #expect(try other.head() == 200)
-        let third = try BackupDownload(port: server.ports[0])
-        #expect(try third.finish().status == 429)
+        let slow = try server.client().open("/v1/snapshot")
+        let other = try server.client().open("/v1/snapshot?consistency=local")
+        #expect(try server.client().request("GET", "/v1/snapshot").status == 429)
         // Other clients can still write while the backups are streaming.
         let client = try server.client()
         for number in 0..<20 { #expect(try client.request("PUT", "/v1/kv/x\(number)", body: "1").status == 201) }
         #expect(try server.residentBytes() - before < 40 << 20, "the 61 MiB state must not be buffered")
-        let whole = try other.finish()
-        #expect(whole.status == 200 && whole.body.count > 60 << 20)
-        #expect(try BackupDownload(port: server.ports[0]).finish().status == 200)
+        let whole = try other.rest()
+        #expect(whole.isWhole && whole.body.count > 60 << 20)
+        _ = try server.client().backup()
         try eventually("the stalled reader is disconnected", within: 60_000) {
             try server.process?.log().contains("backup_cut") == true
         }
-        let cut = try slow.finish()
-        #expect(cut.status == nil && !cut.body.isEmpty && cut.body.count < whole.body.count)
+        let cut = try slow.rest()
+        #expect(!cut.isWhole && !cut.body.isEmpty && cut.body.count < whole.body.count)
         try server.process?.waitUntilLogged("backup_sent")
-        let last = try BackupDownload(port: server.ports[0])
-        #expect(try last.head() == 200)
+        _ = try server.client().open("/v1/snapshot")
     }
 
     @Test func `a backup interrupted by a graceful shutdown is logged`() throws {
-        let scratch = try ScratchDirectory()
-        let server = try StandaloneServer("a", in: scratch)
-        try server.start()
+        let server = try StandaloneServer()
         try server.fill(32, bytes: 1_000_000)
-        let slow = try BackupDownload(port: server.ports[0])
-        #expect(try slow.head() == 200)
+        let slow = try server.client().open("/v1/snapshot")
         let process = try #require(server.process)
         process.process.send(.terminate)
         try process.expectPlannedStop()

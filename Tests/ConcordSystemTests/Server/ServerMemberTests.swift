@@ -2,56 +2,22 @@ import ConcordBytes
 import ConcordLinux
 import Testing
 
-/// A single-member cluster, started with minimal flags.
-private final class SingleMember {
-    let scratch: ScratchDirectory
-    let ports: [UInt16]
-    var server: ServerProcess?
-
-    init(start: Bool = true, through shell: String? = nil) throws {
-        scratch = try ScratchDirectory()
-        ports = try freePorts(2)
-        if start { try self.start(through: shell) }
-    }
-
-    var arguments: [String] {
-        [
-            "--data", "\(scratch.path)/data", "--listen", "127.0.0.1:\(ports[0])", "--peer-listen",
-            "127.0.0.1:\(ports[1])",
-        ]
-    }
-
-    func start(standardError: Int32? = nil, through shell: String? = nil) throws {
-        server = try ServerProcess(arguments, in: scratch, standardError: standardError, through: shell)
-        try eventually("the member becomes ready") { try client().request("GET", "/readyz").status == 200 }
-    }
-
-    func client() throws -> RawClient { try RawClient(port: ports[0]) }
-
-    /// Returns the member's resident set size.
-    func residentBytes() throws -> Int {
-        let process = try #require(server).process.identifier
-        let status = String(decoding: try Descriptor.reading("/proc/\(process)/statm").read(count: 100), as: UTF8.self)
-        return (Int(status.split(separator: " ")[1]) ?? .max / 4096) * 4096
-    }
-}
-
 @Suite(.serialized) struct ServerMemberTests {
     @Test func `a member serves reads and writes and keeps its data across SIGKILL`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         let put = try client.request("PUT", "/v1/kv/greeting", body: "hello")
         #expect(put.status == 201)
         #expect(put.headers["concord-revision"] == "1")
         #expect(try client.request("GET", "/v1/kv/greeting?raw").body == "hello")
         #expect(try client.request("GET", "/livez").headers["date"] != nil)
-        single.server?.process.killAndWait()
+        single.kill()
         try single.start()
         #expect(try single.client().request("GET", "/v1/kv/greeting?raw").body == "hello")
     }
 
     @Test func `pipelined requests are processed in order`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         var text = ""
         for number in 0..<200 {
@@ -68,7 +34,7 @@ private final class SingleMember {
     }
 
     @Test func `a half-closed connection gets its responses before it is closed`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         try client.send(RawClient.text("PUT", "/v1/kv/a", body: "1") + RawClient.text("GET", "/v1/kv/a?raw"))
         client.stream.socket.shutdownWrite()
@@ -78,7 +44,7 @@ private final class SingleMember {
     }
 
     @Test func `a 1 MiB value is accepted and a larger one is rejected`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         let large = String(repeating: "x", count: 1 << 20)
         #expect(try client.request("PUT", "/v1/kv/large", body: large).status == 201)
@@ -88,7 +54,7 @@ private final class SingleMember {
     }
 
     @Test func `a slow reader gets all its responses without unbounded buffering`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         let large = String(repeating: "x", count: 1 << 20)
         #expect(try client.request("PUT", "/v1/kv/large", body: large).status == 201)
@@ -103,7 +69,7 @@ private final class SingleMember {
     /// Otherwise a member can buffer 128 MiB within a second.
     @Test(arguments: [true, false])
     func `memory stays bounded under a request flood, whether or not the client reads`(reads: Bool) throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         #expect(try client.request("GET", "/livez").status == 200)
         let before = try single.residentBytes()
@@ -115,10 +81,10 @@ private final class SingleMember {
     }
 
     @Test func `a member exits without responding at the first failed disk write`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         #expect(try client.request("PUT", "/v1/kv/a", body: "1").status == 201)
-        let server = try #require(single.server)
+        let server = try #require(single.process)
         let limiting = try ChildProcess(
             path: "/usr/bin/prlimit", arguments: ["--pid", "\(server.process.identifier)", "--fsize=4096"])
         #expect(limiting.wait(milliseconds: 10_000) == .exited(code: 0))
@@ -130,7 +96,7 @@ private final class SingleMember {
     }
 
     @Test func `a malformed request gets a 400 and its connection is closed`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let client = try single.client()
         try client.send("GET / HTTP/1.1\nHost: localhost\n\n")
         let answer = try client.answer()
@@ -140,7 +106,7 @@ private final class SingleMember {
     }
 
     @Test func `a stalled request times out while an idle connection stays open`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let idle = try single.client()
         let slow = try single.client()
         let slowBody = try single.client()
@@ -155,10 +121,10 @@ private final class SingleMember {
     }
 
     @Test func `SIGTERM closes idle connections and stops a member within five seconds`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         let idle = try single.client()
         #expect(try idle.request("GET", "/livez").status == 200)
-        let server = try #require(single.server)
+        let server = try #require(single.process)
         server.process.send(.terminate)
         try server.expectPlannedStop()
         #expect(try idle.isEnded())
@@ -166,22 +132,21 @@ private final class SingleMember {
     }
 
     @Test func `a member keeps serving when its log output is blocked`() throws {
-        let single = try SingleMember(start: false)
         let pipe = try Pipe.make()
         // Fill the pipe before the member logs its first line.
         try pipe.fill()
-        try single.start(standardError: pipe.writer.number)
+        let single = try StandaloneServer(standardError: pipe.writer.number)
         let client = try single.client()
         for number in 0..<50 {
             #expect(try client.request("PUT", "/v1/kv/n", body: "\(number)").status < 300)
         }
-        let server = try #require(single.server)
+        let server = try #require(single.process)
         server.process.send(.terminate)
         #expect(server.exitCode() == .exited(code: 0))
     }
 
     @Test func `a member recovers from running out of file descriptors`() throws {
-        let single = try SingleMember(through: "ulimit -n 48")
+        let single = try StandaloneServer(through: "ulimit -n 48")
         let first = try single.client()
         #expect(try first.request("GET", "/livez").status == 200)
         do {
@@ -196,11 +161,11 @@ private final class SingleMember {
         try eventually("a new connection is served") {
             try single.client().request("GET", "/v1/kv/a?raw").body == "1"
         }
-        try single.server?.waitUntilLogged("accept_failed")
+        try single.process?.waitUntilLogged("accept_failed")
     }
 
     @Test func `random bytes on the peer port do not change a member's state`() throws {
-        let single = try SingleMember()
+        let single = try StandaloneServer()
         // A lease waits for the feature level, so the write follows the entries that a new leader makes on its own.
         #expect(try single.client().request("POST", "/v1/leases", body: #"{"ttl":"1h"}"#).status < 300)
         #expect(try single.client().request("PUT", "/v1/kv/a", body: "1").status == 201)
@@ -217,7 +182,7 @@ private final class SingleMember {
         for member in ["applied_index", "commit_index", "revision", "state_hash", "term", "boot"] {
             #expect(value(member, of: after) == value(member, of: before), "\(member) changed")
         }
-        try single.server?.waitUntilLogged("peer port (7401 by default)")
+        try single.process?.waitUntilLogged("peer port (7401 by default)")
     }
 
     private func value(_ member: String, of document: String) -> Substring? {

@@ -10,7 +10,7 @@ import Testing
         try server.start()
         try server.fill(3, bytes: 100)
         let file = "\(scratch.path)/backup"
-        let body = try BackupDownload(port: server.ports[0]).finish().body
+        let body = try server.client().backup()
         try Descriptor.appending(file).writeAll(body)
         return file
     }

@@ -10,25 +10,6 @@ import Testing
         return answer.status == 200 ? answer.body : ""
     }
 
-    /// Increments a counter until stopped. The node's final value must equal the number of acknowledgements.
-    private final class Counter: Sendable {
-        let isStopped = Atomic<Bool>(false)
-        let acknowledged = Atomic<Int>(0)
-        let failures = Mutex<[String]>([])
-
-        func run(_ client: ConcordClient) async {
-            while !isStopped.load(ordering: .relaxed) {
-                do {
-                    try await client.increment("/n")
-                    acknowledged.add(1, ordering: .relaxed)
-                } catch {
-                    failures.withLock { $0.append("\(error)") }
-                    return
-                }
-            }
-        }
-    }
-
     @Test func `a member restarted on new ports under load is reachable by all others`() async throws {
         let cluster = try ServerCluster()
         try cluster.waitUntilReady()
@@ -38,8 +19,8 @@ import Testing
         options.timeout = .seconds(60)
         let client = try ConcordClient(endpoints: [urls[0], urls[2]], options: options)
         try await client.put("/n", "0")
-        let counter = Counter()
-        let load = Task { await counter.run(client) }
+        let counter = CountingWriters()
+        let load = Task { await counter.run(client, "/n") }
         cluster.kill(1)
         // Omit `--cluster`, which still contains the old address.
         let moved = try ServerProcess(

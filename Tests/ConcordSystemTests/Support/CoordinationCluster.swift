@@ -1,6 +1,3 @@
-import ConcordBytes
-import ConcordHTTP
-import ConcordLinux
 import Foundation
 import Testing
 
@@ -56,16 +53,10 @@ final class CoordinationCluster {
         try request("GET", "/v1/locks\(path)").json["queue"] as? [String] ?? []
     }
 
-    /// Returns the lease that holds a lock, or an empty string if the lock is free.
-    func holder(_ path: String) throws -> String {
-        let holder = try request("GET", "/v1/locks\(path)").json["holder"] as? [String: Any]
-        return holder?["lease"] as? String ?? ""
-    }
-
     func revision() throws -> Int { try request("GET", "/v1/status").number("revision") }
 
-    func documents(_ target: String, at member: Int = 0) throws -> DocumentStream {
-        try DocumentStream(port: servers.slots[member].clientPort, target: target)
+    func documents(_ target: String, at member: Int = 0) throws -> RawClient {
+        try servers.client(member).open(target)
     }
 
     /// Returns the request header for a fencing token.
@@ -96,63 +87,33 @@ extension Answer {
 
     func text(_ member: String) -> String { json[member] as? String ?? "" }
     func number(_ member: String) -> Int { json[member] as? Int ?? -1 }
-    func texts(_ member: String) -> [String] { json[member] as? [String] ?? [] }
 }
 
-/// Reads a streaming response of newline-delimited JSON.
-final class DocumentStream {
-    typealias Document = [String: Any]
-
-    private let stream: BlockingStream
-    private let scratch = ScratchBuffer()
-    private var input = ByteQueue()
-    private var parser = HTTPResponseParser()
-    private var text: [UInt8] = []
-    private var isOver = false
-
-    init(port: UInt16, target: String) throws {
-        stream = try BlockingStream.connect(to: HostAndPort(host: "127.0.0.1", port: port), timeoutMilliseconds: 5000)
-        let deadline = SystemClock.monotonicMilliseconds() + 5000
-        try stream.sendAll([UInt8](RawClient.text("GET", target).utf8), deadline: deadline)
+extension RawClient {
+    /// Sends a `GET` that must succeed, and leaves its chunked body unread.
+    func open(_ target: String) throws -> RawClient {
+        let answer = try request("GET", target)
+        try #require(answer.status == 200, "\(answer.body)")
+        return self
     }
 
-    /// - Returns: `nil` at the end of the stream.
-    func next(within milliseconds: UInt64 = 20_000) throws -> Document? {
-        let deadline = SystemClock.monotonicMilliseconds() + milliseconds
+    func backup(_ query: String = "") throws -> [UInt8] {
+        let (body, isWhole) = try open("/v1/snapshot" + query).rest()
+        #expect(isWhole)
+        return body
+    }
+
+    /// Reads the next document of a stream.
+    func next() throws -> [String: Any] {
+        let text = try line(within: 20_000)
+        return try #require(try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any])
+    }
+
+    /// Skips to the next document of a type. The state of a lock or a service has none.
+    func next(_ type: String?) throws -> [String: Any] {
         while true {
-            if let end = text.firstIndex(of: UInt8(ascii: "\n")) {
-                let line = Data(text[..<end])
-                text.removeSubrange(...end)
-                return try #require(try JSONSerialization.jsonObject(with: line) as? Document)
-            }
-            if isOver { return nil }
-            switch parser.parse(&input) {
-            case .response(let response):
-                text += response.body
-                isOver = true
-            case .failed(let failure):
-                throw SystemError(operation: "read a stream", text: failure.detail)
-            case .needMore:
-                let piece = parser.takeBody()
-                text += piece
-                if piece.isEmpty, try !stream.receive(into: &input, scratch: scratch, deadline: deadline) { return nil }
-            }
-        }
-    }
-
-    /// Skips to the next document of the given type.
-    func next(_ type: String) throws -> Document {
-        while let document = try next() {
+            let document = try next()
             if document["type"] as? String == type { return document }
         }
-        throw SystemError(operation: "read a stream", text: "it ended before '\(type)'")
-    }
-
-    /// Skips to the next lock or service state, which is a document without a `type` field.
-    func nextState() throws -> Document {
-        while let document = try next() {
-            if document["type"] == nil { return document }
-        }
-        throw SystemError(operation: "read a stream", text: "it ended")
     }
 }

@@ -1,6 +1,4 @@
-import ConcordBytes
 import ConcordClient
-import ConcordHTTP
 import ConcordLinux
 import Foundation
 import Testing
@@ -12,22 +10,30 @@ final class StandaloneServer {
     private(set) var process: ServerProcess?
     private let scratch: ScratchDirectory
     private let name: String
+    private let command: [String]
 
-    init(_ name: String, in scratch: ScratchDirectory) throws {
-        self.name = name
+    /// - Parameter name: without one, the member is started with minimal flags.
+    init(_ name: String?, in scratch: ScratchDirectory) throws {
+        self.name = name ?? "server"
+        command = name.map { ["serve", "--name", $0] } ?? []
         self.scratch = scratch
-        data = "\(scratch.path)/\(name)"
+        data = "\(scratch.path)/\(self.name)"
         ports = try freePorts(2)
     }
 
     var url: String { "http://127.0.0.1:\(ports[0])" }
     var peerAddress: String { "127.0.0.1:\(ports[1])" }
 
-    func start(_ more: [String] = []) throws {
-        let arguments = [
-            "serve", "--name", name, "--data", data, "--listen", "127.0.0.1:\(ports[0])", "--peer-listen", peerAddress,
-        ]
-        process = try ServerProcess(arguments + more, in: scratch, name: name)
+    /// Starts a member in a directory of its own.
+    convenience init(standardError: Int32? = nil, through shell: String? = nil) throws {
+        try self.init(nil, in: ScratchDirectory())
+        try start(standardError: standardError, through: shell)
+    }
+
+    func start(_ more: [String] = [], standardError: Int32? = nil, through shell: String? = nil) throws {
+        let arguments = command + ["--data", data, "--listen", "127.0.0.1:\(ports[0])", "--peer-listen", peerAddress]
+        process = try ServerProcess(
+            arguments + more, in: scratch, name: name, standardError: standardError, through: shell)
         try eventually("\(name) becomes ready", within: 60_000) {
             try client().request("GET", "/readyz").status == 200
         }
@@ -61,7 +67,7 @@ final class StandaloneServer {
     func residentBytes() throws -> Int {
         let number = try #require(process).process.identifier
         let status = String(decoding: try Descriptor.reading("/proc/\(number)/statm").read(count: 100), as: UTF8.self)
-        return (Int(status.split(separator: " ")[1]) ?? 0) * 4096
+        return try #require(Int(status.split(separator: " ")[1])) * 4096
     }
 }
 
@@ -76,54 +82,5 @@ struct OfflineRun {
         code = process.exitCode(within: 60_000)
         output = try process.output()
         errorOutput = try process.log()
-    }
-}
-
-/// A backup download that the test can read or leave stalled.
-final class BackupDownload {
-    private let stream: BlockingStream
-    private var input = ByteQueue()
-    private var parser = HTTPResponseParser()
-    private let scratch = ScratchBuffer()
-
-    init(port: UInt16, _ query: String = "") throws {
-        stream = try BlockingStream.connect(to: HostAndPort(host: "127.0.0.1", port: port), timeoutMilliseconds: 5000)
-        let text = "GET /v1/snapshot\(query) HTTP/1.1\r\nHost: localhost\r\n\r\n"
-        try stream.sendAll([UInt8](text.utf8), deadline: SystemClock.monotonicMilliseconds() + 5000)
-    }
-
-    /// Reads the rest of the response.
-    /// - Returns: the status and body. The status is `nil` if the response was truncated.
-    func finish(within milliseconds: UInt64 = 30_000) throws -> (status: Int?, body: [UInt8]) {
-        var body: [UInt8] = []
-        let deadline = SystemClock.monotonicMilliseconds() + milliseconds
-        while true {
-            switch parser.parse(&input) {
-            case .response(let response): return (response.status, body + response.body)
-            case .failed: return (nil, body)
-            case .needMore: body += parser.takeBody()
-            }
-            do throws(SystemError) {
-                guard try stream.receive(into: &input, scratch: scratch, deadline: deadline) else { return (nil, body) }
-            } catch {
-                if error.isTimeout { throw error }
-                return (nil, body)
-            }
-        }
-    }
-
-    /// Reads the response headers and returns the status.
-    func head() throws -> Int {
-        let deadline = SystemClock.monotonicMilliseconds() + 10_000
-        while true {
-            switch parser.parse(&input) {
-            case .response(let response): return response.status
-            case .failed(let failure): throw SystemError(operation: "read a head", text: failure.detail)
-            case .needMore: if let partialResponse = parser.partialResponse { return partialResponse.status }
-            }
-            guard try stream.receive(into: &input, scratch: scratch, deadline: deadline) else {
-                throw SystemError(operation: "read a head", text: "the connection was closed")
-            }
-        }
     }
 }

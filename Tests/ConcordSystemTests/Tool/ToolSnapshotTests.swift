@@ -66,14 +66,12 @@ private final class Watch: Sendable {
 @Suite(.serialized) struct ToolSnapshotTests {
     /// Returns two backups of one member. The second contains an additional node.
     private func backups() async throws -> ([UInt8], [UInt8]) {
-        let scratch = try ScratchDirectory()
-        let server = try StandaloneServer("a", in: scratch)
-        try server.start()
+        let server = try StandaloneServer()
         var found: [[UInt8]] = []
         for round in 0..<2 {
             let body = "\(round) " + String(repeating: "x", count: 5000)
             #expect(try server.client().request("PUT", "/v1/kv/n\(round)", body: body).status == 201)
-            found.append(try BackupDownload(port: server.ports[0]).finish().body)
+            found.append(try server.client().backup())
         }
         return (found[0], found[1])
     }

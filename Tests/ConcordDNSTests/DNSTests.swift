@@ -157,15 +157,6 @@ import Testing
         #expect(finish(.success(service)) == ["SERVFAIL 0 0 0"])
     }
 
-    @Test func `a draining instance has no address`() {
-        let ports = [false, true].map {
-            let document = Array(#"{"address":"10.0.0.1","port":80}"#.utf8)
-            return ServiceInstanceView(id: [1], document: document, isDraining: $0, lease: LeaseID(1), revision: .zero)
-                .listedAddress?.port
-        }
-        #expect(ports == [80, nil])
-    }
-
     private func wire(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xFF)] }
 
     private func message(_ name: String, _ type: UInt8, payload: Int? = nil) -> [UInt8] {

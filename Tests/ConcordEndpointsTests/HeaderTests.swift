@@ -8,24 +8,12 @@ import Testing
 
 /// Tests the headers common to all responses, including errors.
 @Suite struct HeaderTests {
-    private func check(
-        _ answer: ParsedResponse?, revision: String = "70", epoch: String = "4",
-        leader: String? = "http://127.0.0.1:7400"
-    ) {
-        #expect(answer?.header("concord-revision") == revision)
-        #expect(answer?.header("concord-epoch") == epoch)
+    private func check(_ answer: ParsedResponse?) {
+        #expect(answer?.header("concord-revision") == "70")
+        #expect(answer?.header("concord-epoch") == "4")
         #expect(answer?.header("concord-member") == "one")
-        #expect(answer?.header("concord-leader") == leader)
+        #expect(answer?.header("concord-leader") == "http://127.0.0.1:7400")
         #expect(answer?.header("cache-control") == "no-store")
-    }
-
-    @Test func `a write carries the revision of its outcome`() {
-        let api = EndpointFixture()
-        check(
-            api.answer(
-                "PUT /v1/kv/a", body: "v", when: EndpointFixture.applied(.created, EndpointFixture.node(), revision: 44)
-            ),
-            revision: "44", epoch: "5")
     }
 
     @Test func `a malformed request gets an error and closes the connection`() {

@@ -10,7 +10,8 @@ import Testing
             "127.0.0.1", "127.0.0.1:7400", "10.0.0.1", "255.255.255.255", "0.0.0.0:1", "[::1]", "[::1]:7400",
             "[2001:db8::1]",
             "[1:2:3:4:5:6:7:8]", "[::ffff:127.0.0.1]", "[::]", "[1::]", "localhost", "LOCALHOST:80", "concord.example",
-            "Concord.Example:7400", "node-1", "127.0.0.1:", "localhost.", "concord.example.:80",
+            "Concord.Example:7400", "node-1", "127.0.0.1:", "localhost.", "concord.example.:80", "[1:2:3:4:5:6::8]",
+            "[1:2:3:4:5:6:7::]",
         ] {
             #expect(api.answer("GET /livez", host: host)?.status == 200, "\(host)")
         }
@@ -67,11 +68,6 @@ import Testing
             #expect(api.answer("GET /livez", ["Origin: \(origin)"])?.problem?.code == .originNotAllowed, "\(origin)")
         }
         #expect(["proxy.example", "https://*.example", "*", "null"].compactMap(PageOrigin.init).isEmpty)
-    }
-
-    @Test func `an IPv6 host with seven groups and a double colon is allowed`() {
-        #expect(api.answer("GET /livez", host: "[1:2:3:4:5:6::8]")?.status == 200)
-        #expect(api.answer("GET /livez", host: "[1:2:3:4:5:6:7::]")?.status == 200)
     }
 
     @Test func `an HTTP/1.0 request without Host is served only on the health paths`() {

@@ -121,4 +121,19 @@ import Testing
         #expect(control.contains("'\\x0d\\x0aERROR:\\x1b[31m'"))
         #expect(!control.contains("\n"))
     }
+
+    @Test(
+        arguments: [
+            (#"{"watches":[]}"#, "invalid_request"),
+            (#"{"watches":[{"id":"a","path":"/a"},{"id":"a","path":"/b"}]}"#, "invalid_request"),
+            (#"{"watches":[{"id":"a","path":"a"}]}"#, "invalid_path"),
+            (#"{"watches":[{"id":"a","path":"/a","scope":"all"}]}"#, "invalid_request"),
+            (#"{"watches":[{"id":"a","path":"/a","after":1,"initial":true}]}"#, "invalid_request"),
+            (#"{"watches":[{"id":"a","path":"/a","from":0}]}"#, "invalid_request"),
+            (#"{"watches":[{"id":"a","path":"/a","progress":"1h"}]}"#, "invalid_request"),
+        ])
+    func `an invalid watch request is rejected`(_ body: String, _ code: String) {
+        let problem = api.answer("POST /v1/watch", body: body)?.problem
+        #expect(problem?.status == 400 && problem?.code.rawValue == code)
+    }
 }

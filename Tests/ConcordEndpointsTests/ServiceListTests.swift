@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordEndpoints
 import ConcordModel
 import ConcordReplica
+import ConcordScenarios
 import Testing
 
 /// Lists are assembled from the stored JSON without decoding it. These tests read them back with Foundation.
@@ -63,6 +64,19 @@ import Testing
         while view.document.popLast() != nil {
             let list: ServiceDocument = try read("/web", .instances([view]))
             #expect(list.instances.allSatisfy { $0.address == "h" && $0.port == 80 && $0.weight == 1 })
+        }
+    }
+
+    @Test func `a list is sent again only if its instances have changed`() throws {
+        let cluster = try SecuredCluster()
+        let registration = #"PUT /v1/services/web/1 {"lease":"none","address":"h","port":"#
+        try cluster.arrange(registration + "80}")
+        let tag = try cluster.arrange("GET /v1/services/web").headers["ETag"] ?? ""
+        for (change, status) in [("PUT /v1/kv/other v", 304), (registration + "81}", 200)] {
+            try cluster.arrange(change)
+            let client = cluster.dialHTTP(as: cluster.admin)
+            client.send("GET /v1/services/web", headers: ["If-None-Match: \"0\", \(tag)"])
+            #expect(try cluster.read(client).status == status && client.body.isEmpty == (status == 304))
         }
     }
 }

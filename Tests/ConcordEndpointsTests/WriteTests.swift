@@ -17,18 +17,6 @@ import Testing
         #expect(api.ask("PUT /v1/kv/a?timeout=60s", body: "v")?.timeoutMilliseconds == 60_000)
     }
 
-    @Test func `PUT returns 201 for a new node and 200 for an existing one`() throws {
-        let created = try #require(
-            api.answer("PUT /v1/kv/a", body: "v", when: EndpointFixture.applied(.created, EndpointFixture.node())))
-        #expect(created.status == 201)
-        #expect(created.header("etag") == "\"17\"")
-        #expect(JSONDocument.decodeReply(NodeDocument.self, from: created.body)?.value == .omitted)
-        #expect(created.header("idempotency-replayed") == nil)
-        let replaced = try #require(
-            api.answer("PUT /v1/kv/a", body: "v", when: EndpointFixture.applied(.replaced, EndpointFixture.node())))
-        #expect(replaced.status == 200)
-    }
-
     @Test func `write preconditions follow HTTP semantics`() throws {
         func condition(_ headers: [String]) -> WriteCondition? {
             guard case .put(let put) = api.ask("PUT /v1/kv/a", headers, body: "v")?.operation else { return nil }
@@ -212,13 +200,6 @@ import Testing
             when: EndpointFixture.applied(.created, nil, number: 1, replayed: true, key: key("/a/s1")))
         #expect(created?.header("location") == "/v1/kv/a/s1")
         #expect(created?.status == 201)
-    }
-
-    @Test func `unimplemented parameters are reported as unsupported`() {
-        for line in ["GET /v1/kv/a?kind=container", "PUT /v1/kv/a?kind=container", "GET /v1/kv?children&kind=ttl"] {
-            #expect(api.answer(line)?.problem?.code == .unsupported, "\(line)")
-        }
-        #expect(api.answer("GET /v1/status?wait=5s")?.problem?.code == .invalidRequest)
     }
 
     @Test(arguments: ["PUT /v1/kv/a", "POST /v1/kv/a?sequential=x", "PATCH /v1/kv/a"])

@@ -53,4 +53,34 @@ import Testing
         let client = member.watch("/a", "/b", "/c", "/d", "/e", "/f", "/g", "/h")
         #expect(try member.response(on: client).ranges(of: "changed").count == 8)
     }
+
+    @Test(arguments: ["a", "b"]) func `each watch of a stream receives the very next change`(id: String) throws {
+        let member = WatchDriver()
+        let client = member.send(#"POST /v1/watch {"watches":[{"id":"a","path":"/a"},{"id":"b","path":"/b"}]}"#)
+        member.put("/\(id)", "1")
+        #expect(try member.response(on: client).hasPrefix(#"{"type":"events","id":"\#(id)","revision":1,"#))
+    }
+
+    @Test(arguments: ["watch?scope=subtree", "locks/x?watch", "services/web?watch"])
+    func `every idle stream sends progress notifications by default`(target: String) throws {
+        let member = WatchDriver()
+        let client = member.send("GET /v1/" + target)
+        _ = try member.response(on: client)
+        member.pass(10_000)
+        #expect(try member.response(on: client) == #"{"type":"progress","revision":0}"# + "\n")
+    }
+
+    @Test(arguments: ["lease_revoked", "lease_expired"])
+    func `ending a lease deletes its nodes and hands over its locks in one revision`(cause: String) throws {
+        let member = WatchDriver()
+        member.apply(.lease(.grant(ttlMilliseconds: 1000)), .lease(.grant(ttlMilliseconds: 60_000)))
+        for name in ["a", "b"] { _ = member.send("PUT /v1/kv/\(name)?lease=0000000000000001 v") }
+        let claims = [1, 2].map { member.send(#"POST /v1/locks/x {"lease":"000000000000000\#($0)","wait":"1h"}"#) }
+        let (watcher, end) = (member.send("GET /v1/watch?scope=subtree"), member.state.revision.rawValue + 1)
+        if cause == "lease_revoked" { member.apply(.lease(.revoke(LeaseID(1)))) } else { member.pass(1100) }
+        let line = try member.read(watcher, until: "\n")
+        #expect(line.hasPrefix(#"{"type":"events","revision":\#(end),"#))
+        #expect([#""type":"delete""#, #""cause":"\#(cause)""#].map { line.ranges(of: $0).count } == [2, 2])
+        #expect(try member.response(on: claims[1]).contains(#""token":\#(end)"#))
+    }
 }

@@ -93,18 +93,6 @@ import Testing
         #expect(try member.read(client, until: #""type":"end""#).ranges(of: #""type":"delete""#).count == 3000)
     }
 
-    @Test func `a large response holds back the next request of its connection, but no other`() throws {
-        let value = String(repeating: "v", count: OverloadLimits.inlineBytesMax + 1)
-        member.put("/large", value)
-        member.put("/small", "short")
-        member.holdsJobs = true
-        let client = member.send("GET /v1/kv/large", "GET /v1/kv/small")
-        #expect(try member.response(on: member.send("GET /v1/kv/small")).contains("short"))
-        #expect(member.gateway.jobs.count == 1 && member.gateway.buffered.responses > value.utf8.count)
-        member.holdsJobs = false
-        #expect(try member.read(client, until: "short").count { $0 == "v" } > value.utf8.count)
-    }
-
     @Test func `a queue of jobs lets go of each one that has finished`() {
         final class Reply {}
         let queue = JobQueue(member.gateway)

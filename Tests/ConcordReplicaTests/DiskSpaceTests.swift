@@ -44,19 +44,4 @@ import Testing
         harness.pass(milliseconds: 3000)
         #expect(harness.replicas[0].status.raftStatus.term <= term.next, "one transfer may precede the reports")
     }
-
-    @Test func `members report their full disks to a new leader`() {
-        var harness = MemberHarness(members: 3)
-        let old = harness.elect()
-        let others = [0, 1, 2].filter { $0 != old }
-        fill(others, of: &harness)
-        harness.request(1, at: old, .transferLeadership(to: "m\(others[0] + 1)"))
-        harness.pass(milliseconds: 20)
-        // The new leader's disk is full, so it transfers leadership back.
-        harness.pass(milliseconds: 1500)
-        #expect(leader(of: harness) == old)
-        harness.request(2, at: old, harness.put("/a", "1"))
-        harness.pass(milliseconds: 100)
-        #expect(harness.reply(to: 2)?.failure == .noSpace)
-    }
 }

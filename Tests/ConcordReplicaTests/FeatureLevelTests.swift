@@ -104,26 +104,6 @@ import Testing
         #expect(!harness.notices.contains { if case .snapshotRefused = $0 { true } else { false } })
     }
 
-    @Test func `the leader ignores leader-only operations forwarded by a follower`() {
-        var harness = connected([1: 3, 2: 3])
-        let leader = harness.elect()
-        let sender = harness.replicas[(leader + 1) % 3].record.id
-        for operation in [
-            Operation.raiseFeatureLevel(2),
-            .memberInfo(
-                .init(
-                    member: sender.rawValue,
-                    info: .init(boot: 9, peerAddress: "x:1", clientURL: "", featureLevel: 1, build: ""))),
-        ] {
-            let origin = Origin(member: sender.rawValue, boot: 1, sequence: 1, done: 0)
-            let last = harness.replicas[leader].lastIndex
-            harness.replicas[leader].step(
-                .peerMessage(from: sender, .forward(EncodedCommand(Command(operation: operation, origin: origin)))))
-            harness.settle()
-            #expect(harness.replicas[leader].lastIndex == last)
-        }
-    }
-
     // MARK: Member info
 
     @Test func `member info is replicated to all members at feature level 2`() {

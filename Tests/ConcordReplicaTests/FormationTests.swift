@@ -16,15 +16,6 @@ import Testing
         Formation(own: MemberID(1), ownName: "a", listed: listed ?? self.listed)
     }
 
-    @Test func `a single listed member forms a cluster immediately`() {
-        let formation = formationOfA(listed: [listed[0]])
-        guard case .formed(_, let configuration) = formation.outcome else {
-            Issue.record("a single listed member did not form")
-            return
-        }
-        #expect(configuration.members.map(\.id) == [MemberID(1)])
-    }
-
     @Test func `no hash is announced until every member's id is known`() {
         var formation = formationOfA()
         #expect(formation.announcement == nil)

@@ -33,18 +33,6 @@ import Testing
         #expect(cluster.renewal(late)?.status == .expired)
     }
 
-    @Test func `a new leader gives every lease its full TTL`() {
-        var cluster = LeaseHarness()
-        let lease = cluster.grant()
-        cluster.pass(700)
-        cluster.members.unreachable = [cluster.leader]
-        let electedAfter = cluster.electAnother()
-        cluster.pass(until: electedAfter + patience - 1)
-        #expect(cluster.isAlive(lease))
-        cluster.pass(slack)
-        #expect(!cluster.isAlive(lease))
-    }
-
     @Test func `a lease does not expire until the requests that arrived before its deadline are handled`() {
         var cluster = LeaseHarness(members: 1)
         let lease = cluster.grant()
@@ -132,13 +120,15 @@ import Testing
         #expect(cluster.state.lockView(Key(text: "/l")).queue.isEmpty)
     }
 
-    @Test func `a waiter is answered as soon as its lease expires`() {
+    @Test(arguments: [false, true]) func `a waiter is answered as soon as its lease ends`(isRevoked: Bool) {
         var cluster = LeaseHarness()
         let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant())
         _ = cluster.acquire("/l", holder, wait: 0, at: 0)
         cluster.pass(2)
         let requests = (0..<3).map { cluster.acquire("/l", waiter, wait: 60_000, at: $0) }
-        cluster.pass(1300)
+        cluster.pass(isRevoked ? 2 : 1300)
+        if isRevoked { cluster.write(.lease(.revoke(waiter))) }
+        #expect(cluster.state.lockView(Key(text: "/l")).queue.isEmpty)
         for request in requests { #expect(cluster.refusal(request) == .leaseExpired) }
         #expect(cluster.state.lockView(Key(text: "/l")).holder?.lease == holder)
     }

@@ -100,7 +100,9 @@ import Testing
 
     /// A forwarded command is dropped if its origin is missing or is not the sender, or if it is leader-only.
     @Test func `the leader ignores forwarded commands that the sender may not issue`() {
-        var cluster = MemberHarness(members: 3)
+        var cluster = MemberHarness(members: 3, levels: [1: 3, 2: 3])
+        cluster.settle()
+        cluster.connect()
         let leader = cluster.elect()
         let before = cluster.replicas[leader].status.lastIndex
         let operation = Operation.put(PutOperation(key: Key(text: "/k"), value: [1]))
@@ -111,9 +113,11 @@ import Testing
             operation: operation, origin: Origin(member: sender.rawValue, boot: 1, sequence: 1, done: 0),
             requiredEpoch: Epoch(1))
         let bare = Command(operation: operation)
-        let leaders = Command(
-            operation: .raiseFeatureLevel(1), origin: Origin(member: sender.rawValue, boot: 1, sequence: 1, done: 0))
-        for command in [foreign, decided, bare, leaders] {
+        let info = MemberInfo(boot: 9, peerAddress: "x:1", clientURL: "", featureLevel: 1, build: "")
+        let leaders: [Operation] = [
+            .raiseFeatureLevel(1), .raiseFeatureLevel(2), .memberInfo(.init(member: sender.rawValue, info: info)),
+        ]
+        for command in [foreign, decided, bare] + leaders.map({ Command(operation: $0, origin: decided.origin) }) {
             cluster.replicas[leader].step(.peerMessage(from: sender, .forward(EncodedCommand(command))))
         }
         cluster.settle()

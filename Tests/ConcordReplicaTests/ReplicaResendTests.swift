@@ -23,33 +23,6 @@ import Testing
         cluster.replicas[member].step(.tick(now: time, wallMilliseconds: 1))
     }
 
-    /// The leader rejected every send, so the write definitely had no effect.
-    @Test(arguments: [
-        Operation.put(PutOperation(key: Key(text: "/a"), value: [1])),
-        .createSequential(
-            CreateSequentialOperation(parent: Key(text: "/a"), prefix: [], value: nil, width: 20, createsParents: true)),
-        .increment(IncrementOperation(key: Key(text: "/a"), amount: 1)),
-        .delete(DeleteOperation(key: Key(text: "/a"))),
-        .changeSettings([SettingValue(.valueBytesMax, 7)]),
-    ])
-    func `a write refused until its deadline fails with timeout, not outcomeUnknown`(_ operation: Operation) {
-        var cluster = MemberHarness(members: 3)
-        let leader = cluster.elect()
-        let follower = (leader + 1) % 3
-        cluster.request(1, at: follower, timeout: 10, .write(operation, .none))
-        let refusal = PeerMessage.forwardRefused(boot: 1, sequence: 1, overloaded: false)
-        var failures: [RequestFailure?] = []
-        for time in cluster.now...cluster.now + 60 {
-            tick(&cluster, follower, at: time)
-            let effects = cluster.replicas[follower].takeEffects()
-            failures += effects.replies.map(\.failure)
-            for _ in forwards(effects.messages.map(\.message)) {
-                cluster.replicas[follower].step(.peerMessage(from: cluster.replicas[leader].record.id, refusal))
-            }
-        }
-        #expect(failures == [.timeout])
-    }
-
     private func barriers(_ messages: [PeerMessage]) -> [UInt64] {
         messages.compactMap { message in
             guard case .raft(let raft) = message, case .barrierRequest(let request) = raft.body else { return nil }

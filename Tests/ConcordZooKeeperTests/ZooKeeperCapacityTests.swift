@@ -45,7 +45,7 @@ import Testing
         #expect(harness.state.nodesCount == 1)
     }
 
-    @Test func `mntr counts the ephemeral nodes that exist`() {
+    @Test func `the leader's mntr counts its followers, and the ephemeral nodes that exist`() {
         let owner = harness.connect(at: harness.leader)
         for (path, flags) in [("/a", 1), ("/b", 1), ("/c", 0)] {
             _ = harness.call(owner, .create(path, flags: flags))
@@ -54,16 +54,11 @@ import Testing
         let client = harness.open(at: harness.leader)
         client.send(bytes: Array("mntr\n".utf8))
         harness.pass(10)
-        #expect(String(decoding: client.takeOutput(), as: UTF8.self).contains("zk_ephemerals_count\t2\n"))
+        let text = String(decoding: client.takeOutput(), as: UTF8.self)
+        for line in ["ephemerals_count\t2", "synced_followers\t2", "quorum_size\t3"] {
+            #expect(text.contains("zk_\(line)\n"))
+        }
         _ = harness.call(owner, ZooKeeperClient.Request(code: .closeSession))
         #expect(harness.state.ephemeralsCount == 0)
-    }
-
-    @Test func `the leader's mntr counts its followers`() {
-        let client = harness.open(at: harness.leader)
-        client.send(bytes: Array("mntr".utf8))
-        harness.pass(10)
-        let text = String(decoding: client.takeOutput(), as: UTF8.self)
-        #expect(text.contains("zk_synced_followers\t2\n") && text.contains("zk_quorum_size\t3\n"))
     }
 }

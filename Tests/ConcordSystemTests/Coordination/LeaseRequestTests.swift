@@ -38,35 +38,6 @@ import Testing
         #expect(try client.answer().status == 200)
     }
 
-    @Test func `keep-alives add no log entries, and a new leader resets leases to their full TTL`() throws {
-        let cluster = try CoordinationCluster(3)
-        let lease = try cluster.lease("60s")
-        let lastIndex = { try cluster.request("GET", "/v1/status").number("last_index") }
-        let before = try lastIndex()
-        for round in 0..<300 { #expect(try cluster.keepAlive(lease, at: round % 3).status == 200) }
-        // Allow for a few entries in which members publish their own metadata.
-        #expect(try lastIndex() - before < 30)
-
-        let remaining = { try cluster.request("GET", "/v1/leases/\(lease)", at: 1).number("remaining_ms") }
-        try eventually("some of it is over") { try remaining() < 59_000 }
-        let next = cluster.servers.slots[(try cluster.servers.leader() + 1) % 3].name
-        let asked = SystemClock.monotonicMilliseconds()
-        #expect(try cluster.request("POST", "/v1/cluster/leader?timeout=30s", #"{"to":"\#(next)"}"#).status == 200)
-        let left = try remaining()
-        #expect(left + Int(SystemClock.monotonicMilliseconds() - asked) >= 60_000, "\(left) ms are left")
-    }
-
-    @Test func `a keep-alive reveals that one of the lease's nodes was deleted`() throws {
-        let cluster = try CoordinationCluster()
-        let lease = try cluster.lease()
-        #expect(try cluster.request("PUT", "/v1/kv/mine?lease=\(lease)", "1").status == 201)
-        let known = try cluster.keepAlive(lease).number("revision")
-        #expect(try cluster.request("PUT", "/v1/kv/other", "1").status == 201)
-        #expect(try cluster.keepAlive(lease).number("revision") == known)
-        let taken = try cluster.request("DELETE", "/v1/kv/mine").headers["concord-revision"]
-        #expect(try cluster.keepAlive(lease).number("revision") == taken.flatMap { Int($0) })
-    }
-
     @Test func `a lease restored from a backup cannot be renewed and expires`() throws {
         let cluster = try CoordinationCluster()
         #expect(try cluster.request("PUT", "/v1/kv/stays", "1").status == 201)

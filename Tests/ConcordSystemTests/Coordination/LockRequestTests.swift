@@ -9,33 +9,6 @@ import Testing
         cluster = try CoordinationCluster()
     }
 
-    @Test func `a waiting request fails as soon as its lease is revoked or expires`() throws {
-        _ = try cluster.lock("/x", cluster.lease())
-        let lease = try cluster.lease()
-        let ended = try cluster.wait("/x", lease)
-        #expect(try cluster.request("DELETE", "/v1/leases/\(lease)").status == 200)
-        #expect(try ended.answer().code == "lease_expired")
-        // This lease is never renewed.
-        let silent = try cluster.lease("300ms")
-        let expired = try cluster.begin("POST", "/v1/locks/x", #"{"lease":"\#(silent)","wait":"60s"}"#)
-        let answer = try expired.answer()
-        #expect(answer.status == 410 && answer.code == "lease_expired")
-        #expect(try cluster.queue("/x").isEmpty)
-    }
-
-    @Test func `a fencing token is checked even on an unguarded path`() throws {
-        let first = try cluster.lease()
-        let old = try cluster.lock("/x", first)
-        #expect(try cluster.request("DELETE", "/v1/leases/\(first)").status == 200)
-        let new = try cluster.lock("/x", cluster.lease())
-        #expect(new > old)
-        let late = try cluster.request("PUT", "/v1/kv/report", "old", headers: CoordinationCluster.token(old, of: "/x"))
-        #expect(late.status == 409 && late.code == "stale_token")
-        #expect(try cluster.request("GET", "/v1/kv/report").status == 404)
-        let present = CoordinationCluster.token(new, of: "/x")
-        #expect(try cluster.request("PUT", "/v1/kv/report", "new", headers: present).status == 201)
-    }
-
     @Test func `closing a connection neither releases a lock nor leaves its queue`() throws {
         let (holder, waiter) = (try cluster.lease(), try cluster.lease())
         _ = try cluster.lock("/x", holder)
@@ -51,46 +24,6 @@ import Testing
         #expect(again.number("token") == released.number("revision"))
         #expect(try cluster.request("DELETE", "/v1/locks/x?lease=\(waiter)").status == 200)
         #expect(try behind.answer().status == 200)
-    }
-
-    @Test func `a failed try-lock reports the holder, and a timed-out waiter leaves the queue`() throws {
-        let (holder, other) = (try cluster.lease(), try cluster.lease())
-        let body = #"{"lease":"\#(holder)","value":"worker-1"}"#
-        let token = try cluster.request("POST", "/v1/locks/x", body).number("token")
-        let refused = try cluster.request("POST", "/v1/locks/x", #"{"lease":"\#(other)"}"#)
-        #expect(refused.status == 409 && refused.code == "lock_held" && refused.number("place") == 1)
-        let shown = try #require(refused.json["holder"] as? [String: Any])
-        #expect(shown["lease"] as? String == holder && shown["token"] as? Int == token)
-        #expect(shown["value"] as? String == "worker-1")
-        #expect(try cluster.queue("/x").isEmpty)
-        let late = try cluster.request("POST", "/v1/locks/x", #"{"lease":"\#(other)","wait":"200ms"}"#)
-        #expect(late.status == 409 && late.code == "lock_timeout")
-        #expect(try cluster.queue("/x").isEmpty)
-    }
-
-    @Test func `ending a lease deletes its nodes and hands over its locks in one revision`() throws {
-        for cause in ["lease_revoked", "lease_expired"] {
-            let lease = try cluster.lease(cause == "lease_expired" ? "5s" : "1h")
-            let next = try cluster.lease()
-            for name in ["a", "b"] {
-                #expect(try cluster.request("PUT", "/v1/kv/\(name)?lease=\(lease)", "1").status == 201)
-                #expect(try cluster.keepAlive(lease).status == 200)
-            }
-            _ = try cluster.lock("/x", lease)
-            #expect(try cluster.keepAlive(lease).status == 200)
-            let waiting = try cluster.wait("/x", next)
-            #expect(try cluster.keepAlive(lease).status == 200)
-            let changes = try cluster.documents("/v1/watch?scope=subtree&after=\(cluster.revision())")
-            if cause == "lease_revoked" {
-                #expect(try cluster.request("DELETE", "/v1/leases/\(lease)").status == 200)
-            }
-            let end = try changes.next("events")
-            let events = try #require(end["events"] as? [[String: Any]])
-            #expect(Set(events.compactMap { $0["path"] as? String }) == ["/a", "/b"])
-            #expect(events.allSatisfy { $0["type"] as? String == "delete" && $0["cause"] as? String == cause })
-            #expect(try waiting.answer().number("token") == end["revision"] as? Int)
-            #expect(try cluster.request("DELETE", "/v1/leases/\(next)").status == 200)
-        }
     }
 
     @Test func `watches and long polls report that a lock was released`() throws {

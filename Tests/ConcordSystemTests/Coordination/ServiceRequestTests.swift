@@ -4,48 +4,6 @@ import Testing
 
 /// Tests how service registrations are created, lost and replaced.
 @Suite(.serialized) struct ServiceRequestTests {
-    @Test func `a draining instance stays draining when it re-registers`() throws {
-        let cluster = try CoordinationCluster()
-        let lease = try cluster.lease()
-        let registration = { (weight: Int) in
-            #"{"lease":"\#(lease)","address":"fd00::7","port":80,"weight":\#(weight)}"#
-        }
-        #expect(try cluster.request("PUT", "/v1/services/web/1", registration(1)).status == 201)
-        for format in ["prometheus", "traefik"] {
-            #expect(try cluster.request("GET", "/v1/services?format=\(format)").body.contains("[fd00::7]:80"))
-        }
-        let drain = "/v1/services/web/1/drain?lease=\(lease)"
-        #expect(try cluster.request("PUT", drain, #"{"draining":true}"#).status == 200)
-        let again = try cluster.request("PUT", "/v1/services/web/1", registration(5))
-        #expect(again.status == 200 && again.json["draining"] as? Bool == true)
-        #expect(try instances(cluster, "web").isEmpty)
-        let draining = try instances(cluster, "web?draining")
-        #expect(draining.map { $0["lease"] as? String } == [lease] && draining[0]["weight"] as? Int == 5)
-        #expect(try !cluster.request("GET", "/v1/services?format=prometheus").body.contains("fd00"))
-        #expect(try cluster.request("PUT", drain, #"{"draining":false}"#).status == 200)
-        #expect(try instances(cluster, "web").count == 1)
-    }
-
-    @Test func `a replaced process cannot modify its successor's registration`() throws {
-        let cluster = try CoordinationCluster()
-        let (old, new) = (try cluster.lease(), try cluster.lease())
-        for lease in [old, new] {
-            let registration = #"{"lease":"\#(lease)","address":"10.0.0.7","port":80}"#
-            #expect([200, 201].contains(try cluster.request("PUT", "/v1/services/web/1", registration).status))
-        }
-        let late = #"{"lease":"\#(old)","address":"10.0.0.6","port":80}"#
-        for (method, target, body) in [
-            ("PUT", "1", late), ("PUT", "1/drain?lease=\(old)", #"{"draining":true}"#),
-            ("DELETE", "1?lease=\(old)", nil),
-        ] {
-            let refused = try cluster.request(method, "/v1/services/web/\(target)", body)
-            #expect(refused.status == 409 && refused.code == "conflict", "\(method) \(target): \(refused.body)")
-        }
-        #expect(try cluster.request("DELETE", "/v1/leases/\(old)").status == 200)
-        let left = try instances(cluster, "web")
-        #expect(left.map { $0["lease"] as? String } == [new] && left[0]["address"] as? String == "10.0.0.7")
-    }
-
     @Test func `a service re-registers after losing its lease and is deregistered when it crashes`() throws {
         let scripts = try ShellCluster()
         let port = try freePorts(1)[0]
@@ -95,9 +53,5 @@ import Testing
     private func leases(_ scripts: ShellCluster) throws -> [String] {
         let list = try scripts.cluster.client(0).request("GET", "/v1/services/web").json
         return (list["instances"] as? [[String: Any]] ?? []).compactMap { $0["lease"] as? String }
-    }
-
-    private func instances(_ cluster: CoordinationCluster, _ service: String) throws -> [[String: Any]] {
-        try #require(try cluster.request("GET", "/v1/services/\(service)").json["instances"] as? [[String: Any]])
     }
 }

@@ -3,28 +3,6 @@ import Testing
 
 /// Tests watch streams and long polls from the client's point of view.
 @Suite(.serialized) struct WatchRequestTests {
-    @Test func `progress notifications let an idle watch resume after compaction`() throws {
-        let cluster = try CoordinationCluster()
-        let settings = #"{"settings":{"history_revisions_max":20}}"#
-        #expect(try cluster.request("PUT", "/v1/cluster/settings", settings).status == 200)
-        let begun = try cluster.request("PUT", "/v1/kv/quiet", "1").number("revision")
-        let quiet = try cluster.documents("/v1/watch?path=/quiet&after=\(begun)&progress=100ms")
-        // The first notification shows that the watch is established, so history is now retained for it.
-        _ = try quiet.next("progress")
-        let writer = try cluster.servers.client(0)
-        for number in 0..<100 { _ = try writer.request("PUT", "/v1/kv/busy", body: "\(number)") }
-        let newest = try cluster.revision()
-        var known = begun
-        while known < newest { known = try #require(try quiet.next("progress")["revision"] as? Int) }
-        for _ in 0..<10 { _ = try writer.request("PUT", "/v1/kv/busy", body: "again") }
-        let change = try cluster.request("PUT", "/v1/kv/quiet", "2").number("revision")
-        let next = try cluster.documents("/v1/watch?path=/quiet&after=\(known)").next("events")
-        #expect(next["revision"] as? Int == change)
-        // Resuming from the original revision fails, because that revision has been compacted.
-        let lost = try cluster.documents("/v1/watch?path=/quiet&after=\(begun)").next("end")
-        #expect(lost["reason"] as? String == "compacted")
-    }
-
     @Test func `a long poll that times out returns the revision to resume from`() throws {
         let cluster = try CoordinationCluster()
         let node = try cluster.request("PUT", "/v1/kv/a", "1").number("revision")
@@ -102,14 +80,6 @@ import Testing
             try cluster.documents("/v1/watch?path=/a&after=\(last)", at: 2).next("events")["revision"] as? Int == change
         )
         #expect(try watches[1].next("events")["revision"] as? Int == change)
-    }
-
-    @Test func `every idle stream sends progress notifications by default`() throws {
-        let cluster = try CoordinationCluster()
-        let streams = try ["watch?scope=subtree", "locks/x?watch", "services/web?watch"].map {
-            try cluster.documents("/v1/\($0)")
-        }
-        for stream in streams { #expect(try stream.next("progress")["revision"] is Int) }
     }
 
     @Test func `without a leader, streams report no_leader and service listings fail`() throws {

@@ -28,36 +28,6 @@ import Testing
         #expect(cluster.processes[0]?.process.wait(milliseconds: 0) == nil)
     }
 
-    @Test(arguments: ["a", "b"])
-    func `each watch of a stream receives the very next change`(_ id: String) throws {
-        let (cluster, writer) = try member()
-        let watcher = try cluster.client(0)
-        let body = #"{"watches":[{"id":"a","path":"/a"},{"id":"b","path":"/b"}]}"#
-        #expect(try watcher.request("POST", "/v1/watch", body: body).status == 200)
-        _ = try writer.request("PUT", "/v1/kv/\(id)", body: "1")
-        #expect(try watcher.line().hasPrefix(#"{"type":"events","id":"\#(id)","revision":1,"#))
-        #expect(cluster.processes[0]?.process.wait(milliseconds: 0) == nil)
-    }
-
-    @Test(
-        arguments: [
-            (#"{"watches":[]}"#, "invalid_request"),
-            (#"{"watches":[{"id":"a","path":"/a"},{"id":"a","path":"/b"}]}"#, "invalid_request"),
-            (#"{"watches":[{"id":"a","path":"a"}]}"#, "invalid_path"),
-            (#"{"watches":[{"id":"a","path":"/a","scope":"all"}]}"#, "invalid_request"),
-            (#"{"watches":[{"id":"a","path":"/a","after":1,"initial":true}]}"#, "invalid_request"),
-            (#"{"watches":[{"id":"a","path":"/a","from":0}]}"#, "invalid_request"),
-            (#"{"watches":[{"id":"a","path":"/a","progress":"1h"}]}"#, "invalid_request"),
-        ])
-    func `an invalid watch request is rejected`(_ body: String, _ code: String) throws {
-        let (cluster, client) = try member()
-        let answer = try client.request("POST", "/v1/watch", body: body)
-        #expect(answer.status == 400)
-        #expect(answer.body.contains("\"\(code)\""), "\(answer.body)")
-        #expect(try client.request("GET", "/readyz").status == 200)
-        #expect(cluster.processes[0]?.process.wait(milliseconds: 0) == nil)
-    }
-
     @Test func `a revision larger than the history limit still reaches an up-to-date watcher`() throws {
         let (cluster, writer) = try member()
         let settings = #"{"settings":{"history_bytes_max":1048576,"history_revisions_max":1000}}"#
@@ -98,26 +68,6 @@ import Testing
         server.process.send(.terminate)
         try server.expectPlannedStop(within: 3000)
         withExtendedLifetime(watcher) {}
-    }
-
-    @Test func `a service's ETag changes only when its instances change`() throws {
-        let (cluster, client) = try member()
-        let granted = try client.request("POST", "/v1/leases", body: #"{"ttl":"1m"}"#).body
-        let lease = try #require(granted.firstMatch(of: /"lease":"([0-9a-f]+)"/)).output.1
-        func register(_ port: Int) throws {
-            let body = #"{"lease":"\#(lease)","address":"127.0.0.1","port":\#(port)}"#
-            #expect(try client.request("PUT", "/v1/services/web/1", body: body).status < 300)
-        }
-        try register(80)
-        let first = try client.request("GET", "/v1/services/web")
-        let tag = try #require(first.headers["etag"])
-        _ = try client.request("PUT", "/v1/kv/something", body: "else")
-        let same = try client.request("GET", "/v1/services/web", headers: ["If-None-Match: \"0\", \(tag)"])
-        #expect(same.status == 304 && same.body.isEmpty)
-        try register(81)
-        let changed = try client.request("GET", "/v1/services/web", headers: ["If-None-Match: \(tag)"])
-        #expect(changed.status == 200 && changed.headers["etag"] != tag)
-        #expect(cluster.processes[0]?.process.wait(milliseconds: 0) == nil)
     }
 
     /// A new connection often reuses the slot of the one that just closed.

@@ -31,11 +31,17 @@ extension HTTPScenario {
 
     func moveLeadership() throws {
         let id = hexadecimal(10)
-        let leader = LeaderView(id: MemberID(10), name: "m", clientURL: "http://m", term: Term(5))
-        let held = try ask(
-            Request("POST /v1/cluster/leader", #"{"to":"m"}"#), answering: .leader(leader),
-            .json(#"{"leader":{"id":"\#(id)","name":"m","client_url":"http://m"},"epoch":5}"#))
-        guard case .transferLeadership(to: "m") = held.body else { throw Violation("a transfer becomes \(held)") }
+        for (body, target) in [(#"{"to":"m"}"#, "m"), (#"{"to":"\#(id)"}"#, id), ("{}", nil), ("", nil)] {
+            let leader = LeaderView(
+                id: MemberID(10), name: "m", clientURL: body.isEmpty ? nil : "http://m", term: Term(5))
+            let url = leader.clientURL.map { #","client_url":"\#($0)""# } ?? ""
+            let held = try ask(
+                Request("POST /v1/cluster/leader?timeout=250ms", body), answering: .leader(leader),
+                .json(#"{"leader":{"id":"\#(id)","name":"m"\#(url)},"epoch":5}"#))
+            guard case .transferLeadership(to: target) = held.body, held.timeoutMilliseconds == 250 else {
+                throw Violation("a transfer becomes \(held)")
+            }
+        }
     }
 
     func showHealth() throws {

@@ -256,5 +256,8 @@ extension HTTPScenario {
         try probe([], ["kind=a"], .problem(501, "unsupported", "container, ttl or lease")) {
             Request("PUT /v1/kv/a?" + $0)
         }
+        for target in ["/a?kind=container", "?children&kind=ttl"] {
+            try ask(Request("GET /v1/kv" + target), .problem(501, "unsupported", "container, ttl or lease"))
+        }
     }
 }

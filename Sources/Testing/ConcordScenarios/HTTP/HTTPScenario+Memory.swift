@@ -103,6 +103,9 @@ extension HTTPScenario {
         try send(Request("\(pick("GET", "GET", "HEAD")) /v1/kv\(node.path)"), .live, on: link)
         let counts = [gateway.jobs.count, gateway.buffered.responses]
         try require(counts == (isLarge ? [1, 1 << 20] : [0, 0]), "the jobs and the bytes of a read are \(counts)")
+        // The response holds back the next request of its connection, but no other.
+        if isLarge { try expectSilence(on: link) }
+        try ask(Request("GET /v1/kv/none"), .problem(404, "not_found", "", path: "/none"))
         let leaves = isLarge && fork(20)
         if leaves { try leave(link) }
         cluster.holdsJobs = false

@@ -16,6 +16,11 @@ extension HTTPScenario {
         ]
         for name in ["Modify", "Create", "Child"] { raw["Concord-\(name)-Revision"] = "\(revision)" }
         try ask(Request("GET /v1/kv\(node.path)?raw"), Reply(body: .exact(node.value), headers: raw))
+        // A write that replaces the node is answered like its creation, at the revision of its own outcome.
+        let replaced = OperationResult(status: .replaced, key: node.node.key, node: node.node)
+        try answer(
+            hold(node.put, on: shared()), .outcome(Outcome(revision: Revision(44), verdict: .applied([replaced]))))
+        try expect(node.created.setting(\.status, 200).madeUp.at(44), on: shared())
         let page = TopicPage(messages: [], next: 4, hasMore: false, topicExists: true)
         let progress = #"{"type":"progress","next":4,"revision":70}"# + "\n"
         try ask(

@@ -149,6 +149,9 @@ extension HTTPScenario {
         try leave(prompt)
         try ask(node.put, node.created)
         try expectLines([node.line()], on: idle)
+        // A new watch can resume only from a revision after which nothing is lost.
+        try expectLines([], on: watch("path=\(path)&after=\(revision)"))
+        try expectLines([end], on: watch("path=\(path)&after=\(nodes[sent.count - 1].revision)"), isEnded: true)
         try set("history_revisions_max", 10_000_000)
     }
 

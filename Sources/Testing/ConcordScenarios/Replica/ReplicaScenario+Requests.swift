@@ -192,6 +192,16 @@ extension ReplicaScenario {
             return false
         }
         try expect(cluster.send(put(), to: member), "applied", after: 20...20)
+        // No kind of write has an unknown outcome if every attempt was refused.
+        refuseForwards { .forwardRefused(boot: $0.boot, sequence: $0.sequence, overloaded: false) }
+        let operations: [Operation] = [
+            .createSequential(.init(parent: key("/a"), prefix: [], value: nil, width: 20, createsParents: true)),
+            .increment(.init(key: key("/a"), amount: 1)), .delete(.init(key: key("/a"))),
+            .changeSettings([SettingValue(.valueBytesMax, 7)]),
+        ]
+        for operation in operations {
+            try expect(cluster.send(.write(operation, .none), to: member, timeout: 10), "timeout", after: 10...60)
+        }
     }
 
     private func delayRetries() throws {

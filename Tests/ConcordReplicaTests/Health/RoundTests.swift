@@ -45,9 +45,9 @@ import Testing
 
     @Test(arguments: [false, true])
     func `a voter that is gone or never replies costs a dead instance at most one round`(isGone: Bool) {
-        let fresh = Harness.passingCheck()
-        for useless in fresh.cluster.followers {
-            var harness = fresh
+        for offset in 1...2 {
+            var harness = Harness.passingCheck()
+            let useless = (harness.cluster.leader + offset) % 3
             if isGone { harness.cluster.members.unreachable = [useless] }
             harness.answer = { member, _ in member == useless ? nil : Harness.silent }
             harness.pass((3 + 1) * (1000 + 2 * 100))

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordScripted
 import ConcordSimulator
 
 /// A part of a scenario that checks one claim. Seeds run it among others, and a test runs it alone.
@@ -81,4 +82,15 @@ extension Forking {
 
     /// Decides on an optional check, which a test never leaves out.
     func includes(_ percent: UInt64) -> Bool { paths != nil || random.chance(percent: percent) }
+
+    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
+    func pick<Element>(_ elements: Element...) -> Element { random.draw(from: elements) }
+
+    func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
+        if !condition { throw Violation(wrong()) }
+    }
+
+    func expect<Value: Equatable>(_ found: Value, _ expected: Value, _ subject: @autoclosure () -> String) throws {
+        try require(found == expected, "\(subject()): \(found), not \(expected)")
+    }
 }

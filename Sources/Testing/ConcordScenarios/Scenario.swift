@@ -34,10 +34,6 @@ extension Scenario {
             throw Violation("`\(episode.claim)`: \(error)")
         }
     }
-
-    func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
-        if !condition { throw Violation(wrong()) }
-    }
 }
 
 extension SeedResult {

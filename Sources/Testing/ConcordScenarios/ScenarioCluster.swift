@@ -98,6 +98,12 @@ final class ScenarioCluster<Link: ScenarioLink> {
         try settle()
     }
 
+    /// Gives the member a turn that it has not asked for, and lets the cluster come to rest.
+    func turn() throws {
+        member.hasInput = true
+        try settle()
+    }
+
     /// Runs until nobody has anything to do.
     func settle() throws { try cluster.settle() }
 }

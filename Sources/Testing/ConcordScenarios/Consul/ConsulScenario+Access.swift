@@ -31,8 +31,8 @@ extension ConsulScenario {
 
     func drawCaller() -> Caller {
         guard chance(access.isEnabled ? 50 : 90) else { return .admin }
-        let guess = Caller(id: nil, token: draw("word", "concord_app_" + String(repeating: "0", count: 64)), grants: [])
-        return draw(.app, .app, .app, .app, .viewer, .idle, access.anonymous, guess)
+        let guess = Caller(id: nil, token: pick("word", "concord_app_" + String(repeating: "0", count: 64)), grants: [])
+        return pick(.app, .app, .app, .app, .viewer, .idle, access.anonymous, guess)
     }
 
     func isKnown(_ caller: Caller) -> Bool { access.isEnabled && caller.id.map(access.revoked.contains) == false }
@@ -102,7 +102,7 @@ extension ConsulScenario {
         try create(caller, role: "admin", requestsPerSecond: 2)
         try block(query(ofKey: "b"))
         try call(Request("GET status/peers"))
-        try call(Request(draw("GET kv/", "PUT kv/"), "a")) { link in
+        try call(Request(pick("GET kv/", "PUT kv/"), "a")) { link in
             audit(link, "overloaded", isDenial: true)
             return Answer(429, phrase: "limited to 2 requests a second")
         }

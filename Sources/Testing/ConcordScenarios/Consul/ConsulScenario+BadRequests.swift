@@ -149,7 +149,7 @@ extension ConsulScenario {
     }
 
     private func sendBadFilter() throws {
-        let line = draw("GET agent/services?filter=", "GET catalog/node/ext?filter=")
+        let line = pick("GET agent/services?filter=", "GET catalog/node/ext?filter=")
         for _ in 0..<3 {
             let text = random.draw(from: ConsulScenario.badFilters)
             try call(Request(line + ConsulScenario.escaped(text)), 500, "Failed to create boolean expression evaluator")

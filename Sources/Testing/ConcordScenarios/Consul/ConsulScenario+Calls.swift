@@ -101,7 +101,7 @@ extension ConsulScenario {
     /// Consul ignores the case of a member's name, and underscores in it.
     func spelled(_ document: Document) -> String {
         guard chance(20) else { return document.consulJSON }
-        let members = (document.members ?? []).map { $0.prefix(2).lowercased() + draw("", "_") + $0.dropFirst(2) }
+        let members = (document.members ?? []).map { $0.prefix(2).lowercased() + pick("", "_") + $0.dropFirst(2) }
         return Document(members: members + [#""Unknown": [null, {}]"#]).consulJSON
     }
 
@@ -145,8 +145,7 @@ extension ConsulScenario {
 
     /// Gives the member a turn.
     func wake() throws {
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
     }
 
     /// Checks everything that goes on beside the calls.

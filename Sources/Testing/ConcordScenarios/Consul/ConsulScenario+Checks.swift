@@ -31,24 +31,24 @@ extension ConsulScenario {
     func mayProbe(_ host: String) -> Bool { !settings.probeAllowList.isEmpty && !host.hasPrefix("10.2.") }
 
     func drawCheck(id: String, title: String) -> GivenCheck {
-        let (status, notes) = (draw(nil, "passing", "passing", "warning", "critical"), draw(nil, nil, "see wiki"))
+        let (status, notes) = (pick(nil, "passing", "passing", "warning", "critical"), pick(nil, nil, "see wiki"))
         var given = GivenCheck(
             fields: ["Status": status, "Notes": notes],
             check: Check(id: id, title: title, type: "ttl", status: status ?? "critical", notes: notes ?? ""))
         if chance(25) {
-            let (text, milliseconds) = draw(("2h", UInt64(7_200_000)), ("3h", 10_800_000), ("9000h", 31_536_000_000))
+            let (text, milliseconds) = pick(("2h", UInt64(7_200_000)), ("3h", 10_800_000), ("9000h", 31_536_000_000))
             given.fields = given.fields + ["DeregisterCriticalServiceAfter": text]
             given.removeAfter = milliseconds
         }
         guard chance(35) else {
-            let hours = draw(UInt64(2), 2, 2, 24)
-            given.fields = given.fields + draw(["TTL": "\(hours)h"], ["TTL": hours * 3_600_000_000_000])
+            let hours = pick(UInt64(2), 2, 2, 24)
+            given.fields = given.fields + pick(["TTL": "\(hours)h"], ["TTL": hours * 3_600_000_000_000])
             given.check.source = .reported(ttlMilliseconds: hours * 3_600_000)
             return given
         }
         var (fields, probe, target) = drawProbe()
-        let timeout = draw((nil, UInt64(10_000)), ("1ms", 50), ("3s", 3000), ("2m", 60_000))
-        let (interval, fall, rise) = (draw(("1ms", UInt64(1000)), ("1h", 3_600_000)), draw(nil, 0, 16), draw(nil, 2))
+        let timeout = pick((nil, UInt64(10_000)), ("1ms", 50), ("3s", 3000), ("2m", 60_000))
+        let (interval, fall, rise) = (pick(("1ms", UInt64(1000)), ("1h", 3_600_000)), pick(nil, 0, 16), pick(nil, 2))
         probe.timeoutMilliseconds = timeout.1
         fields =
             fields + [
@@ -66,12 +66,12 @@ extension ConsulScenario {
 
     /// A loopback target stands for the caller's machine, while its certificate must still bear the given name.
     private func drawProbe() -> (fields: Document, probe: Probe, target: String) {
-        let (written, name) = draw(
+        let (written, name) = pick(
             ("10.1.2.3", "10.1.2.3"), ("[10.1.2.3]", "10.1.2.3"), ("[fd00::9]", "fd00::9"), ("10.2.0.1", "10.2.0.1"),
             ("localhost", "localhost"), ("127.0.0.2", "127.0.0.2"), ("[::1]", "::1"), ("db.example", "db.example"))
         let isLocal = ["localhost", "127.0.0.2", "::1"].contains(name)
         let host = isLocal ? node : name
-        let (serverName, skips, usesTLS) = (draw(nil, "svc.example"), draw(nil, true), chance(50))
+        let (serverName, skips, usesTLS) = (pick(nil, "svc.example"), pick(nil, true), chance(50))
         let tls = Probe.TLS(serverName: serverName ?? (isLocal ? name : nil), verifies: skips != true)
         let (shown, common) = (
             (host.contains(":") ? "[\(host)]" : host) + ":81",
@@ -80,7 +80,7 @@ extension ConsulScenario {
         var probe = Probe(kind: .tcp, host: host, port: 81, tls: usesTLS ? tls : nil, timeoutMilliseconds: 0)
         switch random.below(3) {
         case 0:
-            let (scheme, method) = (usesTLS ? "https://" : "http://", draw(nil, "GET", "HEAD"))
+            let (scheme, method) = (usesTLS ? "https://" : "http://", pick(nil, "GET", "HEAD"))
             let header = Probe.Header(name: "X-Role", value: "a, b")
             probe.kind = .http(isHead: method == "HEAD", target: "/up?key=1", headers: [header])
             let own: Document = [
@@ -93,7 +93,7 @@ extension ConsulScenario {
             return (common + ["GRPC": written + ":81/cart", "GRPCUseTLS": usesTLS], probe, shown + "/cart")
         default:
             probe.tls = nil
-            return (["TCP": (name == "localhost" ? "" : written) + ":81", "Method": draw(nil, "POST")], probe, shown)
+            return (["TCP": (name == "localhost" ? "" : written) + ":81", "Method": pick(nil, "POST")], probe, shown)
         }
     }
 
@@ -120,14 +120,14 @@ extension ConsulScenario {
 
     func report() throws {
         let all = model.catalog.services(on: node).flatMap(\.checks).map(\.id)
-        try report(random.draw(from: all + ["c1"]), draw("passing", "warning", "critical"))
+        try report(random.draw(from: all + ["c1"]), pick("passing", "warning", "critical"))
     }
 
     /// The output is stored only when the status changes, or with the first failure.
     private func report(_ id: String, _ status: String) throws {
-        let output = draw("", "all well", letters(257))
+        let output = pick("", "all well", letters(257))
         let verb = ["passing": "pass", "warning": "warn"][status] ?? "fail"
-        let request = draw(
+        let request = pick(
             Request("PUT agent/check/\(verb)/", id, query: ["note=" + output.replacing(" ", with: "+")]),
             Request("PUT agent/check/update/", id, body: spelled(["Status": status, "Output": output])))
         try call(request) { link in
@@ -188,11 +188,11 @@ extension ConsulScenario {
 
     private func registerNatively() throws {
         // Only a leader may propose the result of a probe.
-        let name = draw("web", "db", gateway.member.isLeader ? "far" : "web")
+        let name = pick("web", "db", gateway.member.isLeader ? "far" : "web")
         guard !model.catalog.services.contains(where: { $0.id == name + ":n" }) else { return }
         var service = Service(
             origin: .native, node: node, id: name + ":n", name: name, address: node, host: node, port: 80, tags: ["x"],
-            meta: draw(nil, ["env": "prod"]), weights: [3, 1], created: model.next)
+            meta: pick(nil, ["env": "prod"]), weights: [3, 1], created: model.next)
         let probe = Probe(kind: .tcp, host: node, port: 80, timeoutMilliseconds: 1000)
         let source: CheckDefinition.Source =
             name == "far" ? .probed(probe, ProbeSchedule()) : .reported(ttlMilliseconds: 7_200_000)

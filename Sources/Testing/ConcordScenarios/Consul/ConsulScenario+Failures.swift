@@ -55,7 +55,7 @@ extension ConsulScenario {
     /// A read waits 7 s for its barrier. A stale one goes on after a second, and the member's own view needs none.
     private func outlastBarrier() throws {
         let query = query(ofKey: "a")
-        let line = draw(
+        let line = pick(
             "GET kv/a", "GET agent/services", "GET session/list", "PUT txn?stale", "PUT agent/check/pass/c1")
         let (strict, stale) = (try hold(Request(line, body: "[]")), try hold(Request("GET kv/a?stale")))
         try describeCluster()
@@ -145,7 +145,7 @@ extension ConsulScenario {
         try advance(by: 1)
         try expect(.noLeader, on: strict)
         try call(stale.request) { _ in stale.render(model).at(index(of: stale), leaderless: 3000) }
-        try call(Request(draw("GET kv/a", "GET catalog/nodes", "GET agent/checks"))) { _ in .noLeader }
+        try call(Request(pick("GET kv/a", "GET catalog/nodes", "GET agent/checks"))) { _ in .noLeader }
         try call(Request("GET status/leader")) { _ in Answer("") }
     }
 

@@ -57,16 +57,16 @@ extension ConsulScenario {
     // MARK: Writes
 
     func drawStep(_ verb: String) -> Step {
-        let key = verb.hasSuffix("tree") ? draw("a/", "a/b", "a", "b", "z", "") : random.draw(from: ConsulScenario.keys)
+        let key = verb.hasSuffix("tree") ? pick("a/", "a/b", "a", "b", "z", "") : random.draw(from: ConsulScenario.keys)
         let old = model.keys[key]
         let holder = old.flatMap { $0.session.isEmpty ? nil : $0.session }
         return Step(
-            verb: verb, key: key, value: random.draw(from: ConsulScenario.values), flags: draw(0, 0, 0, 7, .max),
-            index: chance(75) ? old?.modified ?? 0 : draw(0, 1, model.index),
+            verb: verb, key: key, value: random.draw(from: ConsulScenario.values), flags: pick(0, 0, 0, 7, .max),
+            index: chance(75) ? old?.modified ?? 0 : pick(0, 1, model.index),
             session: (chance(70) ? holder : nil) ?? (chance(verb == "check-session" ? 50 : 5) ? "" : drawSession()))
     }
 
-    func writeKey() throws { try write(drawStep(draw(random.draw(from: Step.writes), "set", "lock"))) }
+    func writeKey() throws { try write(drawStep(pick(random.draw(from: Step.writes), "set", "lock"))) }
 
     /// Gives a key a new version whose value has a multiple of three bytes.
     func change(_ key: String, bytes count: Int = 3) throws {
@@ -94,7 +94,7 @@ extension ConsulScenario {
         let verbs = chance(30) ? Step.reads : Step.writes + Step.reads + ["set", "set", "get-tree", "get-tree"]
         var steps: [Step] = []
         let isLikely = chance(70)
-        for _ in 0..<draw(0, 1, 3, 6, 10) {
+        for _ in 0..<pick(0, 1, 3, 6, 10) {
             var step = drawStep(chance(3) ? "swap" : random.draw(from: verbs))
             if chance(3) { step.key = "" }
             let saved = model
@@ -241,8 +241,8 @@ extension ConsulScenario {
         guard chance(55) else {
             return try ask(query(ofKey: random.draw(from: ConsulScenario.keys), isRaw: chance(40)))
         }
-        let (prefix, separator) = (draw("", "", "a", "a/", "b", "y"), draw(nil, nil, "", "/", "/", "/b"))
-        let options = separator.map { ["keys"] + ($0.isEmpty ? [] : [draw("separator=", "seperator=") + $0]) }
+        let (prefix, separator) = (pick("", "", "a", "a/", "b", "y"), pick(nil, nil, "", "/", "/", "/b"))
+        let options = separator.map { ["keys"] + ($0.isEmpty ? [] : [pick("separator=", "seperator=") + $0]) }
         let request = Request("GET kv/", prefix, query: options ?? ["recurse"])
         try ask(
             Query(request: request, subject: "key \(prefix)*", right: "consul:read:" + prefix) { model in

@@ -102,7 +102,7 @@ extension ConsulScenario {
     }
 
     private func meetFilterLimit() throws {
-        let (open, close) = draw(("not+", ""), ("(", ")"))
+        let (open, close) = pick(("not+", ""), ("(", ")"))
         try probe(500, "nested too deeply") { excess in
             let text =
                 String(repeating: open, count: 31 + excess) + "Node==x" + String(repeating: close, count: 31 + excess)

@@ -97,7 +97,7 @@ extension ConsulScenario {
     func readCatalog() throws {
         let meta =
             chance(20)
-            ? draw(
+            ? pick(
                 ("rack:r1", "rack", "r1"), ("os", "os", ""), ("consul-network-segment:", "consul-network-segment", ""))
             : nil
         let options = meta.map { ["node-meta=" + $0.0] } ?? []
@@ -106,9 +106,9 @@ extension ConsulScenario {
     }
 
     private func readService(_ options: [String], _ selects: @escaping (Machine) -> Bool) throws {
-        let name = draw("web", "web", "web", "WEB", "db", "a/b", "Consul", "none")
-        let (tags, passing) = (draw([], [], [], ["x"], ["Y", "x"]), draw(nil, nil, "", "=1", "=false"))
-        let line = draw("GET health/service/", "GET health/service/", "GET catalog/service/", "GET health/checks/")
+        let name = pick("web", "web", "web", "WEB", "db", "a/b", "Consul", "none")
+        let (tags, passing) = (pick([], [], [], ["x"], ["Y", "x"]), pick(nil, nil, "", "=1", "=false"))
+        let line = pick("GET health/service/", "GET health/service/", "GET catalog/service/", "GET health/checks/")
         var request = Request(
             line, name, query: options + tags.map { "tag=" + $0 } + (passing.map { ["passing" + $0] } ?? []))
         let spellings = { [unowned self] (model: Model) in services(named: name, in: model) }
@@ -153,7 +153,7 @@ extension ConsulScenario {
     /// DNS gets the instances without a critical check, each with the weight of its status.
     private func checkAddresses(_ listings: [Listing], name: String, tag: String) throws {
         var catalog = Catalog(cluster.state, datacenter: settings.datacenter)
-        let node = draw(drawNode(), "10.1.0.200")
+        let node = pick(drawNode(), "10.1.0.200")
         let found = StepBudget.without {
             try catalog.addresses(ofService: Array(name.utf8), tag: Array(tag.utf8), &$0)
                 + catalog.addresses(ofNode: Array(node.utf8), &$0)
@@ -171,7 +171,7 @@ extension ConsulScenario {
 
     private func readWholeCatalog(_ options: [String], _ selects: @escaping (Machine) -> Bool) throws {
         let (name, state) = (
-            draw(drawNode(), node, "M0").lowercased(), draw("any", "any", "passing", "warning", "critical", "other")
+            pick(drawNode(), node, "M0").lowercased(), pick("any", "any", "passing", "warning", "critical", "other")
         )
         let datacenter = settings.datacenter
         var request: Request
@@ -192,7 +192,7 @@ extension ConsulScenario {
         case 2:
             let isList = chance(40)
             let line = isList ? "GET catalog/node-services/" : "GET catalog/node/"
-            request = Request(line, draw(name, name.uppercased()), query: options)
+            request = Request(line, pick(name, name.uppercased()), query: options)
             let holds = filter(&request, by: serviceFilters(""))
             render = { catalog in
                 guard let machine = catalog.visibleNode(name)?.document(in: datacenter) else {
@@ -245,7 +245,7 @@ extension ConsulScenario {
             let id = drawServiceID(on: node)
             let found = listings.first { $0.service.id == id }
             request = Request(
-                "GET agent/service/", id, query: draw([], ["filter=%28", "stale", "consistent", "dc=far"]))
+                "GET agent/service/", id, query: pick([], ["filter=%28", "stale", "consistent", "dc=far"]))
             rights = [found.map { "services:read:/\($0.service.escapedName)/" } ?? "*"]
             answer = Answer(404, phrase: "unknown service ID: " + id)
             if let found { answer = Answer(found.agentDocument + ["ContentHash": ConsulScenario.digits]) }
@@ -284,7 +284,7 @@ extension ConsulScenario {
             member($0, port: 2, tags: ["id": $1, "role": "consul", "port": "2", "raft_vsn": "3"])
         }
         let leader = cluster.status.raftStatus.leader.map { members[Int($0.rawValue >> 64) - 1] + ":2" }
-        let (line, answer) = draw(
+        let (line, answer) = pick(
             ("GET agent/self?dc=far&index=x", Answer(own)), ("GET agent/members", Answer(listed)),
             ("GET catalog/datacenters?dc=far&wait=x", Answer([settings.datacenter])),
             ("GET status/leader", Answer(leader ?? "")), ("GET status/peers", Answer(members.map { $0 + ":2" })))

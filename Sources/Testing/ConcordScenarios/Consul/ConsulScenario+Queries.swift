@@ -64,20 +64,20 @@ extension ConsulScenario {
         }
         if chance(30) {
             query.request.query.append(
-                draw("stale", "consistent", "cached", "near=x", "dc=", "dc=\(settings.datacenter)"))
+                pick("stale", "consistent", "cached", "near=x", "dc=", "dc=\(settings.datacenter)"))
         }
         if chance(30), waiters.count < 8, (try? authorize(caller, rights(of: query))) != nil {
             return try block(query, wait: random.draw(from: ConsulScenario.waits))
         }
         // An index from the future counts as none.
-        if chance(40) { query.request.query.append("index=" + draw("", "\(index(of: query) - 1)", "\(model.next)")) }
+        if chance(40) { query.request.query.append("index=" + pick("", "\(index(of: query) - 1)", "\(model.next)")) }
         try read(query)
     }
 
     func read(_ query: Query) throws { try call(query.request) { _ in answer(query, for: caller) } }
 
     func block(_ query: Query, wait: (text: String, milliseconds: UInt64) = ("", 300_000)) throws {
-        let (known, end) = (draw(index(of: query), model.index), cluster.frontEndTime + wait.milliseconds)
+        let (known, end) = (pick(index(of: query), model.index), cluster.frontEndTime + wait.milliseconds)
         var request = query.request
         request.query += ["index=\(known)"] + (wait.text.isEmpty && chance(50) ? [] : ["wait=" + wait.text])
         let link = try send(request)
@@ -156,7 +156,7 @@ extension ConsulScenario {
         let (old, early, waiting) = (
             answer(query, for: caller), try send(query.request, settles: false), try send(blocking)
         )
-        for _ in 0..<draw(1, 6) { try change("b", bytes: 900) }
+        for _ in 0..<pick(1, 6) { try change("b", bytes: 900) }
         let (late, leaving) = (try send(query.request), try send(query.request))
         try disconnect(leaving)
         for link in [early, waiting, late] { try expectSilence(on: link) }

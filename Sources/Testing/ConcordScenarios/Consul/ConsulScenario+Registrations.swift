@@ -37,7 +37,7 @@ extension ConsulScenario {
         }
     }
 
-    func drawNode() -> String { draw("ext", "ext", "Ext", "m0", "10.1.0.5") }
+    func drawNode() -> String { pick("ext", "ext", "Ext", "m0", "10.1.0.5") }
 
     func drawServiceID(on node: String) -> String {
         random.draw(from: model.catalog.services(on: node).flatMap { [$0.id, $0.id] } + ["one"])
@@ -46,18 +46,18 @@ extension ConsulScenario {
     // MARK: Registrations
 
     private func drawService(on node: String, at host: String, byAgent: Bool) -> (fields: Document, service: Service) {
-        let name = draw("web", "web", "web", "Web", "db", "a/b")
-        let id = name == "db" && chance(50) ? nil : draw("one", "one", "Two", "t/3%")
-        var service = Service(node: node.lowercased(), id: id ?? name, name: name, host: host, port: draw(0, 80, 80))
+        let name = pick("web", "web", "web", "Web", "db", "a/b")
+        let id = name == "db" && chance(50) ? nil : pick("one", "one", "Two", "t/3%")
+        var service = Service(node: node.lowercased(), id: id ?? name, name: name, host: host, port: pick(0, 80, 80))
         var fields: Document = [byAgent ? "Name" : "Service": name, "ID": id, "Port": service.port]
         guard chance(65) else { return (fields, service) }
-        service.address = draw("", "10.1.0.8", "fd00::8", "db.example")
+        service.address = pick("", "10.1.0.8", "fd00::8", "db.example")
         service.host = service.address.isEmpty ? host : service.address
-        service.tags = draw([], ["x"], ["X", "b"], ["y", "x", "y"])
-        service.meta = draw(nil, [:], ["env": "prod"], ["env": "test", "A_z-9": ""])
-        service.weights = draw([1, 1], [5, 0], [2, 65_535])
+        service.tags = pick([], ["x"], ["X", "b"], ["y", "x", "y"])
+        service.meta = pick(nil, [:], ["env": "prod"], ["env": "test", "A_z-9": ""])
+        service.weights = pick([1, 1], [5, 0], [2, 65_535])
         service.overridesTags = chance(30)
-        if chance(30) { service.tagged = [draw("lan_ipv4", "alt"): ["Address": "10.1.0.99", "Port": 99]] }
+        if chance(30) { service.tagged = [pick("lan_ipv4", "alt"): ["Address": "10.1.0.99", "Port": 99]] }
         fields =
             fields + [
                 "Address": service.address, "Tags": service.tags, "Meta": service.meta.map { Document(sorting: $0) },
@@ -76,9 +76,9 @@ extension ConsulScenario {
     private func registerService() throws {
         let (fields, service) = drawService(on: node, at: node, byAgent: true)
         var registration = Registration(node: node, id: service.id, service: service, fallback: fallback(for: service))
-        let ids = ConsulScenario.checkIDs.shuffled(using: &random).prefix(draw(0, 0, 1, 1, 2))
+        let ids = ConsulScenario.checkIDs.shuffled(using: &random).prefix(pick(0, 0, 1, 1, 2))
         for (position, drawn) in ids.enumerated() {
-            let (id, title) = (draw(nil, drawn), draw(nil, "Mine"))
+            let (id, title) = (pick(nil, drawn), pick(nil, "Mine"))
             let standard = "service:" + service.id + (ids.count > 1 ? ":\(position + 1)" : "")
             var given = drawCheck(id: id ?? standard, title: title ?? "Service '\(service.name)' check")
             given.fields = given.fields + ["CheckID": id, "Name": title]
@@ -87,23 +87,23 @@ extension ConsulScenario {
         let (all, isSplit) = (registration.checks.map(\.fields), chance(50))
         let checks: Document = [
             "Check": (isSplit ? all.first : nil)
-                ?? draw(nil, ["TTL": "", "Args": [String](), "Timeout": 0] as Document),
+                ?? pick(nil, ["TTL": "", "Args": [String](), "Timeout": 0] as Document),
             "Checks": Array(all.dropFirst(isSplit ? 1 : 0)),
         ]
-        let option = draw(nil, nil, "", "=true", "=false")
+        let option = pick(nil, nil, "", "=true", "=false")
         registration.replacesChecks = option != nil && option != "=false"
         let query = option.map { ["replace-existing-checks" + $0] } ?? []
         let request = Request("PUT agent/service/register", query: query, body: spelled(fields + checks))
-        for _ in 0..<draw(1, 1, 2) { try register(request, registration) }
+        for _ in 0..<pick(1, 1, 2) { try register(request, registration) }
     }
 
     private func registerCheck() throws {
         let (id, serviceID) = (random.draw(from: ConsulScenario.checkIDs), drawServiceID(on: node))
-        let given = drawCheck(id: id, title: draw(id, "Mine"))
+        let given = drawCheck(id: id, title: pick(id, "Mine"))
         let own: Document = [
             "ID": given.check.title == id ? nil : id, "Name": given.check.title, "ServiceID": serviceID,
         ]
-        let query = draw([], ["replace-existing-checks"])
+        let query = pick([], ["replace-existing-checks"])
         try register(
             Request("PUT agent/check/register", query: query, body: spelled(given.fields + own)),
             Registration(node: node, id: serviceID, checks: [given]))
@@ -113,8 +113,8 @@ extension ConsulScenario {
         let (name, skips) = (drawNode(), chance(35))
         var machine = model.catalog.node(name)
         var registration = Registration(node: name)
-        let (id, address) = (draw("", "", ConsulScenario.unknownSession), draw("10.1.0.77", "10.1.0.77", "ext.example"))
-        let (tagged, meta) = draw(([:], [:]), ([:], ["rack": "r1"]), (["wan": "10.1.0.78"], ["rack": "r2", "os": ""]))
+        let (id, address) = (pick("", "", ConsulScenario.unknownSession), pick("10.1.0.77", "10.1.0.77", "ext.example"))
+        let (tagged, meta) = pick(([:], [:]), ([:], ["rack": "r1"]), (["wan": "10.1.0.78"], ["rack": "r2", "os": ""]))
         if !skips || !model.catalog.has(name) {
             machine = Machine(
                 id: id, name: name, address: address, tagged: tagged, meta: meta, hasAgent: machine.hasAgent,
@@ -124,7 +124,7 @@ extension ConsulScenario {
         }
         var fields: Document = [
             "ID": id, "Node": name, "Address": address, "TaggedAddresses": Document(sorting: tagged),
-            "NodeMeta": Document(sorting: meta), "SkipNodeUpdate": skips, "Datacenter": draw(nil, settings.datacenter),
+            "NodeMeta": Document(sorting: meta), "SkipNodeUpdate": skips, "Datacenter": pick(nil, settings.datacenter),
         ]
         if chance(65) {
             let (own, service) = drawService(on: name, at: machine.address, byAgent: false)
@@ -132,22 +132,22 @@ extension ConsulScenario {
             registration.service = service
             registration.id = service.id
         }
-        for id in ConsulScenario.checkIDs.shuffled(using: &random).prefix(draw(0, 1, 1, 2)) {
+        for id in ConsulScenario.checkIDs.shuffled(using: &random).prefix(pick(0, 1, 1, 2)) {
             registration.id = registration.id ?? drawServiceID(on: name)
-            let (status, title) = (draw(nil, "passing", "passing", "warning"), draw(id, "Stated"))
+            let (status, title) = (pick(nil, "passing", "passing", "warning"), pick(id, "Stated"))
             let check = Check(
-                id: id, title: title, type: draw("", "http"), status: status ?? "critical", output: draw("", "fine"))
+                id: id, title: title, type: pick("", "http"), status: status ?? "critical", output: pick("", "fine"))
             let own: Document = [
-                "Node": draw(nil, name.uppercased()), "CheckID": title == id ? nil : id, "Name": title,
+                "Node": pick(nil, name.uppercased()), "CheckID": title == id ? nil : id, "Name": title,
                 "Status": status,
                 "Type": check.type, "Output": check.output, "ServiceID": registration.id,
             ]
             registration.checks.append(GivenCheck(fields: own, check: check))
         }
         let all = registration.checks.map(\.fields)
-        fields = fields + draw(["Checks": all], ["Checks": Array(all.dropLast()), "Check": all.last])
+        fields = fields + pick(["Checks": all], ["Checks": Array(all.dropLast()), "Check": all.last])
         let request = Request("PUT catalog/register", body: spelled(fields))
-        for _ in 0..<draw(1, 1, 2) { try register(request, registration) }
+        for _ in 0..<pick(1, 1, 2) { try register(request, registration) }
     }
 
     func register(_ request: Request, _ registration: Registration) throws {
@@ -236,8 +236,8 @@ extension ConsulScenario {
 
     /// Maintenance that is under way keeps its first reason.
     private func maintain(_ id: String?) throws {
-        let (isOn, text) = (chance(id == nil ? 35 : 55), draw("", "patch", letters(1025)))
-        let flag = isOn ? draw("1", "t", "T", "true", "TRUE", "True") : draw("0", "f", "F", "false", "FALSE", "False")
+        let (isOn, text) = (chance(id == nil ? 35 : 55), pick("", "patch", letters(1025)))
+        let flag = isOn ? pick("1", "t", "T", "true", "TRUE", "True") : pick("0", "f", "F", "false", "FALSE", "False")
         let line = id == nil ? "PUT agent/maintenance" : "PUT agent/service/maintenance/"
         let (reason, old) = (
             isOn ? String(text.prefix(1024)) : nil, model.catalog.services(on: node).first { $0.id == id }

@@ -35,7 +35,7 @@ extension ConsulScenario {
             return ConsulScenario.unknownSession
         }
         let guessed = ConsulScenario.unknownSession.prefix(19) + live.suffix(17)
-        return chance(85) ? live : draw(String(guessed), model.endedSessions.last ?? live, "none")
+        return chance(85) ? live : pick(String(guessed), model.endedSessions.last ?? live, "none")
     }
 
     private func lease(of id: String) -> Session? { model.sessions.first { $0.id.suffix(17) == id.suffix(17) } }
@@ -47,9 +47,9 @@ extension ConsulScenario {
     func useSessions() throws {
         let id = drawSession()
         switch random.below(10) {
-        case ..<4 where model.sessions.count < 4: try createSession(ttl: draw("", "0s", "2h", "24h"))
+        case ..<4 where model.sessions.count < 4: try createSession(ttl: pick("", "0s", "2h", "24h"))
         case _ where id == "none":
-            try call(Request(draw("GET session/info/", "PUT session/renew/", "PUT session/destroy/"), id), 500, "UUID")
+            try call(Request(pick("GET session/info/", "PUT session/renew/", "PUT session/destroy/"), id), 500, "UUID")
         case ..<5: try destroySession(id)
         case ..<7: try renewSession(id)
         case ..<8:
@@ -59,7 +59,7 @@ extension ConsulScenario {
                     Answer($0.sessions.filter { $0.id == id }.map(\.document))
                 })
         default:
-            let node = draw(nil, nil, self.node.uppercased(), "ext", "m0")
+            let node = pick(nil, nil, self.node.uppercased(), "ext", "m0")
             let request = node.map { Request("GET session/node/", $0) } ?? Request("GET session/list")
             try ask(
                 Query(request: request, subject: "session *", right: "leases:read") { model in
@@ -70,9 +70,9 @@ extension ConsulScenario {
     }
 
     private func createSession(ttl: String, isPlain: Bool = false) throws {
-        let (delay, behavior) = (random.draw(from: ConsulScenario.lockDelays), draw(nil, "release", "delete"))
-        let (name, other) = (draw(nil, "job"), isPlain || chance(60) ? nil : draw("10.1.0.200", "M0", "Ext", "ext"))
-        let (field, checks) = (draw("Checks", "NodeChecks"), draw(nil, [], ["serfHealth"]))
+        let (delay, behavior) = (random.draw(from: ConsulScenario.lockDelays), pick(nil, "release", "delete"))
+        let (name, other) = (pick(nil, "job"), isPlain || chance(60) ? nil : pick("10.1.0.200", "M0", "Ext", "ext"))
+        let (field, checks) = (pick("Checks", "NodeChecks"), pick(nil, [], ["serfHealth"]))
         let given: Document = [
             "Name": name, "Node": other, "LockDelay": delay.given, "Behavior": behavior, "TTL": ttl, field: checks,
         ]

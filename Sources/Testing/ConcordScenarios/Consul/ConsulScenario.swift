@@ -145,10 +145,6 @@ final class ConsulScenario: Scenario {
     /// The caller's node.
     var node: String { address == "127.0.0.1" ? settings.ownHost : address }
 
-    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
-
-    func draw<Element>(_ elements: Element...) -> Element { random.draw(from: elements) }
-
     func letters(_ count: Int) -> String { String(repeating: "x", count: count) }
 
     /// Carries out an operation of Concord's own API that Consul's clients do not see.

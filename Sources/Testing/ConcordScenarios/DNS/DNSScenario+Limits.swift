@@ -77,7 +77,7 @@ extension DNSScenario {
         for refused in [question.framed, [0, 1, 0]] {
             let link = try connect()
             link.unsent = refused[...]
-            try turn()
+            try cluster.turn()
             try require(link.channel.stage == .closed, "a connection outlives a message that is no query")
         }
         let label = String(repeating: "a", count: 63)
@@ -113,15 +113,15 @@ extension DNSScenario {
         let (link, question) = (try connect(), Question(id: 1, name: model.domain, kind: .ns, isStream: true))
         if chance(50) {
             try pass(9999)
-            try turn()
+            try cluster.turn()
             link.unsent = question.framed[...]
-            try turn()
+            try cluster.turn()
             try check(link.takeMessages(), [question])
         }
         try pass(9999)
-        try turn()
+        try cluster.turn()
         link.unsent = question.framed.dropLast()
-        try turn()
+        try cluster.turn()
         try require(link.channel.stage == .open, "a connection times out early")
         try pass(1)
         try require(link.channel.stage == .closed, "an idle connection stays open")

@@ -88,9 +88,6 @@ final class DNSScenario: Scenario {
         }
     }
 
-    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
-    func pick<Element>(_ elements: Element...) -> Element { random.draw(from: elements) }
-
     // MARK: Services
 
     private func change() throws {
@@ -167,7 +164,7 @@ final class DNSScenario: Scenario {
     }
 
     func connect() throws -> Link {
-        try turn()
+        try cluster.turn()
         let link = Link(cluster.port.connect(to: frontEnd, from: Channel.Origin(address: "10.0.0.1", isAdmin: false)))
         link.pieceBytes = pick(1, 7, .max, .max)
         cluster.links.append(link)
@@ -177,16 +174,11 @@ final class DNSScenario: Scenario {
     /// Returns the datagrams that have arrived after some time.
     func exchangeDatagrams(_ messages: [[UInt8]], waiting milliseconds: UInt64 = 100) throws -> [[UInt8]] {
         for message in messages { frontEnd.receive(message, along: Int(message[0])) }
-        try turn()
+        try cluster.turn()
         try pass(milliseconds)
         let sent = frontEnd.takeDatagrams()
         try require(sent.allSatisfy { $0.path == $0.message[0] }, "a response goes to another client")
         return sent.map(\.message)
-    }
-
-    func turn() throws {
-        cluster.member.hasInput = true
-        try cluster.settle()
     }
 
     func pass(_ milliseconds: UInt64) throws {

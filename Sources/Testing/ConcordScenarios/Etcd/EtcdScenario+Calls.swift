@@ -94,8 +94,7 @@ extension EtcdScenario {
             link.channel.hasInputEnded = true
             cluster.port.receive([], on: link.channel)
         }
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
         try require(link.channel.stage == .closed, "a connection stays open after its client has left")
         cluster.links.removeAll { $0 === link }
         if sharedLinks[link.speaksJSON] === link { sharedLinks[link.speaksJSON] = nil }

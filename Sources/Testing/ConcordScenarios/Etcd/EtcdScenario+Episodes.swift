@@ -159,10 +159,6 @@ extension EtcdScenario {
 
     // MARK: Counts
 
-    func expect<Value: Equatable>(_ found: Value, _ expected: Value, _ what: String) throws {
-        try require(found == expected, "\(what): \(found), not \(expected)")
-    }
-
     func gauge(_ name: String) -> Int {
         samples { cluster.port.frontEnds.last?.writeMetrics(to: &$0) }["concord_etcd_" + name] ?? -1
     }
@@ -170,8 +166,7 @@ extension EtcdScenario {
     /// A queue lets go of its last call in the turn after serving it.
     func expectGauge(_ name: String, _ count: Int) throws {
         for _ in 0..<2 {
-            cluster.member.hasInput = true
-            try cluster.settle()
+            try cluster.turn()
         }
         try expect(gauge(name), count, "the metric of \(name)")
     }

@@ -157,8 +157,7 @@ extension EtcdScenario {
     private func diverge() throws {
         try dropWaiters()
         cluster.isDiverged = true
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
         // Only watches need to learn of it at once.
         if !streams.watches.contains(where: { !$0.live.isEmpty }) {
             cluster.frontEndTime += 200
@@ -180,8 +179,7 @@ extension EtcdScenario {
         let pending = try hold(put.route, put.message, subject: put.subject)
         for exchange in records.open { exchange.keepsAlive = false }
         gateway.stop(.draining)
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
         for link in cluster.links where !link.speaksJSON {
             try require(link.goAwaysCount == 1, "a connection gets \(link.goAwaysCount) GOAWAY frames")
         }
@@ -189,8 +187,7 @@ extension EtcdScenario {
         try expectSilence(of: pending)
         cluster.heldRequests = []
         gateway.stop(.ended)
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
         audit(pending, "unknown")
         try expectEnd(.timeout, of: pending)
         let isOver = cluster.links.allSatisfy { $0.speaksJSON || $0.channel.stage == .closed }

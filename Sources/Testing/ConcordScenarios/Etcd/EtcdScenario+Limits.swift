@@ -117,8 +117,7 @@ extension EtcdScenario {
     func listen(on link: EtcdLink) throws {
         link.isDeaf = false
         gateway.markDirty(link.channel)
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
     }
 
     private func nestDeeply() throws {

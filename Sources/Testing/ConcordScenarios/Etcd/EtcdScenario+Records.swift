@@ -87,8 +87,7 @@ extension EtcdScenario {
     func checkMetrics() throws {
         guard let frontEnd = records.frontEnd else { return }
         // A queue lets go of its last call in the turn after serving it.
-        cluster.member.hasInput = true
-        try cluster.settle()
+        try cluster.turn()
         let shown = samples(frontEnd.writeMetrics)
         if records.hasLostEvents { records.eventsCount = shown["concord_etcd_events_total"] ?? -1 }
         records.hasLostEvents = false

@@ -172,8 +172,6 @@ final class EtcdScenario: Scenario {
 
     var gateway: Gateway { cluster.port.gateway }
 
-    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
-
     func setting(_ setting: Setting) -> Int { Int(facts.settings[setting] ?? setting.defaultValue) }
 
     func set(_ setting: Setting, _ value: UInt64) throws {

@@ -52,7 +52,7 @@ extension HTTPScenario {
 
         // Without a leader, the refusal sends the client to another member.
         cluster.isDiverged = fork(30)
-        try turn()
+        try cluster.turn()
         let noLeader = Reply.problem(503, "no_leader", "nothing happened", retryAfter: 200).setting(\.isSubmitted, true)
         let refusal = cluster.isDiverged ? noLeader : .refused("queue")
         try pass(patience + 1 - waited)
@@ -63,7 +63,7 @@ extension HTTPScenario {
         }
         if waited == patience { try expect(refusal, on: links[capacity + 2]) }
         cluster.isDiverged = false
-        try turn()
+        try cluster.turn()
         try ask(.live, .alive)
     }
 
@@ -71,7 +71,7 @@ extension HTTPScenario {
     func adaptAdmission() throws {
         let limit = pick(64, 72, 1024)
         gateway.limits.admittedRequestsMax = limit
-        try turn()
+        try cluster.turn()
         gateway.endTurn(milliseconds: 0)
         var (window, since) = (limit, cluster.frontEndTime)
         for _ in 0..<12 {
@@ -91,7 +91,7 @@ extension HTTPScenario {
                 (window, since) = (min(limit, window + window / 8), end)
             }
             try pass(pick(50, 299, 300))
-            try turn()
+            try cluster.turn()
             gateway.endTurn(milliseconds: 0)
             if cluster.frontEndTime >= since + 250 {
                 (window, since) = (min(limit, window + window / 8), cluster.frontEndTime)
@@ -99,7 +99,7 @@ extension HTTPScenario {
         }
         gateway.limits.admittedRequestsMax = 32
         try pass(300)
-        try turn()
+        try cluster.turn()
         gateway.endTurn(milliseconds: 0)
     }
 
@@ -258,7 +258,7 @@ extension HTTPScenario {
             let link = try connect(as: stranger)
             try send(Request("GET " + pick("/v1/kv/a", "/v1/status", "/v1/snapshot")), on: link)
             // The replica confirms a denial with a barrier, which it begins in its next turn.
-            try turn()
+            try cluster.turn()
             try expect(unknown, on: link)
             try ask(.live, .alive, on: link)
         }

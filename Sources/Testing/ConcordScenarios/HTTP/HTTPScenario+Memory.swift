@@ -300,7 +300,7 @@ extension HTTPScenario {
         gateway.limits.responseBytesMax = gateway.buffered.responses - 1
         try pass(2000)
         gateway.limits = OverloadLimits()
-        try turn()
+        try cluster.turn()
         try read(link)
         try expect(reply, on: link)
         let (bytes, isEnded) = try link.takeStream()

@@ -179,13 +179,13 @@ extension HTTPScenario {
         try ask(.live, .alive)
         link.allowance = 0
         cluster.isDiverged = true
-        try turn()
+        try cluster.turn()
         try require(!gateway.isBusy, "a shutdown would wait for a watch that has ended")
         try read(link)
         try expectLines([#"{"type":"end","reason":"diverged","revision":\#(revision)}"#], on: link, isEnded: true)
         try ask(Request("GET /readyz"), .problem(503, "recovering", "state differs"))
         cluster.isDiverged = false
-        try turn()
+        try cluster.turn()
         try ask(.live, .alive)
     }
 }

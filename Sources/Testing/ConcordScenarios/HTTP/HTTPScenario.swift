@@ -91,7 +91,7 @@ final class HTTPScenario: Scenario {
         cluster.holdsRequests = false
         cluster.port.enforcesDeadlines = false
         gateway.limits = OverloadLimits()
-        try turn()
+        try cluster.turn()
         let counts = [
             gateway.buffered.requests, gateway.buffered.responses, gateway.admittedCount, gateway.queuedCount,
             cluster.port.channels.count, captureBudget?.usedBytes,
@@ -109,9 +109,6 @@ final class HTTPScenario: Scenario {
     var gateway: Gateway { cluster.port.gateway }
     var revision: UInt64 { cluster.state.revision.rawValue }
     var captureBudget: BatchBudget? { (cluster.port.frontEnds.first as? HTTPFrontEnd)?.watches.captureBudget }
-
-    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
-    func pick<Element>(_ elements: Element...) -> Element { random.draw(from: elements) }
 
     /// Returns a path of six bytes that has not been used.
     func freshPath() -> String {
@@ -142,15 +139,10 @@ final class HTTPScenario: Scenario {
         try cluster.settle()
     }
 
-    func turn() throws {
-        cluster.member.hasInput = true
-        try cluster.settle()
-    }
-
     // MARK: Connections
 
     func connect(isAdmin: Bool = false, excess: OverloadReason? = nil, isDeaf: Bool = false) throws -> Link {
-        if gateway.now < cluster.frontEndTime { try turn() }
+        if gateway.now < cluster.frontEndTime { try cluster.turn() }
         let origin = Channel.Origin(address: "10.0.0.\(3 + cluster.links.count)", isAdmin: isAdmin, excess: excess)
         let link = Link(cluster.port.connect(from: origin), isAdmin ? .local : identity, gateway)
         if isDeaf { link.allowance = 0 }
@@ -174,7 +166,7 @@ final class HTTPScenario: Scenario {
     }
 
     func resume(_ link: Link, for bytesCount: Int) throws {
-        if gateway.now < cluster.frontEndTime { try turn() }
+        if gateway.now < cluster.frontEndTime { try cluster.turn() }
         link.release(bytesCount)
         try cluster.settle()
     }
@@ -261,7 +253,7 @@ final class HTTPScenario: Scenario {
         try body()
         pretendedStatus = nil
         gateway.member = MemberView(status: cluster.status)
-        try turn()
+        try cluster.turn()
         try ask(.live, .alive)
     }
 }

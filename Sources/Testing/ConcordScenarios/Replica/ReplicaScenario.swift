@@ -211,10 +211,6 @@ final class ReplicaScenario: Scenario {
 
     // MARK: Expectations
 
-    func expect<Value: Equatable>(_ value: Value, _ expected: Value, _ what: String) throws {
-        try require(value == expected, "\(what): \(value), not \(expected)")
-    }
-
     /// Waits for a reply, which must come at one of these times after the request.
     func expect(_ call: Call, _ kind: String, after range: Times = 0...0, line: Int = #line) throws {
         let end = call.sentAt + range.upperBound

@@ -145,14 +145,9 @@ final class StateScenario: Scenario {
         return try body()
     }
 
-    func expect<Value: Equatable>(_ found: Value, _ expected: Value, _ subject: @autoclosure () -> String) throws {
-        try require(found == expected, "\(subject()): \(found) instead of \(expected)")
-    }
-
     // MARK: Values
 
     func below(_ bound: Int) -> Int { Int(random.below(UInt64(bound))) }
-    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
     func draw<Element>(_ elements: [Element]) -> Element { random.draw(from: elements) }
     func path(_ text: String) -> Key { Key(text: text) }
     func bytes(_ text: String) -> [UInt8] { Key(text: text).bytes }

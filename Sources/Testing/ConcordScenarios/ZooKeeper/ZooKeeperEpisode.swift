@@ -73,12 +73,6 @@ final class ZooKeeperEpisode: Forking {
     var gateway: Gateway { cluster.port.gateway }
     var openLinks: [ZooKeeperLink] { cluster.links.filter { !$0.mustBeClosed } }
 
-    func chance(_ percent: UInt64) -> Bool { random.chance(percent: percent) }
-
-    func require(_ condition: Bool, _ wrong: @autoclosure () -> String) throws {
-        if !condition { throw Violation(wrong()) }
-    }
-
     func administer(_ operation: Operation) throws {
         try check()
         try cluster.administer(operation)

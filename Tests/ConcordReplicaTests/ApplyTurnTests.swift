@@ -8,14 +8,14 @@ import Testing
 /// The limit on how much work one turn does.
 @Suite struct ApplyTurnTests {
     @Test func `each lease that a command ends counts towards the turn's budget`() {
-        var cluster = LeaseHarness(members: 1)
+        let cluster = LeaseHarness(members: 1)
         // Each group expires in one command, which makes ten revisions and no event.
         for _ in 0..<3 {
             for _ in 0..<10 { _ = cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000)), .none), at: 0) }
             cluster.pass(200)
         }
         cluster.pass(1100)
-        var record = cluster.members.replicas[0].record
+        var record = cluster.replicas[0].record
         record.boot += 1
         let disk = cluster.members[0].log
         var restarted = Replica(
@@ -32,23 +32,23 @@ import Testing
     }
 
     @Test func `an entry is closed when its transactions reach the limit of work`() {
-        var cluster = LeaseHarness(members: 1)
+        let cluster = LeaseHarness(members: 1)
         let comparison = Transaction.Comparison(.root, .equal, .exists(true))
         var entries: [UInt64] = []
         for work in [ModelLimits.extraWorkPerEntry - 1, ModelLimits.extraWorkPerEntry] {
-            let before = cluster.members.replicas[0].appliedIndex.rawValue
+            let before = cluster.replicas[0].appliedIndex.rawValue
             for count in [1, work - 1, 1] {
                 let transaction = Transaction(comparisons: Array(repeating: comparison, count: count))
                 _ = cluster.request(.write(.transaction(transaction), .none), at: 0)
             }
             cluster.pass(5)
-            entries.append(cluster.members.replicas[0].appliedIndex.rawValue - before)
+            entries.append(cluster.replicas[0].appliedIndex.rawValue - before)
         }
         #expect(entries == [1, 2])
     }
 
     @Test func `polls that wake together are answered over several turns`() {
-        var harness = MemberHarness(members: 1)
+        let harness = MemberHarness(members: 1)
         _ = harness.elect()
         for number: UInt64 in 0..<500 { harness.request(number, at: 0, harness.put("/n\(number)", "")) }
         harness.settle()
@@ -72,12 +72,12 @@ import Testing
     }
 
     @Test(arguments: [0, 1]) func `an entry holds at most 16 transactions that read a value`(excess: Int) {
-        var cluster = LeaseHarness(members: 1)
-        let before = cluster.members.replicas[0].appliedIndex.rawValue
+        let cluster = LeaseHarness(members: 1)
+        let before = cluster.replicas[0].appliedIndex.rawValue
         for _ in 0..<16 + excess {
             _ = cluster.request(.write(.transaction(Transaction(success: [.get(.root)])), .none), at: 0)
         }
         cluster.pass(5)
-        #expect(cluster.members.replicas[0].appliedIndex.rawValue - before == UInt64(1 + excess))
+        #expect(cluster.replicas[0].appliedIndex.rawValue - before == UInt64(1 + excess))
     }
 }

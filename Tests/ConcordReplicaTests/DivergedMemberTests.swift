@@ -9,18 +9,18 @@ import Testing
 /// Edge cases of recovery from divergence: before the divergence mark is durable, and after a crash during recovery.
 @Suite struct DivergedMemberTests {
     private func cluster(_ levels: [Int: UInt16] = [:]) -> (harness: MemberHarness, leader: Int) {
-        var harness = MemberHarness(members: 3, snapshots: .tiny, stateChecks: .quick, levels: levels)
+        let harness = MemberHarness(members: 3, snapshots: .tiny, stateChecks: .quick, levels: levels)
         harness.settle()
         harness.connect()
         let leader = harness.elect()
         harness.write(100, at: leader)
-        harness.pass(milliseconds: 300)
+        harness.pass(300)
         return (harness, leader)
     }
 
     /// Writes until the leader's newest snapshot covers the member's applied index.
     private func snapshot(
-        in harness: inout MemberHarness, at leader: Int, for member: Int
+        in harness: MemberHarness, at leader: Int, for member: Int
     ) throws -> (StoredSnapshot, StateMachine) {
         for _ in 0..<200 {
             harness.write(1, at: leader)
@@ -43,9 +43,9 @@ import Testing
     /// The replacement is installed while the corrupt state is still being written, so that write's result arrives
     /// late.
     @Test func `a late snapshot result about the diverged state does not affect its replacement`() throws {
-        var (harness, leader) = cluster()
+        let (harness, leader) = cluster()
         let wrong = (leader + 1) % 3
-        let (stored, state) = try snapshot(in: &harness, at: leader, for: wrong)
+        let (stored, state) = try snapshot(in: harness, at: leader, for: wrong)
         var replica = harness.replicas[wrong]
         let early = LogPosition(index: LogIndex(3), term: Term(1), clock: 0)
         replica.step(.snapshot(.unsound(early)))
@@ -64,7 +64,7 @@ import Testing
 
     /// The member crashed after installing a newer snapshot but before clearing its divergence mark.
     @Test func `a diverged member requests a snapshot that reaches the start of its log`() {
-        var (harness, leader) = cluster()
+        let (harness, leader) = cluster()
         let wrong = (leader + 1) % 3
         let released = harness[wrong].log.released.index
         #expect(released > LogIndex(1))
@@ -75,24 +75,24 @@ import Testing
             if case .snapshotRequest(let index) = message, from == wrong { asked.append(index) }
             return message
         }
-        harness.pass(milliseconds: 200)
+        harness.pass(200)
         #expect(!asked.isEmpty && asked.allSatisfy { $0 == released }, "\(asked), released up to \(released)")
         harness.intercept = { $2 }
-        harness.pass(milliseconds: 1500)
+        harness.pass(1500)
         #expect(!harness.replicas[wrong].isStateDiverged)
         #expect(harness.replicas[wrong].state.stateHash == harness.replicas[leader].state.stateHash)
     }
 
     /// Peer addresses are part of the state, which a diverged member does not load at startup.
     @Test func `installing a replacement state updates the peer addresses`() throws {
-        var (harness, leader) = cluster([1: 2, 2: 2, 3: 2])
+        let (harness, leader) = cluster([1: 2, 2: 2, 3: 2])
         let (wrong, moved) = ((leader + 1) % 3, (leader + 2) % 3)
         harness.addresses[moved] = "moved:1"
         harness.restart(moved)
         harness.settle()
         harness.connect()
-        harness.pass(milliseconds: 500)
-        let (stored, state) = try snapshot(in: &harness, at: leader, for: wrong)
+        harness.pass(500)
+        let (stored, state) = try snapshot(in: harness, at: leader, for: wrong)
         try #require(state.members.members[moved].address == "moved:1")
         harness.markStateDiverged(wrong, upTo: LogIndex(1))
         harness.restart(wrong)
@@ -105,7 +105,7 @@ import Testing
 
     /// One of the two reachable members needs the snapshot, so nothing can commit until it is sent.
     @Test func `a snapshot is sent unconfirmed if there is no quorum without its receiver`() {
-        var harness = MemberHarness(members: 3, snapshots: SnapshotSettings(logBytes: 2000))
+        let harness = MemberHarness(members: 3, snapshots: SnapshotSettings(logBytes: 2000))
         let leader = harness.elect()
         let (behind, away) = ((leader + 1) % 3, (leader + 2) % 3)
         harness.unreachable = [behind]
@@ -115,7 +115,7 @@ import Testing
         harness.restart(leader)
         #expect(harness.elect() == leader)
         harness.request(5, at: leader, timeout: 60_000, harness.put("/k1", "in time"))
-        harness.pass(milliseconds: 2500)
+        harness.pass(2500)
         #expect(harness.reply(to: 5)?.isApplied == true)
         #expect(harness.replicas[behind].appliedIndex == harness.replicas[leader].appliedIndex)
     }

@@ -7,25 +7,25 @@ import Testing
 
 /// The deadlines of leases on the cluster clock, which outlast changes of leader.
 @Suite struct LeaseDeadlineTests {
-    private func changeLeader(of cluster: inout LeaseHarness) {
+    private func changeLeader(of cluster: LeaseHarness) {
         cluster.members[cluster.leader].inputs.append(.stepDown)
         _ = cluster.electAnother()
     }
 
     /// Changes the leader at this interval until the lease has ended.
     /// - Returns: how long that took, or `nil` if it outlives 20 leaders.
-    private func outlive(_ lease: LeaseID, in cluster: inout LeaseHarness, changingEvery interval: UInt64) -> UInt64? {
-        let start = cluster.members.now
+    private func outlive(_ lease: LeaseID, in cluster: LeaseHarness, changingEvery interval: UInt64) -> UInt64? {
+        let start = cluster.now
         for step in 1...200 {
             cluster.pass(interval / 10)
-            guard cluster.isAlive(lease) else { return cluster.members.now - start }
-            if step.isMultiple(of: 10) { changeLeader(of: &cluster) }
+            guard cluster.isAlive(lease) else { return cluster.now - start }
+            if step.isMultiple(of: 10) { changeLeader(of: cluster) }
         }
         return nil
     }
 
     /// - Returns: the number of entries that the renewal took.
-    private func renew(_ lease: LeaseID, in cluster: inout LeaseHarness) -> UInt64 {
+    private func renew(_ lease: LeaseID, in cluster: LeaseHarness) -> UInt64 {
         let before = cluster.members[cluster.leader].status.lastNumber
         let request = cluster.keepAlive(lease, at: (cluster.leader + 1) % 3)
         cluster.pass(1)
@@ -35,67 +35,67 @@ import Testing
 
     @Test(arguments: [4, 5] as [UInt16])
     func `from level 5, a lease that is never renewed ends on time under changing leaders`(level: UInt16) {
-        var cluster = LeaseHarness(level: level)
+        let cluster = LeaseHarness(level: level)
         let lease = cluster.grant(ttl: 3000)
-        let lifetime = outlive(lease, in: &cluster, changingEvery: 500)
+        let lifetime = outlive(lease, in: cluster, changingEvery: 500)
         #expect(level == 5 ? (3089...3200).contains(lifetime ?? 0) : lifetime == nil)
     }
 
     @Test func `only the first renewal of a short lease is logged, and each leader then allows the full TTL`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
         let revision = cluster.state.revision
-        #expect([renew(lease, in: &cluster), renew(lease, in: &cluster)] == [1, 0])
+        #expect([renew(lease, in: cluster), renew(lease, in: cluster)] == [1, 0])
         #expect(cluster.state.revision == revision)
-        #expect(outlive(lease, in: &cluster, changingEvery: 500) == nil)
+        #expect(outlive(lease, in: cluster, changingEvery: 500) == nil)
     }
 
     @Test func `a first renewal is not answered before it is committed`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
         for follower in cluster.followers { cluster.members[follower].held = [.logWrites] }
         let request = cluster.keepAlive(lease, at: cluster.leader)
         cluster.pass(500)
-        #expect(cluster.members.reply(to: request) == nil)
+        #expect(cluster.reply(to: request) == nil)
         for follower in cluster.followers { cluster.members[follower].held = [] }
         cluster.pass(1)
         #expect(cluster.renewal(request)?.status.isRenewed == true)
     }
 
     @Test func `a first renewal is logged although all disks are full`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
-        for member in cluster.members.cluster.members { member.inputs.append(.diskSpace(isFull: true)) }
+        for member in cluster.members { member.inputs.append(.diskSpace(isFull: true)) }
         cluster.pass(400)
-        #expect(cluster.members.reply(to: cluster.write(.putting("/a")))?.failure == .noSpace)
-        #expect(renew(lease, in: &cluster) == 1)
+        #expect(cluster.reply(to: cluster.write(.putting("/a")))?.failure == .noSpace)
+        #expect(renew(lease, in: cluster) == 1)
     }
 
     @Test(.optimized) func `a long lease ends at most a minute late, and never early`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 400_000)
         for (wait, entries) in [(1000, 1), (50_000, 0), (10_000, 1), (50_000, 0)] as [(UInt64, UInt64)] {
             cluster.pass(wait)
-            #expect(renew(lease, in: &cluster) == entries)
+            #expect(renew(lease, in: cluster) == entries)
         }
-        #expect((412_000...460_000).contains(outlive(lease, in: &cluster, changingEvery: 30_000) ?? 0))
+        #expect((412_000...460_000).contains(outlive(lease, in: cluster, changingEvery: 30_000) ?? 0))
     }
 
     @Test(arguments: [4, 5] as [UInt16])
     func `from level 5, an evicted lease ends on time under changing leaders`(level: UInt16) {
-        var cluster = LeaseHarness(level: level)
+        let cluster = LeaseHarness(level: level)
         let lease = cluster.grant(ttl: 60_000)
-        _ = renew(lease, in: &cluster)
+        _ = renew(lease, in: cluster)
         _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 3000)), .none), at: cluster.leader)
-        let lifetime = outlive(lease, in: &cluster, changingEvery: 500)
+        let lifetime = outlive(lease, in: cluster, changingEvery: 500)
         #expect(level == 5 ? (3089...3200).contains(lifetime ?? 0) : lifetime == nil)
     }
 
     /// The deadline of the eviction would not cover it.
     @Test func `no renewal is answered while an eviction waits for its commit`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
-        _ = renew(lease, in: &cluster)
+        _ = renew(lease, in: cluster)
         for follower in cluster.followers { cluster.members[follower].held = [.logWrites] }
         let eviction = cluster.request(.write(.lease(.evict(lease)), .none), at: cluster.leader)
         cluster.pass(150)
@@ -108,7 +108,7 @@ import Testing
     }
 
     @Test func `a renewal that is logged behind an eviction leaves its deadline`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
         var state = cluster.state
         for operation in [LeaseOperation.evict(lease), .prolong([lease])] {
@@ -118,7 +118,7 @@ import Testing
     }
 
     @Test func `a restored lease gets one more full TTL`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)
         var state = cluster.state
         #expect(state.leaseTerms(lease)?.deadline != 0)

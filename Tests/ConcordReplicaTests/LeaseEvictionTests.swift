@@ -6,14 +6,14 @@ import Testing
 /// The eviction of a lease, and requests that need a higher feature level, in virtual time.
 @Suite struct LeaseEvictionTests {
     @Test func `an evicted lease is not renewed, but keeps its lock for the time that it was promised`() {
-        var cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness(level: 4)
         let (holder, waiter) = (cluster.grant(), cluster.grant(ttl: 60_000))
         let end = cluster.grantedAt - 2 + 1030
         _ = cluster.acquire("/x", holder, wait: 0, at: 0)
         cluster.pass(2)
         let wait = cluster.acquire("/x", waiter, wait: 5000, at: 1)
         _ = cluster.request(.write(.lease(.evict(holder)), .none), at: 2)
-        while cluster.members.now < end - 10 {
+        while cluster.now < end - 10 {
             cluster.pass(3)
             let renewal = cluster.keepAlive(holder, at: 0)
             cluster.pass(2)
@@ -24,9 +24,9 @@ import Testing
     }
 
     @Test func `an eviction can shorten a lease, but never prolongs it`() {
-        var cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness(level: 4)
         let lease = cluster.grant(ttl: 60_000)
-        let end = cluster.members.now + 1030
+        let end = cluster.now + 1030
         for _ in 0..<10 {
             _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 1000)), .none), at: cluster.leader)
             cluster.pass(100)
@@ -38,11 +38,11 @@ import Testing
     }
 
     @Test func `a new leader does not renew an evicted lease, and counts its shortened TTL`() {
-        var cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness(level: 4)
         let lease = cluster.grant(ttl: 60_000)
         _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 5000)), .none), at: cluster.leader)
         cluster.pass(100)
-        cluster.members.unreachable = [cluster.leader]
+        cluster.unreachable = [cluster.leader]
         let elected = cluster.electAnother()
         let renewal = cluster.keepAlive(lease, at: cluster.leader)
         cluster.pass(until: elected + 5150)
@@ -53,7 +53,7 @@ import Testing
 
     @Test(arguments: [3, 4] as [UInt16])
     func `level 3 refuses an eviction at once, and grants a lease without its process`(level: UInt16) {
-        var cluster = LeaseHarness(level: level)
+        let cluster = LeaseHarness(level: level)
         let grant = cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000, process: [1])), .none), at: 1)
         cluster.pass(5)
         let lease = LeaseID(cluster.outcome(grant)?.revision.rawValue ?? 0)

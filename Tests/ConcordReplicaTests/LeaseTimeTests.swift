@@ -13,7 +13,7 @@ import Testing
     private let slack: UInt64 = 150
 
     @Test func `a keep-alive at any member restores the full TTL without a log entry`() {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let lease = cluster.grant()
         let lastIndex = cluster.members[cluster.leader].log.lastIndex
         for round in 0..<12 {
@@ -22,7 +22,7 @@ import Testing
             cluster.pass(2)
             #expect(cluster.renewal(request)?.status.isRenewed == true, "round \(round)")
         }
-        let renewedAt = cluster.members.now - 2
+        let renewedAt = cluster.now - 2
         #expect(cluster.members[cluster.leader].log.lastIndex == lastIndex)
         cluster.pass(until: renewedAt + patience - 1)
         #expect(cluster.isAlive(lease))
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func `a lease does not expire until the requests that arrived before its deadline are handled`() {
-        var cluster = LeaseHarness(members: 1)
+        let cluster = LeaseHarness(members: 1)
         let lease = cluster.grant()
         cluster.pass(until: cluster.grantedAt + patience - 20)
         // The event loop is busy with other requests and has not read the keep-alive yet.
@@ -46,9 +46,9 @@ import Testing
     }
 
     @Test func `pending keep-alives do not postpone the expiry of a restored lease`() {
-        var cluster = LeaseHarness(members: 1)
+        let cluster = LeaseHarness(members: 1)
         let lease = cluster.grant()
-        _ = cluster.members.replicas[0].damageState { state in
+        _ = cluster.replicas[0].damageState { state in
             state.resetForNewCluster(revision: state.revision, epoch: state.epoch, members: state.members.members)
             return true
         }
@@ -64,34 +64,34 @@ import Testing
     }
 
     @Test func `a waiting keep-alive succeeds if the proposed expiry is never committed`() {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let lease = cluster.grant()
         let former = cluster.leader
         cluster.pass(until: cluster.grantedAt + patience - 20)
-        cluster.members.unreachable = [former]
+        cluster.unreachable = [former]
         cluster.pass(60)
         let request = cluster.keepAlive(lease, at: former)
         cluster.pass(20)
         #expect(cluster.renewal(request) == nil)
         _ = cluster.electAnother()
-        cluster.members.unreachable = []
+        cluster.unreachable = []
         cluster.pass(500)
         #expect(cluster.renewal(request)?.status.isRenewed == true)
         #expect(cluster.isAlive(lease))
     }
 
     @Test func `a new leader answers waiting keep-alives as soon as it has applied its log`() {
-        var cluster = LeaseHarness(appliedCommandsPerTurn: 1)
+        let cluster = LeaseHarness(appliedCommandsPerTurn: 1)
         let lease = cluster.grant(ttl: 60_000)
         let former = cluster.leader
         // Give the followers uncommitted entries, so that the next leader needs many turns to apply its log.
-        cluster.members.intercept = { _, receiver, message in receiver == former ? nil : message }
+        cluster.intercept = { _, receiver, message in receiver == former ? nil : message }
         for number in 0..<30 {
-            _ = cluster.request(cluster.members.put("/\(number)", ""), at: former)
+            _ = cluster.request(cluster.put("/\(number)", ""), at: former)
             cluster.turn()
         }
-        cluster.members.intercept = { $2 }
-        cluster.members.unreachable = [former]
+        cluster.intercept = { $2 }
+        cluster.unreachable = [former]
         let requests = cluster.followers.sorted().map { cluster.keepAlive(lease, at: $0) }
         _ = cluster.electAnother()
         cluster.pass(300)
@@ -102,26 +102,26 @@ import Testing
 /// Lock waits, which time out on the cluster clock.
 @Suite struct LockWaitTimeTests {
     @Test func `a repeated acquire extends a wait but never shortens it`() {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant(ttl: 60_000))
         _ = cluster.acquire("/l", holder, wait: 0, at: 0)
         cluster.pass(2)
-        let begun = cluster.members.now
+        let begun = cluster.now
         _ = cluster.acquire("/l", waiter, wait: 1000, at: 1)
         cluster.pass(500)
         let longer = cluster.acquire("/l", waiter, wait: 2000, at: 2)
         cluster.pass(500)
         let shorter = cluster.acquire("/l", waiter, wait: 100, at: 0)
         cluster.pass(until: begun + 2499)
-        #expect(cluster.members.reply(to: longer) == nil && cluster.members.reply(to: shorter) == nil)
+        #expect(cluster.reply(to: longer) == nil && cluster.reply(to: shorter) == nil)
         #expect(cluster.state.lockView(Key(text: "/l")).queue == [waiter])
         cluster.pass(200)
-        #expect(cluster.members.reply(to: longer)?.failure == .lockTimeout)
+        #expect(cluster.reply(to: longer)?.failure == .lockTimeout)
         #expect(cluster.state.lockView(Key(text: "/l")).queue.isEmpty)
     }
 
     @Test(arguments: [false, true]) func `a waiter is answered as soon as its lease ends`(isRevoked: Bool) {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant())
         _ = cluster.acquire("/l", holder, wait: 0, at: 0)
         cluster.pass(2)
@@ -134,13 +134,13 @@ import Testing
     }
 
     @Test func `waiters on every member are notified of the grant`() {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant(ttl: 60_000))
         _ = cluster.acquire("/l", holder, wait: 0, at: 0)
         cluster.pass(2)
         let requests = (0..<3).map { cluster.acquire("/l", waiter, wait: 60_000, at: $0) }
         cluster.pass(100)
-        #expect(requests.allSatisfy { cluster.members.reply(to: $0) == nil })
+        #expect(requests.allSatisfy { cluster.reply(to: $0) == nil })
         let release = cluster.request(.write(.lock(.release(Key(text: "/l"), holder, token: nil)), .none), at: 1)
         cluster.pass(100)
         let granted = cluster.outcome(release)?.revision
@@ -151,14 +151,14 @@ import Testing
     }
 
     @Test func `a lagging follower reports an ended lease at the leader's revision`() {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let (lease, leader, follower) = (cluster.grant(), cluster.leader, (cluster.leader + 1) % 3)
-        cluster.members.unreachable = [follower]
+        cluster.unreachable = [follower]
         _ = cluster.request(.write(.lease(.revoke(lease)), .none), at: leader)
         cluster.pass(2)
         let request = cluster.keepAlive(lease, at: follower)
-        let (leaderID, state) = (cluster.members.replicas[leader].status.id, cluster.state)
-        var lagging = cluster.members.replicas[follower]
+        let (leaderID, state) = (cluster.replicas[leader].status.id, cluster.state)
+        var lagging = cluster.replicas[follower]
         for case .keepAliveRequest(let id, _) in lagging.takeEffects().messages.map(\.message) {
             let ended = LeaseRenewal(lease: lease, status: .expired)
             lagging.step(.peerMessage(from: leaderID, .keepAliveResponse(id: id, [ended], state.revision, state.epoch)))

@@ -9,7 +9,7 @@ import Testing
 /// Replicas that keep no old entries in memory.
 @Suite struct LogCacheTests {
     @Test func `a follower catches up from the leader's disk, and restarts from its own`() {
-        var harness = MemberHarness(members: 3, raft: RaftSettings(cachedLogBytes: 0))
+        let harness = MemberHarness(members: 3, raft: RaftSettings(cachedLogBytes: 0))
         let leader = harness.elect()
         let follower = (leader + 1) % 3
         harness.write(5, at: leader)
@@ -19,7 +19,7 @@ import Testing
         harness.unreachable = []
         for _ in 0..<2 {
             let before = harness.finished(\.logReads)
-            harness.pass(milliseconds: 200)
+            harness.pass(200)
             #expect(harness.replicas[follower].state.nodesCount == 30 && harness.finished(\.logReads) >= before + 10)
             #expect(harness.replicas[follower].state.stateHash == harness.replicas[leader].state.stateHash)
             harness.restart(follower, isEvicted: true)

@@ -12,16 +12,16 @@ import Testing
     }
 
     private func cluster(_ members: Int) -> (harness: MemberHarness, leader: Int) {
-        var harness = MemberHarness(
+        let harness = MemberHarness(
             members: members, snapshots: SnapshotSettings(logBytes: 4000, chunkBytes: 100, windowBytes: 300),
             stateChecks: .quick)
         let leader = harness.elect()
         for number in 0..<20 { harness.request(UInt64(1000 + number), at: leader, harness.put("/k\(number)", "value")) }
-        harness.pass(milliseconds: 300)
+        harness.pass(300)
         return (harness, leader)
     }
 
-    private func damage(_ place: Place, of member: Int, in harness: inout MemberHarness) {
+    private func damage(_ place: Place, of member: Int, in harness: MemberHarness) {
         let isDamaged = harness.replicas[member].damageState { state in
             switch place {
             case .value: state.damageStoredNode(Key(text: "/k7"), byte: 4)
@@ -33,14 +33,14 @@ import Testing
     }
 
     @Test(arguments: Place.allCases) func `a corrupt byte is detected within two scrub passes`(place: Place) {
-        var (harness, leader) = cluster(3)
+        let (harness, leader) = cluster(3)
         let wrong = (leader + 1) % 3
         #expect(harness.replicas[wrong].soundPassesCount > 0)
-        damage(place, of: wrong, in: &harness)
-        harness.pass(milliseconds: 2 * 200 + 20)
+        damage(place, of: wrong, in: harness)
+        harness.pass(2 * 200 + 20)
         #expect(
             harness.notices.contains { if case .stateDiverged(_, .memory) = $0 { true } else { false } })
-        harness.pass(milliseconds: 1500)
+        harness.pass(1500)
         for replica in harness.replicas {
             #expect(!replica.isStateDiverged && replica.state.recomputedHash() == replica.state.stateHash)
             #expect(replica.state.stateHash == harness.replicas[leader].state.stateHash)

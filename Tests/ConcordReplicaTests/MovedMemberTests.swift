@@ -37,7 +37,7 @@ import Testing
     /// Simulator seed 5134: an old build kept the cluster at level 1, and the leader never found the moved member.
     @Test(arguments: [2, 3] as [UInt16])
     func `below level 3, a move is reported only if the leader's latest handshake has level 3`(level: UInt16) {
-        var harness = MemberHarness(members: 3, levels: [1: 3, 2: 3, 3: 1])
+        let harness = MemberHarness(members: 3, levels: [1: 3, 2: 3, 3: 1])
         harness.unreachable = [2]
         let leader = harness.elect()
         harness.connect()
@@ -45,7 +45,7 @@ import Testing
         handshake.featureLevel = level
         harness.replicas[1 - leader].step(.peerConnected(identity(3, at: "moved:1", boot: 2)))
         harness.replicas[1 - leader].step(.peerConnected(handshake))
-        harness.pass(milliseconds: 1100)
+        harness.pass(1100)
         let isFound = harness.replicas[leader].targets.contains("moved:1")
         #expect(harness.replicas[leader].state.featureLevel == 1)
         #expect(isFound == (level == 3))

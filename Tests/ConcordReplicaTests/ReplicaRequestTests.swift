@@ -7,29 +7,29 @@ import Testing
 
 @Suite struct ReplicaRequestTests {
     @Test func `a write at any member is visible at every member`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         _ = cluster.elect()
         for member in 0..<3 {
             cluster.request(UInt64(member), at: member, cluster.put("/k", "from \(member)"))
-            cluster.pass(milliseconds: 2)
+            cluster.pass(2)
             #expect(cluster.reply(to: UInt64(member))?.isApplied == true)
             for reader in 0..<3 {
                 let id = UInt64(100 + member * 10 + reader)
                 cluster.request(id, at: reader, cluster.get("/k"))
-                cluster.pass(milliseconds: 2)
+                cluster.pass(2)
                 #expect(cluster.reply(to: id)?.value == "from \(member)")
             }
         }
     }
 
     @Test func `a write sent to two members with the same idempotency key is applied once`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         _ = cluster.elect()
         let body = cluster.put("/k", "once", retry: .key([UInt8]("retry-1".utf8)))
         cluster.request(1, at: 0, body)
-        cluster.pass(milliseconds: 2)
+        cluster.pass(2)
         cluster.request(2, at: 1, body)
-        cluster.pass(milliseconds: 2)
+        cluster.pass(2)
         guard case .outcome(let first)? = cluster.reply(to: 1)?.result,
             case .outcome(let second)? = cluster.reply(to: 2)?.result
         else {
@@ -53,32 +53,32 @@ import Testing
     }
 
     @Test func `an isolated leader answers no linearizable read`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         let leader = cluster.elect()
         cluster.request(1, at: leader, cluster.put("/k", "old"))
-        cluster.pass(milliseconds: 5)
+        cluster.pass(5)
         cluster.unreachable = [leader]
         cluster.request(2, at: leader, timeout: 2000, cluster.get("/k"))
         cluster.settle()
         #expect(cluster.reply(to: 2) == nil)
         let next = cluster.elect()
         cluster.request(3, at: next, cluster.put("/k", "new"))
-        cluster.pass(milliseconds: 5)
+        cluster.pass(5)
         #expect(cluster.reply(to: 3)?.isApplied == true)
         cluster.unreachable = []
-        cluster.pass(milliseconds: 500)
+        cluster.pass(500)
         #expect(cluster.reply(to: 2)?.value == "new")
     }
 
     /// Answering thirty such reads in one turn would block a leader for longer than an election timeout.
     @Test func `expensive reads are answered one per turn`() {
-        var cluster = MemberHarness(members: 1)
+        let cluster = MemberHarness(members: 1)
         let leader = cluster.elect()
         for batch in 0..<6 as Range<UInt64> {
             for number in 0..<5000 as Range<UInt64> {
                 cluster.request(batch * 5000 + number, at: leader, cluster.put("/k", "x"))
             }
-            cluster.pass(milliseconds: 10)
+            cluster.pass(10)
         }
         cluster.replies = []
         let old = NodeQuery(key: Key(text: "/k"), at: Revision(1))
@@ -100,7 +100,7 @@ import Testing
 
     /// A forwarded command is dropped if its origin is missing or is not the sender, or if it is leader-only.
     @Test func `the leader ignores forwarded commands that the sender may not issue`() {
-        var cluster = MemberHarness(members: 3, levels: [1: 3, 2: 3])
+        let cluster = MemberHarness(members: 3, levels: [1: 3, 2: 3])
         cluster.settle()
         cluster.connect()
         let leader = cluster.elect()

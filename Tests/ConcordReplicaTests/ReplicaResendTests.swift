@@ -8,7 +8,7 @@ import Testing
 /// Regression tests for requests whose first attempt to reach the leader fails.
 @Suite struct ReplicaResendTests {
     /// Ends a turn of `member` and returns its messages without delivering them.
-    private func turn(_ cluster: inout MemberHarness, _ member: Int) -> [PeerMessage] {
+    private func turn(_ cluster: MemberHarness, _ member: Int) -> [PeerMessage] {
         cluster.replicas[member].takeEffects().messages.map(\.message)
     }
 
@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    private func tick(_ cluster: inout MemberHarness, _ member: Int, at time: UInt64) {
+    private func tick(_ cluster: MemberHarness, _ member: Int, at time: UInt64) {
         cluster.replicas[member].step(.tick(now: time, wallMilliseconds: 1))
     }
 
@@ -34,11 +34,11 @@ import Testing
     @Test func `read barrier ids differ across boots`() {
         var ids: [UInt64] = []
         for boot: UInt64 in 1...2 {
-            var cluster = MemberHarness(members: 3, boot: boot)
+            let cluster = MemberHarness(members: 3, boot: boot)
             let leader = cluster.elect()
             let follower = (leader + 1) % 3
             cluster.request(1, at: follower, cluster.get("/a"))
-            ids += barriers(turn(&cluster, follower))
+            ids += barriers(turn(cluster, follower))
         }
         #expect(ids.count == 2 && Set(ids).count == 2)
     }
@@ -46,11 +46,11 @@ import Testing
     /// A follower may apply committed entries before they are on its own disk. After a restart it receives them again
     /// one at a time, and must not serve the intermediate states, even though they are from the current term.
     @Test func `local reads do not go back in time when a restart loses applied entries`() {
-        var cluster = MemberHarness(members: 3, raft: RaftSettings(appendEntriesMax: 1))
+        let cluster = MemberHarness(members: 3, raft: RaftSettings(appendEntriesMax: 1))
         let leader = cluster.elect()
         let follower = (leader + 1) % 3
         cluster.request(1, at: leader, cluster.put("/k", "old"))
-        cluster.pass(milliseconds: 100)
+        cluster.pass(100)
         // Drop the follower's log writes and outgoing messages.
         for (id, value) in [(UInt64(2), "new"), (3, "newest")] {
             cluster.request(id, at: leader, cluster.put("/k", value))
@@ -64,13 +64,13 @@ import Testing
         #expect(cluster.reply(to: 4)?.value == "newest")
         cluster.restart(follower)
         cluster.request(5, at: follower, timeout: 5000, cluster.get("/k", .local))
-        cluster.pass(milliseconds: 2000)
+        cluster.pass(2000)
         #expect(cluster.reply(to: 5)?.value == "newest")
     }
 
     /// A deposed leader refuses barriers. A follower that still sees it as leader must not retry in a tight loop.
     @Test func `a refused read barrier is retried only after a delay`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         let leader = cluster.elect()
         let follower = (leader + 1) % 3
         cluster.request(1, at: follower, timeout: 5000, cluster.get("/a"))
@@ -78,9 +78,9 @@ import Testing
         var asked = 0
         // Simulate ten round trips per millisecond.
         for time in start..<start + 100 {
-            tick(&cluster, follower, at: time)
+            tick(cluster, follower, at: time)
             for _ in 0..<10 {
-                for barrier in barriers(turn(&cluster, follower)) {
+                for barrier in barriers(turn(cluster, follower)) {
                     asked += 1
                     let refusal = Message(
                         from: cluster.replicas[leader].record.id, to: cluster.replicas[follower].record.id,
@@ -100,7 +100,7 @@ import Testing
         cluster.replicas[follower].step(.peerMessage(from: successor, .raft(heartbeat)))
         let effects = cluster.replicas[follower].takeEffects()
         for write in effects.logWrites { cluster.replicas[follower].step(.logDurable(write.sequence)) }
-        #expect(barriers(effects.messages.map(\.message) + turn(&cluster, follower)).count == 1)
+        #expect(barriers(effects.messages.map(\.message) + turn(cluster, follower)).count == 1)
     }
 
     @Test func `the span of unanswered writes is at most half the state machine's limit`() {
@@ -108,11 +108,11 @@ import Testing
     }
 
     @Test func `all writes that were lost together are resent together`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         let follower = (cluster.elect() + 1) % 3
         for id: UInt64 in 1...40 { cluster.request(id, at: follower, timeout: 5000, cluster.put("/a", "1")) }
-        #expect(forwards(turn(&cluster, follower)).count == 40)
-        cluster.pass(milliseconds: ReplicaLimits.resendMilliseconds + 200)
+        #expect(forwards(turn(cluster, follower)).count == 40)
+        cluster.pass(ReplicaLimits.resendMilliseconds + 200)
         #expect(cluster.reply(to: 40) != nil)
     }
 }

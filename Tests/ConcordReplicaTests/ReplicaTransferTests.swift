@@ -15,15 +15,15 @@ import Testing
 
     /// Returns an idle three-member cluster and its leader.
     private func settled() -> (MemberHarness, leader: Int) {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         let leader = cluster.elect()
-        cluster.pass(milliseconds: 60)
+        cluster.pass(60)
         return (cluster, leader)
     }
 
     /// Requests that arrive during a transfer go to the next leader.
     @Test func `no request on any member fails during a transfer`() {
-        var (cluster, _) = settled()
+        let (cluster, _) = settled()
         var asked: UInt64 = 0
         for round in 0..<10 {
             let old = cluster.replicas.indices.first { cluster.replicas[$0].isLeader } ?? 0
@@ -35,9 +35,9 @@ import Testing
                     cluster.request(asked, at: member, body)
                 }
                 // Send some requests without advancing the clock.
-                if step % 2 == 0 { cluster.settle() } else { cluster.pass(milliseconds: 1) }
+                if step % 2 == 0 { cluster.settle() } else { cluster.pass(1) }
             }
-            cluster.pass(milliseconds: 30)
+            cluster.pass(30)
             #expect(leader(cluster, 1000 + UInt64(round)) != nil, "round \(round)")
         }
         let failures = cluster.replies.compactMap(\.failure)
@@ -49,7 +49,7 @@ import Testing
 
     /// A former leader's response must not complete a request that was resent to its successor.
     @Test func `a transfer response with the wrong sender or id is ignored`() throws {
-        var (cluster, old) = settled()
+        let (cluster, old) = settled()
         let asker = (old + 2) % 3
         cluster.request(1, at: asker, timeout: 5000, .transferLeadership(to: nil))
         var question: UInt64?
@@ -72,16 +72,16 @@ import Testing
     }
 
     @Test func `a member with an ambiguous name must be targeted by id`() {
-        var cluster = MemberHarness(members: 3, names: ["twin", "twin", MemberID(2).description])
+        let cluster = MemberHarness(members: 3, names: ["twin", "twin", MemberID(2).description])
         for target in [0, 1, 2, 1] {
             let old = cluster.elect()
             cluster.request(1, at: old, .transferLeadership(to: "twin"))
-            cluster.pass(milliseconds: 5)
+            cluster.pass(5)
             #expect(cluster.reply(to: 1)?.failure == .transferRefused(.ambiguousName))
             cluster.replies = []
             // The third member's name equals the second member's id, and the id takes precedence.
             cluster.request(2, at: old, .transferLeadership(to: MemberID(UInt128(target + 1)).description))
-            cluster.pass(milliseconds: 5)
+            cluster.pass(5)
             #expect(leads(cluster, target))
         }
     }

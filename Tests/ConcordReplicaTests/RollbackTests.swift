@@ -17,113 +17,113 @@ import Testing
         }
     }
 
-    private func restart(_ member: Int, of cluster: inout LeaseHarness, from copy: Copy? = nil) throws {
-        let now = cluster.members.now
+    private func restart(_ member: Int, of cluster: LeaseHarness, from copy: Copy? = nil) throws {
+        let now = cluster.now
         if let copy { cluster.members[member].log = copy.log }
         try cluster.members[member].restart(now: now) { start in
             start.seed += 100
             if let copy { start.record.boot = copy.boot + 1 }
         }
-        cluster.members.settle()
+        cluster.settle()
     }
 
-    private func moveLeader(of cluster: inout LeaseHarness, without member: Int) {
-        cluster.members.unreachable = [member]
+    private func moveLeader(of cluster: LeaseHarness, without member: Int) {
+        cluster.unreachable = [member]
         cluster.members[cluster.leader].inputs.append(.resign)
         _ = cluster.electAnother()
         cluster.pass(100)
-        cluster.members.unreachable = []
+        cluster.unreachable = []
     }
 
     private func evidence(at member: Int, of cluster: LeaseHarness) -> RollbackEvidence? {
-        if case .rolledBack(let evidence) = cluster.members.halts[member] { evidence } else { nil }
+        if case .rolledBack(let evidence) = cluster.halts[member] { evidence } else { nil }
     }
 
     @Test(arguments: [4, 5] as [UInt16], [false, true])
     func `a reverted member halts, and gives no write the outcome of a forgotten one`(level: UInt16, moves: Bool) throws
     {
-        var cluster = LeaseHarness(level: level)
+        let cluster = LeaseHarness(level: level)
         let member = (cluster.leader + 1) % 3
         let copy = Copy(of: cluster.members[member])
-        try restart(member, of: &cluster)
-        cluster.members.connect()
+        try restart(member, of: cluster)
+        cluster.connect()
         cluster.pass(100)
         #expect(cluster.outcome(cluster.write(.putting("/forgotten"), at: member)) != nil)
-        if moves { moveLeader(of: &cluster, without: member) }
-        try restart(member, of: &cluster, from: copy)
+        if moves { moveLeader(of: cluster, without: member) }
+        try restart(member, of: cluster, from: copy)
         let write = cluster.request(.write(.putting("/new"), .none), at: member)
-        cluster.members.connect()
+        cluster.connect()
         cluster.pass(200)
-        #expect(cluster.members.reply(to: write)?.failure != nil)
+        #expect(cluster.reply(to: write)?.failure != nil)
         switch (evidence(at: member, of: cluster), level, moves) {
         case (.laterRun, 5, _), (.forgottenWrites, 4, true), (.brokenPromise, 4, false): break
         case let (other, _, _): Issue.record("the evidence is \(other as Any)")
         }
-        #expect(cluster.members.halts.count == 1)
+        #expect(cluster.halts.count == 1)
     }
 
     @Test func `a former leader notices a reverted volume, although the boot counter has not gone back`() throws {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let (former, member) = (cluster.leader, (cluster.leader + 1) % 3)
         let copy = Copy(of: cluster.members[member])
         cluster.write(.putting("/forgotten"))
-        moveLeader(of: &cluster, without: member)
-        try restart(member, of: &cluster, from: copy)
-        cluster.members.connect()
+        moveLeader(of: cluster, without: member)
+        try restart(member, of: cluster, from: copy)
+        cluster.connect()
         #expect(evidence(at: member, of: cluster) == .brokenPromise(witness: cluster.members[former].id))
     }
 
     @Test func `a member that is reverted with its memory takes no forgotten write for a new one`() throws {
-        var cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness(level: 4)
         let member = (cluster.leader + 1) % 3
         let (memory, log) = (cluster.members[member].replica, cluster.members[member].log)
         cluster.write(.putting("/forgotten"), at: member)
-        moveLeader(of: &cluster, without: member)
+        moveLeader(of: cluster, without: member)
         cluster.members[member].replica = memory
         cluster.members[member].log = log
-        cluster.members.unreachable = [member]
+        cluster.unreachable = [member]
         cluster.pass(1)
         let write = cluster.write(.putting("/new"), at: member)
-        cluster.members.unreachable = []
+        cluster.unreachable = []
         cluster.pass(500)
-        #expect(cluster.members.reply(to: write)?.failure == .outcomeUnknown)
+        #expect(cluster.reply(to: write)?.failure == .outcomeUnknown)
         #expect(evidence(at: member, of: cluster) == .forgottenWrites)
     }
 
     @Test(arguments: [4, 5] as [UInt16]) func `a crash that loses unsynced entries is no rollback`(level: UInt16) throws
     {
-        var cluster = LeaseHarness(level: level)
+        let cluster = LeaseHarness(level: level)
         let member = (cluster.leader + 1) % 3
         for _ in 0..<3 {
             cluster.members[member].held = [.logWrites]
             #expect(cluster.outcome(cluster.write(.putting("/unsynced"), at: member)) != nil)
-            try restart(member, of: &cluster)
+            try restart(member, of: cluster)
             cluster.members[member].held = []
-            cluster.members.connect()
+            cluster.connect()
             cluster.pass(1500)
-            cluster.members.connect()
+            cluster.connect()
         }
-        #expect(cluster.members.halts.isEmpty)
+        #expect(cluster.halts.isEmpty)
     }
 
     @Test func `a restarted member votes once all peers have told what they remember, or after a timeout`() throws {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let (member, candidate) = ((cluster.leader + 1) % 3, cluster.members[(cluster.leader + 2) % 3])
-        cluster.members.unreachable = [0, 1, 2]
-        try restart(member, of: &cluster)
+        cluster.unreachable = [0, 1, 2]
+        try restart(member, of: cluster)
         let voter = cluster.members[member]
         let request = Message.VoteRequest(lastIndex: LogIndex(99), lastTerm: Term(8))
         for (wait, votes) in [(0, false), (249, false), (1, true)] as [(UInt64, Bool)] {
             cluster.pass(wait)
             let message = Message(from: candidate.id, to: voter.id, term: Term(9), body: .voteRequest(request))
             voter.receive(.raft(message), from: candidate)
-            cluster.members.settle()
+            cluster.settle()
             #expect((voter.log.hardState.votedFor == candidate.id && voter.log.hardState.term == Term(9)) == votes)
         }
     }
 
     @Test func `a leader whose directory is gone makes way, and takes no further part`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let former = cluster.leader
         cluster.members[former].inputs.append(.directoryLost)
         _ = cluster.electAnother()
@@ -135,7 +135,7 @@ import Testing
     }
 
     @Test func `a leader reports a follower that stays behind, and repeats that once a minute`() {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let (leader, stuck) = (cluster.members[cluster.leader], cluster.members[(cluster.leader + 1) % 3])
         func reports() -> Int {
             leader.notices.count { if case .memberStalled(let member, _) = $0 { member.id == stuck.id } else { false } }

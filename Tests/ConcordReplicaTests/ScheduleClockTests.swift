@@ -7,7 +7,7 @@ import Testing
 @Suite struct ScheduleClockTests {
     @Test(arguments: 0..<3)
     func `a run starts by the clock of the leader, whichever member is asked`(member: Int) throws {
-        var cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness(level: 5)
         let hour: UInt64 = 3_600_000
         for number in 0..<3 {
             cluster.members[number].interference.wallOffset = (number == cluster.leader ? 5 : 9) * hour
@@ -17,7 +17,7 @@ import Testing
         let request = cluster.request(.write(.lock(.schedule(.start(start))), .none), at: member)
         cluster.pass(60)
         #expect(cluster.result(request)?.status == .runStarted)
-        for replica in cluster.members.replicas {
+        for replica in cluster.replicas {
             #expect(replica.state.schedule(of: start.lock)?.runs.map(\.periodStart) == [5 * Int64(hour)])
         }
     }

@@ -10,7 +10,7 @@ import Testing
     /// Returns an idle three-member cluster. One follower is cut off and needs a snapshot, and the leader has just
     /// taken one at its applied index.
     private func quietCluster() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: .tiny)
+        let harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.unreachable = [behind]
@@ -29,16 +29,16 @@ import Testing
         let places: [(Int) -> Int] = [{ $0 / 2 }, { $0 - 10 }, { _ in 20 }, { _ in 1 }]
         for (number, place) in places.enumerated() {
             for count in 1...2 where !Sweep.isSlow || count == number % 2 + 1 {
-                var (harness, leader, behind) = quietCluster()
+                let (harness, leader, behind) = quietCluster()
                 let newest = harness.snapshotIndices(of: leader).first
                 harness.corruptSnapshots(of: leader, newest: count, at: place)
                 harness.unreachable = []
-                harness.pass(milliseconds: 12_000)
+                harness.pass(12_000)
                 harness.expectAgreement("place \(number), \(count) rotten, \(behind) behind")
                 #expect(harness.notices.contains { if case .snapshotUnusable = $0 { true } else { false } })
                 #expect(harness.snapshotIndices(of: leader).first == newest, "place \(number): the file was replaced")
                 harness.restart(leader)
-                harness.pass(milliseconds: 1000)
+                harness.pass(1000)
                 harness.expectAgreement()
             }
         }

@@ -9,7 +9,7 @@ import Testing
 /// Taking, loading and installing snapshots in a cluster of replicas.
 @Suite struct SnapshotReplicaTests {
     @Test func `a member restarted from its snapshot still deduplicates retries`() {
-        var harness = MemberHarness(members: 1, snapshots: .tiny)
+        let harness = MemberHarness(members: 1, snapshots: .tiny)
         _ = harness.elect()
         harness.request(1, at: 0, harness.put("/once", "a", retry: .key([65])))
         harness.write(150, at: 0)
@@ -29,10 +29,10 @@ import Testing
 
     /// The follower never applies the write's entry itself, but must still answer its client.
     @Test func `a forwarded write covered by an installed snapshot gets its original outcome`() {
-        var harness = MemberHarness(members: 3, snapshots: .tiny)
+        let harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.pass(milliseconds: 100)
+        harness.pass(100)
         harness.intercept = { from, to, message in
             if case .forward = message { return message }
             return from == behind || to == behind ? nil : message
@@ -42,7 +42,7 @@ import Testing
         harness.write(200, at: leader)
         #expect(harness.reply(to: 5) == nil)
         harness.intercept = { $2 }
-        harness.pass(milliseconds: 3000)
+        harness.pass(3000)
         #expect(harness.reply(to: 5)?.isApplied == true)
         harness.expectAgreement()
         #expect(harness.installedCount > 0)
@@ -50,10 +50,10 @@ import Testing
 
     /// Here the follower stays in contact with the leader, so nothing triggers a resend of the write.
     @Test func `a forwarded write covered by an installed snapshot is answered without a resend`() {
-        var harness = MemberHarness(members: 3, snapshots: .tiny)
+        let harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
-        harness.pass(milliseconds: 100)
+        harness.pass(100)
         var (handedOver, isCutOff) = (0, true)
         harness.intercept = { from, to, message in
             if case .forward = message, from == behind { handedOver += 1 }
@@ -65,7 +65,7 @@ import Testing
         harness.write(200, at: leader)
         #expect(harness.reply(to: 5) == nil)
         isCutOff = false
-        harness.pass(milliseconds: 1000)
+        harness.pass(1000)
         #expect(harness.installedCount > 0)
         #expect(harness.reply(to: 5)?.isApplied == true)
         #expect(handedOver == 1)

@@ -16,7 +16,7 @@ import Testing
 
     /// A new leader may offer a different snapshot, but the complete one may be enough to catch up.
     @Test func `a fully received snapshot is not discarded in favour of another`() {
-        var harness = MemberHarness(members: 3, snapshots: .tiny)
+        let harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (leader + 1) % 3
         harness.settle()
@@ -40,28 +40,28 @@ import Testing
     }
 
     @Test func `a receiver with a hung disk queues at most one window of chunks`() {
-        var (harness, _, behind) = MemberHarness.withOneBehind()
+        let (harness, _, behind) = MemberHarness.withOneBehind()
         harness[behind].held = [.snapshots]
         harness[behind].snapshotJobs = []
         harness.unreachable = []
         var most = 0
         for _ in 0..<10 {
-            harness.pass(milliseconds: 1000)
+            harness.pass(1000)
             var queued = 0
             for case .receive(_, _, let bytes) in harness[behind].snapshotJobs { queued += bytes.count }
             most = max(most, queued)
         }
         #expect(most == SnapshotSettings.tiny.windowBytes)
         harness[behind].held = []
-        harness.pass(milliseconds: 3000)
+        harness.pass(3000)
         harness.expectAgreement()
     }
 
     /// The failure must not cause a second local snapshot to start alongside the first.
     @Test func `running out of space while receiving does not affect a snapshot being written`() {
-        var (harness, leader, behind) = MemberHarness.withOneBehind()
+        let (harness, leader, behind) = MemberHarness.withOneBehind()
         harness.unreachable = []
-        harness.pass(milliseconds: 2000)
+        harness.pass(2000)
         harness[behind].held = [.snapshots]
         harness[behind].snapshotJobs = []
         func made() -> Int {
@@ -74,13 +74,13 @@ import Testing
             .peerMessage(from: harness.replicas[leader].record.id, chunk(identity, at: 0, 100)))
         harness.settle()
         harness.replicas[behind].step(.snapshot(.noSpaceToReceive(identity)))
-        harness.pass(milliseconds: 1500)
+        harness.pass(1500)
         harness.write(400, at: leader)
-        harness.pass(milliseconds: 100)
+        harness.pass(100)
         #expect(made() == 1)
         let before = harness.snapshotIndices(of: behind)
         harness[behind].held = []
-        harness.pass(milliseconds: 100)
+        harness.pass(100)
         #expect(harness.snapshotIndices(of: behind) != before)
         harness.expectAgreement()
     }

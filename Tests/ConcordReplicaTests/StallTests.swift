@@ -10,26 +10,26 @@ import Testing
     }
 
     @Test func `stalls of the whole cluster cause no election`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         _ = cluster.elect()
         let before = statuses(cluster)
         for milliseconds: UInt64 in [600, 60_000, 600] {
             cluster.now += milliseconds
-            cluster.pass(milliseconds: 300)
+            cluster.pass(300)
             #expect(statuses(cluster) == before)
         }
     }
 
     @Test func `isolated members give up their leader within T of resuming, even if they stall again`() {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         _ = cluster.elect()
         let before = statuses(cluster)
         cluster.unreachable = [0, 1, 2]
         cluster.now += 600
-        cluster.pass(milliseconds: 1)
+        cluster.pass(1)
         #expect(statuses(cluster) == before)
         cluster.now += 249
-        cluster.pass(milliseconds: 1)
+        cluster.pass(1)
         let leaders = statuses(cluster).compactMap(\.leader)
         #expect(leaders.isEmpty)
     }
@@ -45,9 +45,9 @@ import Testing
     /// Heartbeats leave late in a slow turn, so their answers just miss the next one.
     @Test(arguments: [[130], [100, 100, 55]] as [[UInt64]])
     func `a leader whose turns stay slow keeps its office while its followers answer`(turnsMilliseconds: [UInt64]) {
-        var cluster = MemberHarness(members: 3)
+        let cluster = MemberHarness(members: 3)
         let leader = cluster.elect()
-        cluster.pass(milliseconds: 100)
+        cluster.pass(100)
         let before = statuses(cluster)
         var (sent, arrived): ([ReplicaInput], [ReplicaInput]) = ([], [])
         let ids = cluster.replicas.map(\.record.id)
@@ -68,7 +68,7 @@ import Testing
 
     /// - Parameter times: in milliseconds since a heartbeat. The leader reads no answers from then on.
     private func roles(afterTurnsAt times: [UInt64], heartbeatMilliseconds: UInt64) -> [Role] {
-        var cluster = MemberHarness(members: 3, raft: RaftSettings(heartbeatMilliseconds: heartbeatMilliseconds))
+        let cluster = MemberHarness(members: 3, raft: RaftSettings(heartbeatMilliseconds: heartbeatMilliseconds))
         let elected = cluster.elect()
         var leader = cluster.replicas[elected]
         var now = cluster.now

@@ -34,19 +34,19 @@ import Testing
     }
 
     private func findings(at member: Int) -> [String] {
-        Diagnosis(harness.members.replicas[member], wallMilliseconds: 1_000_000, namesTokens: true).findings
+        Diagnosis(harness.replicas[member], wallMilliseconds: 1_000_000, namesTokens: true).findings
             .filter { $0.severity > .notice }.map { "\($0.id) \($0.subject ?? "")" }
     }
 
     @Test mutating func `ample machines log nothing, and neither does free space that wavers`() {
-        let index = harness.members.replicas[0].appliedIndex
+        let index = harness.replicas[0].appliedIndex
         pass()
-        #expect(harness.members.replicas[0].appliedIndex == index && findings(at: 0).isEmpty)
+        #expect(harness.replicas[0].appliedIndex == index && findings(at: 0).isEmpty)
         for step in 0..<10 as Range<UInt64> {
             for member in 0..<3 { machines[member].diskFreeBytes = 6 << 30 + step % 3 * (100 << 20) }
             pass(seconds: 1)
         }
-        #expect(harness.members.replicas[0].appliedIndex.rawValue <= index.rawValue + 2)
+        #expect(harness.replicas[0].appliedIndex.rawValue <= index.rawValue + 2)
         #expect(harness.state.room.diskBytes >> 28 == 3)
     }
 
@@ -55,12 +55,12 @@ import Testing
         limit(small, toMebibytes: 256)
         limit(harness.leader, toMebibytes: 1024)
         pass()
-        #expect(harness.members.replicas.allSatisfy { $0.state.room.memoryBytes == 64 << 20 })
-        harness.members.unreachable = [small]
+        #expect(harness.replicas.allSatisfy { $0.state.room.memoryBytes == 64 << 20 })
+        harness.unreachable = [small]
         pass(seconds: 6)
         #expect(harness.state.room.memoryBytes == 64 << 20)
         limit(small, toMebibytes: 2048)
-        harness.members.unreachable = []
+        harness.unreachable = []
         pass()
         #expect(harness.state.room.memoryBytes == Vitals.room(inMemory: 1 << 30))
     }
@@ -115,7 +115,7 @@ import Testing
         for member in 0..<3 { #expect(findings(at: member) == ailments) }
 
         machines[sick] = Vitals()
-        harness.members.intercept = { _, to, message in
+        harness.intercept = { _, to, message in
             guard to == sick, case .raft(let raft) = message, case .append = raft.body else { return message }
             return nil
         }
@@ -123,7 +123,7 @@ import Testing
         pass(seconds: 13)
         for member in observers { #expect(findings(at: member) == ["member_stuck \(name)"]) }
 
-        harness.members.unreachable = [sick]
+        harness.unreachable = [sick]
         pass(seconds: 5)
         for member in observers { #expect(findings(at: member) == ["member_down \(name)"]) }
         #expect(findings(at: sick).first == "no_leader ")
@@ -131,7 +131,7 @@ import Testing
 
     @Test mutating func `below feature level 5 no member gets vitals, and nothing is logged`() {
         harness = LeaseHarness(level: 4)
-        harness.members.intercept = { _, _, message in
+        harness.intercept = { _, _, message in
             if case .vitals = message { Issue.record("an older member would close its connection") }
             return message
         }

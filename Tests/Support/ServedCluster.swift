@@ -9,11 +9,11 @@ import ConcordScripted
 import ConcordState
 import Testing
 
-/// A scripted cluster whose members all serve clients. The tests of each protocol add their shorthands in a subclass.
+/// A scripted cluster whose members can serve clients. The tests of each module add their shorthands in a subclass.
 class ServedCluster {
-    let scripted = ScriptedCluster(now: 0)
-    /// The position of the first leader.
-    private(set) var leader = 0
+    let scripted: ScriptedCluster
+    /// The position of the first leader, until a test notes another.
+    var leader = 0
     private var readers: [ObjectIdentifier: ScriptedHTTPClient] = [:]
 
     /// Messages from and to these members are lost.
@@ -21,11 +21,15 @@ class ServedCluster {
     /// While this is set, the workers' jobs wait.
     var holdsJobs = false { didSet { for member in members { member.held = holdsJobs ? [.gatewayJobs] : [] } } }
 
+    /// A subclass adds the members itself.
+    init(now: UInt64) { scripted = ScriptedCluster(now: now) }
+
     /// - Parameter serve: adds the front ends of a member.
     init(
         count: Int = 3, level: UInt16 = ModelLimits.featureLevel, snapshots: SnapshotSettings = SnapshotSettings(),
         requiresTokens: Bool = false, serve: (MemoryPort) -> Void
     ) {
+        scripted = ScriptedCluster(now: 0)
         var random = SeededRandom(seed: 1)
         let environment = Gateway.Environment(
             nanoseconds: { [weak scripted] in (scripted?.now ?? 0) * 1_000_000 },
@@ -73,7 +77,8 @@ class ServedCluster {
 
     func settle() { check(scripted.settle) }
 
-    private func check(_ body: () throws -> Void) {
+    /// Records a violation, or a failure of a simulated disk, as an issue of the test.
+    func check(_ body: () throws -> Void) {
         do { try body() } catch { Issue.record(error) }
     }
 

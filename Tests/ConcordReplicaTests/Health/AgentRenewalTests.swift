@@ -4,9 +4,9 @@ import ConcordState
 import Testing
 
 @Suite struct AgentRenewalTests {
-    private var harness = LeaseHarness(level: 5)
+    private let harness = LeaseHarness(level: 5)
 
-    private mutating func attach(_ name: String) throws -> LeaseID {
+    private func attach(_ name: String) throws -> LeaseID {
         let machine = Machine(name: Array(name.utf8), address: Array("h".utf8), secret: 1, ttlMilliseconds: 10_000)
         _ = harness.request(.write(.consul(.attach(machine)), .none), at: harness.leader)
         harness.pass(5)
@@ -17,12 +17,12 @@ import Testing
         requests.map { harness.renewal($0)?.status.isRenewed == true }
     }
 
-    @Test(arguments: [true, false]) mutating func `renewals that follow closely share a later round`(atLeader: Bool)
+    @Test(arguments: [true, false]) func `renewals that follow closely share a later round`(atLeader: Bool)
         throws
     {
         let leases = [try attach("a"), try attach("b"), try attach("c")]
         let member = try #require(atLeader ? harness.leader : harness.followers.min())
-        let began = harness.members.now
+        let began = harness.now
         var requests: [UInt64] = []
         for lease in leases {
             requests.append(harness.keepAlive(lease, at: member))
@@ -34,7 +34,7 @@ import Testing
         #expect(areRenewed(requests[1], requests[2]) == [true, true])
     }
 
-    @Test mutating func `another client's renewal never waits, and takes those of agents along`() throws {
+    @Test func `another client's renewal never waits, and takes those of agents along`() throws {
         let (machine, other) = (try attach("a"), harness.grant())
         _ = harness.keepAlive(other, at: harness.leader)
         harness.pass(2)

@@ -45,9 +45,9 @@ import Testing
         func ask(from sender: Int, count: Int, timeout: UInt64 = 100) -> (probes: Int, voids: Int) {
             let probe = Probe(kind: .tcp, host: "h", port: 1, timeoutMilliseconds: timeout)
             let requests = Array(repeating: ProbeRequest(round: ProbeID(1), probe: probe), count: count)
-            harness.cluster.members.replicas[voter].step(
+            harness.cluster.replicas[voter].step(
                 .peerMessage(from: MemberID(UInt128(sender + 1)), .probeRequests(requests)))
-            let effects = harness.cluster.members.replicas[voter].takeEffects()
+            let effects = harness.cluster.replicas[voter].takeEffects()
             let reports = effects.messages.map { if case .probeReports(let all) = $0.message { all.count } else { 0 } }
             return (effects.probes.count, reports.reduce(0, +))
         }

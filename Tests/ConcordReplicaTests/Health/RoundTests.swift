@@ -48,7 +48,7 @@ import Testing
         for offset in 1...2 {
             var harness = Harness.passingCheck()
             let useless = (harness.cluster.leader + offset) % 3
-            if isGone { harness.cluster.members.unreachable = [useless] }
+            if isGone { harness.cluster.unreachable = [useless] }
             harness.answer = { member, _ in member == useless ? nil : Harness.silent }
             harness.pass((3 + 1) * (1000 + 2 * 100))
             #expect(harness.status == .unreachable)
@@ -69,7 +69,7 @@ import Testing
     @Test func `a new leader keeps statuses and restarts counts`() {
         var harness = Harness.passingCheck()
         #expect(harness.rounds("ff") == "pp")
-        harness.cluster.members.unreachable = [harness.cluster.leader]
+        harness.cluster.unreachable = [harness.cluster.leader]
         _ = harness.cluster.electAnother()
         #expect(harness.rounds("fff") == "ppf")
     }
@@ -77,7 +77,7 @@ import Testing
     @Test func `a change is proposed once, however long its commit takes`() {
         var harness = Harness.passingCheck(fall: 1)
         let before = harness.leader.lastIndex
-        harness.cluster.members.intercept = {
+        harness.cluster.intercept = {
             if case .raft(let message) = $2, case .append(let append) = message.body, !append.entries.isEmpty {
                 nil
             } else {

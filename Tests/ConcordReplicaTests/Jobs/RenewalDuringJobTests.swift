@@ -7,7 +7,7 @@ import Testing
 /// Keep-alives while a job applies an entry on the leader, and at the limits of the replica's tables.
 @Suite struct RenewalDuringJobTests {
     @Test func `a lease that the pending entries do not touch is renewed during a job`() {
-        var cluster = LeaseHarness.withJobs()
+        let cluster = LeaseHarness.withJobs()
         let (lease, other) = (cluster.grant(), cluster.grant())
         cluster.write(.putting("/bigger/own", lease: lease))
         _ = cluster.acquire("/lock", lease, wait: 0, at: cluster.leader)
@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(arguments: Change.allCases) func `a renewal waits for a committed entry that may affect it`(change: Change) {
-        var cluster = LeaseHarness.withJobs()
+        let cluster = LeaseHarness.withJobs()
         let (lease, holder) = (cluster.grant(), cluster.grant())
         cluster.write(.putting("/own/node", lease: lease))
         for claimant in [holder, lease] { _ = cluster.acquire("/lock", claimant, wait: 5000, at: cluster.leader) }
@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test func `a lease that only the followers have applied is not reported as unknown`() {
-        var cluster = LeaseHarness.withJobs()
+        let cluster = LeaseHarness.withJobs()
         cluster.beginLongDelete()
         let grant = cluster.write(.lease(.grant(ttlMilliseconds: 1000)), at: (cluster.leader + 1) % 3)
         let request = cluster.keepAlive(LeaseID(cluster.outcome(grant)?.revision.rawValue ?? 0), at: cluster.leader)
@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test func `a lease with a node in the deleted subtree does not expire while its renewal waits`() {
-        var cluster = LeaseHarness.withJobs()
+        let cluster = LeaseHarness.withJobs()
         let (lease, silent) = (cluster.grant(), cluster.grant())
         cluster.write(.putting("/big/own", lease: lease))
         cluster.beginLongDelete()
@@ -90,7 +90,7 @@ import Testing
     }
 
     @Test func `thousands of leases whose renewals wait do not hide an overdue one`() {
-        var cluster = LeaseHarness.withJobs(members: 1)
+        let cluster = LeaseHarness.withJobs(members: 1)
         let first = cluster.state.revision.rawValue + 1
         for _ in 0..<2500 { _ = cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000)), .none), at: 0) }
         cluster.pass(1)
@@ -98,18 +98,18 @@ import Testing
         let silent = cluster.grant()
         cluster.write(.putting("/big/own", lease: leases[0]))
         cluster.beginLongDelete()
-        let lastIndex = cluster.members.replicas[0].lastIndex
+        let lastIndex = cluster.replicas[0].lastIndex
         _ = cluster.request(.keepAlive(KeepAlive(leases: leases, renews: true)), at: 0)
         cluster.pass(1040)
-        #expect(cluster.members.replicas[0].lastIndex == lastIndex.next)
+        #expect(cluster.replicas[0].lastIndex == lastIndex.next)
         cluster.finishJobs()
         #expect(cluster.state.leasesCount == 2500 && !cluster.isAlive(silent))
     }
 
     @Test func `a new leader that takes several turns to find its leases expires them all, and none early`() {
-        var cluster = LeaseHarness.withJobs()
+        let cluster = LeaseHarness.withJobs()
         for _ in 0..<70 { _ = cluster.grant() }
-        cluster.members.unreachable = [cluster.leader]
+        cluster.unreachable = [cluster.leader]
         let electedAfter = cluster.electAnother()
         cluster.pass(until: electedAfter + 1029)
         #expect(cluster.state.leasesCount == 70)
@@ -118,17 +118,17 @@ import Testing
     }
 
     @Test func `renewals are served when other requests have filled the leader and the follower`() {
-        var cluster = LeaseHarness()
+        let cluster = LeaseHarness()
         let lease = cluster.grant()
         let follower = (cluster.leader + 1) % 3
         for member in [cluster.leader, follower] {
             for _ in 0..<ReplicaLimits.waitingRequestsMax {
-                _ = cluster.request(cluster.members.get("/k", minimum: 1000), at: member)
+                _ = cluster.request(cluster.get("/k", minimum: 1000), at: member)
             }
             let inspection = cluster.keepAlive(lease, renews: false, at: member)
             let renewal = cluster.keepAlive(lease, at: member)
             cluster.pass(1)
-            #expect(cluster.members.reply(to: inspection)?.failure == .overloaded)
+            #expect(cluster.reply(to: inspection)?.failure == .overloaded)
             #expect(cluster.renewal(renewal)?.status.isRenewed == true)
         }
     }

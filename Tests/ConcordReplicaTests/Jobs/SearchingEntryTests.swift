@@ -31,7 +31,7 @@ import Testing
     @Test(arguments: 0..<4, [1, 15])
     func `a search takes a job only if it outgrows the turn, and its outcome is the same`(kind: Int, count: Int) throws
     {
-        var cluster = LeaseHarness.withJobs()
+        let cluster = LeaseHarness.withJobs()
         for number: UInt8 in 0..<8 {
             cluster.write(Self.etcd([.put(EtcdPut([1, number], []))]))
             cluster.write(.consul(.transaction([ConsulStep(.set, [1, number])])))
@@ -51,7 +51,7 @@ import Testing
             return _ = Issue.record("the entry was refused")
         }
         #expect(results.map(\.nodes?.count) == due.map(\.nodes?.count))
-        #expect(cluster.members.replicas.allSatisfy { $0.state.stateHash == cluster.state.recomputedHash() })
-        #expect(cluster.members.replicas.allSatisfy { $0.state.turnStepsLeft == StepBudget.unlimited })
+        #expect(cluster.replicas.allSatisfy { $0.state.stateHash == cluster.state.recomputedHash() })
+        #expect(cluster.replicas.allSatisfy { $0.state.turnStepsLeft == StepBudget.unlimited })
     }
 }

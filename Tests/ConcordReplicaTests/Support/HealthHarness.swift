@@ -13,7 +13,7 @@ struct HealthHarness {
     /// This result takes the whole timeout. All others come at once.
     static let silent = ProbeResult.unanswered(.unreachable, reason: "timeout")
 
-    var cluster: LeaseHarness
+    let cluster: LeaseHarness
     /// Returns what a member finds; `nil` if its prober never reports.
     var answer: (_ member: Int, Probe) -> ProbeResult? = { _, _ in passing }
     /// Every probe so far.
@@ -24,8 +24,8 @@ struct HealthHarness {
         cluster = LeaseHarness(members: members, level: level)
     }
 
-    var now: UInt64 { cluster.members.now }
-    var leader: Replica { cluster.members.replicas[cluster.leader] }
+    var now: UInt64 { cluster.now }
+    var leader: Replica { cluster.replicas[cluster.leader] }
     var health: InstanceHealth? { cluster.state.health(of: HealthHarness.instance(0)) }
     var status: CheckStatus? { health?.status }
 
@@ -63,8 +63,8 @@ struct HealthHarness {
 
     /// Lets a turn begin after `milliseconds`, and delivers the results that are due.
     mutating func step(_ milliseconds: UInt64 = 20) {
-        cluster.members.now += milliseconds
-        let members = cluster.members.cluster.members
+        cluster.now += milliseconds
+        let members = cluster.members
         for member in members { member.hasInput = true }
         repeat {
             for (number, member) in members.enumerated() {
@@ -78,7 +78,7 @@ struct HealthHarness {
                 members[flight.member].inputs.append(.probed(flight.id, flight.result))
             }
             flights.removeAll { [now] in $0.dueAt <= now }
-            cluster.members.settle()
+            cluster.settle()
         } while members.contains { !$0.probes.isEmpty }
     }
 

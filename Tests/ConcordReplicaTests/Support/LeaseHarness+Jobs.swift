@@ -6,20 +6,20 @@ import ConcordState
 extension LeaseHarness {
     /// A cluster whose `/big` has so many children that listing or deleting them takes a job.
     static func withJobs(members: Int = 3, snapshots: SnapshotSettings = SnapshotSettings()) -> LeaseHarness {
-        var cluster = LeaseHarness(members: members, level: 4, snapshots: snapshots, jobThreshold: 20)
+        let cluster = LeaseHarness(members: members, level: 4, snapshots: snapshots, jobThreshold: 20)
         for number in 0..<30 { cluster.write(.putting("/big/\(number)")) }
         return cluster
     }
 
     /// Sends a write, to the leader by default, and lets the cluster work on it.
     @discardableResult
-    mutating func write(_ operation: Operation, at member: Int? = nil) -> UInt64 {
+    func write(_ operation: Operation, at member: Int? = nil) -> UInt64 {
         let request = request(.write(operation, .none), at: member ?? leader)
         pass(1)
         return request
     }
 
-    mutating func read(_ query: Query, at member: Int? = nil) -> UInt64 {
+    func read(_ query: Query, at member: Int? = nil) -> UInt64 {
         let request = request(.read(query, .linearizable, minimum: .zero), at: member ?? leader)
         pass(1)
         return request
@@ -27,25 +27,25 @@ extension LeaseHarness {
 
     /// Commits the deletion of `/big`, whose job does not finish on the leader until `finishJobs`.
     @discardableResult
-    mutating func beginLongDelete() -> UInt64 {
+    func beginLongDelete() -> UInt64 {
         members[leader].held = [.jobs]
         return write(.deleting("/big"))
     }
 
-    mutating func finishJobs() {
-        for member in members.cluster.members { member.held = [] }
+    func finishJobs() {
+        for member in members { member.held = [] }
         pass(3)
     }
 
     /// Sends a keep-alive through a follower, and returns whether the leader answers it promptly.
-    mutating func isAnsweredAtOnce(_ lease: LeaseID) -> Bool {
-        let request = keepAlive(lease, at: (leader + 1) % members.replicas.count)
+    func isAnsweredAtOnce(_ lease: LeaseID) -> Bool {
+        let request = keepAlive(lease, at: (leader + 1) % replicas.count)
         pass(3)
-        return members.reply(to: request) != nil
+        return reply(to: request) != nil
     }
 
     func page(_ request: UInt64) -> ListPage? {
-        guard case .answer(.page(let page))? = members.reply(to: request)?.result else { return nil }
+        guard case .answer(.page(let page))? = reply(to: request)?.result else { return nil }
         return page
     }
 }

@@ -6,9 +6,7 @@ import ConcordScripted
 import ConcordState
 
 /// A cluster at the feature level that supports leases.
-struct LeaseHarness {
-    var members: MemberHarness
-    private(set) var leader: Int
+final class LeaseHarness: MemberHarness {
     /// When the latest lease was requested.
     private(set) var grantedAt: UInt64 = 0
     private var requestsCount: UInt64 = 0
@@ -17,43 +15,40 @@ struct LeaseHarness {
         members count: Int = 3, level: UInt16 = 3, snapshots: SnapshotSettings = SnapshotSettings(),
         appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, jobThreshold: Int? = nil
     ) {
-        members = MemberHarness(
+        super.init(
             members: count, snapshots: snapshots, appliedCommandsPerTurn: appliedCommandsPerTurn,
             levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }), jobThreshold: jobThreshold)
         // Members know their dial targets only after their first turn.
-        members.settle()
-        members.connect()
-        leader = members.elect()
+        settle()
+        connect()
+        leader = elect()
         pass(500)
     }
 
-    var state: StateMachine { members.replicas[leader].state }
-    var followers: Set<Int> { Set(members.replicas.indices).subtracting([leader]) }
+    var followers: Set<Int> { Set(replicas.indices).subtracting([leader]) }
 
     // MARK: Time
 
     /// Advances time by one millisecond and runs a turn on every member.
     /// - Parameter completesPoll: whether the turn counts as having handled all pending input.
-    mutating func turn(completesPoll: Bool = true) {
-        for member in members.cluster.members { member.completesPolls = completesPoll }
+    func turn(completesPoll: Bool = true) {
+        for member in members { member.completesPolls = completesPoll }
         pass(1)
-        for member in members.cluster.members { member.completesPolls = true }
+        for member in members { member.completesPolls = true }
     }
 
-    mutating func pass(_ milliseconds: UInt64) { members.pass(milliseconds: milliseconds) }
-
-    mutating func pass(until time: UInt64) { pass(time - min(time, members.now)) }
+    func pass(until time: UInt64) { pass(time - min(time, now)) }
 
     /// Waits until a reachable member becomes leader, and returns the time just before it did.
-    mutating func electAnother() -> UInt64 {
+    func electAnother() -> UInt64 {
         for _ in 0..<10_000 {
             turn()
-            let found = members.replicas.indices.first {
-                members.replicas[$0].status.raftStatus.role == .leader && !members.unreachable.contains($0)
+            let found = replicas.indices.first {
+                replicas[$0].status.raftStatus.role == .leader && !unreachable.contains($0)
             }
             if let found {
                 leader = found
-                return members.now - 1
+                return now - 1
             }
         }
         return 0
@@ -62,24 +57,24 @@ struct LeaseHarness {
     // MARK: Requests
 
     /// Sends a request and returns its id.
-    mutating func request(_ body: ReplicaRequest.Body, at member: Int, as principal: Principal = .anonymous) -> UInt64 {
+    func request(_ body: ReplicaRequest.Body, at member: Int, as principal: Principal = .anonymous) -> UInt64 {
         requestsCount += 1
-        members.request(requestsCount, at: member, timeout: 10_000, body, as: principal)
+        request(requestsCount, at: member, timeout: 10_000, body, as: principal)
         return requestsCount
     }
 
-    mutating func grant(ttl: UInt64 = 1000) -> LeaseID {
-        grantedAt = members.now
+    func grant(ttl: UInt64 = 1000) -> LeaseID {
+        grantedAt = now
         let request = request(.write(.lease(.grant(ttlMilliseconds: ttl)), .none), at: leader)
         pass(2)
         return LeaseID(outcome(request)?.revision.rawValue ?? 0)
     }
 
-    mutating func keepAlive(_ lease: LeaseID, renews: Bool = true, at member: Int) -> UInt64 {
+    func keepAlive(_ lease: LeaseID, renews: Bool = true, at member: Int) -> UInt64 {
         request(.keepAlive(KeepAlive(leases: [lease], renews: renews)), at: member)
     }
 
-    mutating func acquire(_ lock: String, _ lease: LeaseID, wait: UInt64, at member: Int) -> UInt64 {
+    func acquire(_ lock: String, _ lease: LeaseID, wait: UInt64, at member: Int) -> UInt64 {
         let claim = LockClaimRequest(lock: Key(text: lock), lease: lease, waitMilliseconds: wait)
         return request(.write(.lock(.acquire(claim)), .none), at: member)
     }
@@ -89,7 +84,7 @@ struct LeaseHarness {
     func isAlive(_ lease: LeaseID) -> Bool { state.leaseView(lease) != nil }
 
     func outcome(_ request: UInt64) -> Outcome? {
-        guard case .outcome(let outcome)? = members.reply(to: request)?.result else { return nil }
+        guard case .outcome(let outcome)? = reply(to: request)?.result else { return nil }
         return outcome
     }
 
@@ -104,7 +99,7 @@ struct LeaseHarness {
     }
 
     func renewal(_ request: UInt64) -> LeaseRenewal? {
-        guard case .leases(let renewals)? = members.reply(to: request)?.result else { return nil }
+        guard case .leases(let renewals)? = reply(to: request)?.result else { return nil }
         return renewals.first
     }
 }

@@ -16,7 +16,7 @@ extension StateCheckSettings {
 extension MemberHarness {
     /// Returns three members, with one follower cut off and the entries it needs compacted by the others.
     static func withOneBehind() -> (harness: MemberHarness, leader: Int, behind: Int) {
-        var harness = MemberHarness(members: 3, snapshots: .tiny)
+        let harness = MemberHarness(members: 3, snapshots: .tiny)
         let leader = harness.elect()
         let behind = (0..<3).first { $0 != leader } ?? 0
         harness.unreachable = [behind]
@@ -25,7 +25,7 @@ extension MemberHarness {
     }
 
     /// Writes `count` entries.
-    mutating func write(_ count: Int, at member: Int) {
+    func write(_ count: Int, at member: Int) {
         for number in 0..<count {
             request(UInt64(replies.count + 1_000_000), at: member, put("/key-\(number % 50)", "value \(number)"))
             settle()

@@ -8,7 +8,7 @@ import ConcordStorage
 import Testing
 
 /// A scripted cluster that has formed already, whose members are named by their positions.
-struct MemberHarness {
+class MemberHarness: ServedCluster {
     /// The members' replicas, which a test may drive by hand.
     struct Replicas: RandomAccessCollection, MutableCollection {
         let members: [ScriptedMember]
@@ -22,7 +22,6 @@ struct MemberHarness {
         }
     }
 
-    let cluster = ScriptedCluster(now: 1000)
     /// Each member's highest supported feature level (default 1), by 1-based number. Takes effect on restart.
     var levels: [Int: UInt16]
     /// Each member's peer address (default `mN:1`), by 0-based position. Takes effect on restart.
@@ -44,6 +43,7 @@ struct MemberHarness {
             start.appliedCommandsPerTurn = appliedCommandsPerTurn
             start.jobThreshold = jobThreshold
         }
+        super.init(now: 1000)
         let configuration = Configuration(
             members: (1...members).map {
                 .init(id: MemberID(UInt128($0)), name: names?[$0 - 1] ?? "m\($0)", peerAddress: "m\($0):1")
@@ -57,7 +57,7 @@ struct MemberHarness {
     }
 
     /// Starts a new member that waits to be added to the cluster.
-    mutating func addJoiner() {
+    func addJoiner() {
         add(MemberRecord(id: MemberID(UInt128(count + 1)), name: "m\(count + 1)", boot: 1))
     }
 
@@ -67,39 +67,36 @@ struct MemberHarness {
             joins: record.clusterID == nil, clientURL: "http://\(record.name)", build: "test",
             featureLevel: levels[count + 1] ?? 1, raft: RaftSettings(), seed: UInt64(count + 1), now: now)
         configure(&start)
-        cluster.add(ScriptedMember(start))
+        scripted.add(ScriptedMember(start))
     }
 
-    subscript(position: Int) -> ScriptedMember { cluster.members[position] }
+    subscript(position: Int) -> ScriptedMember { members[position] }
 
-    private var count: Int { cluster.members.count }
-    var replicas: Replicas { Replicas(members: cluster.members) }
-    var notices: [Notice] { cluster.members.flatMap(\.notices) }
+    private var count: Int { members.count }
+    var replicas: Replicas { Replicas(members: members) }
+    var notices: [Notice] { members.flatMap(\.notices) }
     var halts: [Int: HaltReason] {
         Dictionary(uniqueKeysWithValues: (0..<count).compactMap { at in self[at].halt.map { (at, $0) } })
     }
 
     func finished(_ kind: KeyPath<ScriptedMember.Finished, Int>) -> Int {
-        cluster.members.reduce(0) { $0 + $1.finished[keyPath: kind] }
+        members.reduce(0) { $0 + $1.finished[keyPath: kind] }
     }
 
     var now: UInt64 {
-        get { cluster.now }
-        set { cluster.stall(newValue - cluster.now) }
+        get { scripted.now }
+        set { scripted.stall(newValue - scripted.now) }
     }
 
     var replies: [ReplicaReply] {
-        get { cluster.replies }
-        set { cluster.replies = newValue }
+        get { scripted.replies }
+        set { scripted.replies = newValue }
     }
-
-    /// Messages from and to these members are lost.
-    var unreachable: Set<Int> = [] { didSet { cluster.cutOff = unreachable.map { self[$0] } } }
 
     /// Intercepts each peer message. It may modify the message, or return `nil` to drop it.
     var intercept: (_ from: Int, _ to: Int, PeerMessage) -> PeerMessage? = { $2 } {
         didSet {
-            cluster.filter = { [intercept] sent in
+            scripted.filter = { [intercept] sent in
                 let message = intercept(Int(sent.from.id.rawValue) - 1, Int(sent.to.id.rawValue) - 1, sent.message)
                 sent.message = message ?? sent.message
                 return message != nil
@@ -107,20 +104,12 @@ struct MemberHarness {
         }
     }
 
-    /// Records a violation, or a failure of the simulated disk, as an issue of the test.
-    private func check<Value>(_ body: () throws -> Value) -> Value? {
-        do {
-            return try body()
-        } catch {
-            Issue.record(error)
-            return nil
-        }
-    }
-
     // MARK: Disks
 
     private func storedSnapshots(of member: Int) -> [StoredSnapshot] {
-        check { try SnapshotStore.open(self[member].disk).0.kept } ?? []
+        var kept: [StoredSnapshot] = []
+        check { kept = try SnapshotStore.open(self[member].disk).0.kept }
+        return kept
     }
 
     /// Returns the indices of a member's snapshots, newest first.
@@ -150,14 +139,14 @@ struct MemberHarness {
     }
 
     /// Erases a member's log and snapshots but keeps its hard state, as if it had never received an entry.
-    mutating func eraseLog(_ member: Int) {
+    func eraseLog(_ member: Int) {
         self[member].log.reset(to: .start)
         self[member].disk.erase()
     }
 
     /// Restarts a member from its disk.
     /// - Parameter isEvicted: whether it starts without the payloads of its log.
-    mutating func restart(_ member: Int, isEvicted: Bool = false) {
+    func restart(_ member: Int, isEvicted: Bool = false) {
         check {
             try self[member].restart(now: now) { start in
                 if isEvicted { start.evictEntries() }
@@ -171,7 +160,7 @@ struct MemberHarness {
     // MARK: Peers and time
 
     /// Performs a handshake between each member and its reachable dial targets.
-    mutating func connect() {
+    func connect() {
         for dialer in 0..<count where !unreachable.contains(dialer) {
             for acceptor in 0..<count
             where !unreachable.contains(acceptor)
@@ -190,35 +179,18 @@ struct MemberHarness {
         return identity
     }
 
-    /// Runs until nobody has anything to do at this time.
     /// - Parameter spared: a member that gets its inputs but no turn, because the test drives it directly.
-    mutating func settle(sparing spared: Int? = nil) {
-        cluster.paused = spared.map { [self[$0]] } ?? []
-        check(cluster.settle)
-        for member in exchange(&cluster.paused, with: []) {
-            for input in exchange(&member.inputs, with: []) { member.replica.step(input) }
-        }
-    }
-
-    /// Lets milliseconds pass in which no member has more than one turn, until the condition holds.
-    func step(atMost count: Int = 1, until isDone: () -> Bool = { false }) {
-        for _ in 0..<count where !isDone() {
-            cluster.stall(1)
-            _ = check(cluster.round)
-        }
-    }
-
-    /// Lets time pass. At its end, every member has a turn, so that it knows the time.
-    mutating func pass(milliseconds: UInt64) {
-        check { try cluster.pass(milliseconds) }
-        for member in cluster.members { member.hasInput = true }
+    func settle(sparing spared: Int) {
+        scripted.paused = [self[spared]]
         settle()
+        scripted.paused = []
+        for input in exchange(&self[spared].inputs, with: []) { replicas[spared].step(input) }
     }
 
     /// Advances time until exactly one reachable member is leader. Returns its position, or -1 on timeout.
-    mutating func elect() -> Int {
+    func elect() -> Int {
         for _ in 0..<100 {
-            pass(milliseconds: 50)
+            pass(50)
             let leaders = replicas.indices.filter {
                 self[$0].status.raftStatus.role == .leader && !unreachable.contains($0) && self[$0].halt == nil
             }
@@ -227,7 +199,7 @@ struct MemberHarness {
         return -1
     }
 
-    mutating func request(
+    func request(
         _ id: UInt64, at member: Int, timeout: UInt64 = 1000, _ body: ReplicaRequest.Body,
         as principal: Principal = .anonymous
     ) {

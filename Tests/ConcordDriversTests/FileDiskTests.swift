@@ -119,13 +119,3 @@ import Testing
         }
     }
 }
-
-func withScratchDirectory(_ body: (String) throws -> Void) throws {
-    let path = "/tmp/concord-server-tests-\(SystemRandom.uint64())"
-    _ = try Directory.create(path)
-    defer {
-        let removal = try? ChildProcess(path: "/bin/rm", arguments: ["-rf", path])
-        _ = removal?.wait(milliseconds: 10_000)
-    }
-    try body(path)
-}

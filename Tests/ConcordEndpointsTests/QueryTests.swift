@@ -134,6 +134,6 @@ import Testing
         ])
     func `an invalid watch request is rejected`(_ body: String, _ code: String) {
         let problem = api.answer("POST /v1/watch", body: body)?.problem
-        #expect(problem?.status == 400 && problem?.code.rawValue == code)
+        #expect(problem?.status == 400 && problem?.code?.rawValue == code)
     }
 }

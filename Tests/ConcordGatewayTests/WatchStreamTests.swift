@@ -1,7 +1,8 @@
-import ConcordScripted
 import ConcordEndpoints
 import ConcordGateway
 import ConcordModel
+import ConcordScripted
+import ConcordState
 import Testing
 
 @Suite struct WatchStreamTests {

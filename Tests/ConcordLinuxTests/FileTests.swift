@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct FileTests {
     @Test func `files are read and written at offsets, and reads stop at the end`() throws {
-        try withDirectory { path in
+        try withScratchDirectory { path in
             let directory = try Directory(path)
             let file = try directory.open("log", creating: true)
             try file.write([1, 2, 3], at: 5)
@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test func `files can be listed in order, replaced by a rename, and removed`() throws {
-        try withDirectory { path in
+        try withScratchDirectory { path in
             let directory = try Directory(path)
             #expect(try directory.list() == [])
             for name in ["b", "a", "ü"] { _ = try directory.open(name, creating: true).size() }
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func `the error for a missing file includes its name`() throws {
-        try withDirectory { path in
+        try withScratchDirectory { path in
             let directory = try Directory(path)
             #expect {
                 _ = try directory.open("member", creating: false).size()
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test func `a file lock is exclusive until the file is closed`() throws {
-        try withDirectory { path in
+        try withScratchDirectory { path in
             let directory = try Directory(path)
             do {
                 let first = try directory.open("lock", creating: true)
@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test func `creating a directory creates its parents and is idempotent`() throws {
-        try withDirectory { path in
+        try withScratchDirectory { path in
             let deep = path + "/a/b//c/"
             #expect(try Directory.create(deep) == [path, path + "/a", path + "/a/b"])
             #expect(try Directory.create(deep) == [])
@@ -72,15 +72,4 @@ import Testing
             #expect(throws: SystemError.self) { try Directory.create(path + "/file/below") }
         }
     }
-}
-
-/// Runs `body` with a new, empty directory and removes it afterwards.
-func withDirectory(_ body: (String) throws -> Void) throws {
-    let path = "/tmp/concord-linux-tests-\(SystemRandom.uint64())"
-    _ = try Directory.create(path)
-    defer {
-        let removal = try? ChildProcess(path: "/bin/rm", arguments: ["-rf", path])
-        _ = removal?.wait(milliseconds: 10_000)
-    }
-    try body(path)
 }

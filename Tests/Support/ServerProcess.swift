@@ -6,21 +6,6 @@ import Testing
 // Helpers that run real `concordd` processes on free loopback ports and clean them up after the test. A test
 // target uses this file through a symbolic link in its `Support` folder.
 
-/// A temporary directory that is deleted on deinit.
-final class ScratchDirectory: Sendable {
-    let path: String
-
-    init() throws {
-        path = "/tmp/concord-system-tests-\(SystemRandom.uint64())"
-        _ = try Directory.create(path)
-    }
-
-    deinit {
-        let removal = try? ChildProcess(path: "/bin/rm", arguments: ["-rf", path])
-        _ = removal?.wait(milliseconds: 10_000)
-    }
-}
-
 /// A `concordd` process that is killed on deinit.
 final class ServerProcess: Sendable {
     let process: ChildProcess

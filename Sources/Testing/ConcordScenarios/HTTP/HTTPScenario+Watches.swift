@@ -149,6 +149,9 @@ extension HTTPScenario {
         try leave(prompt)
         try ask(node.put, node.created)
         try expectLines([node.line()], on: idle)
+        // A new watch can resume only from a revision after which nothing is lost.
+        try expectLines([], on: watch("path=\(path)&after=\(revision)"))
+        try expectLines([end], on: watch("path=\(path)&after=\(nodes[sent.count - 1].revision)"), isEnded: true)
         try set("history_revisions_max", 10_000_000)
     }
 
@@ -176,13 +179,13 @@ extension HTTPScenario {
         try ask(.live, .alive)
         link.allowance = 0
         cluster.isDiverged = true
-        try turn()
+        try cluster.turn()
         try require(!gateway.isBusy, "a shutdown would wait for a watch that has ended")
         try read(link)
         try expectLines([#"{"type":"end","reason":"diverged","revision":\#(revision)}"#], on: link, isEnded: true)
         try ask(Request("GET /readyz"), .problem(503, "recovering", "state differs"))
         cluster.isDiverged = false
-        try turn()
+        try cluster.turn()
         try ask(.live, .alive)
     }
 }

@@ -1,7 +1,6 @@
 import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
-import ConcordServer
 import ConcordStorage
 import Foundation
 import Testing
@@ -119,14 +118,4 @@ import Testing
             withExtendedLifetime((original, copy)) {}
         }
     }
-}
-
-func withScratchDirectory(_ body: (String) throws -> Void) throws {
-    let path = "/tmp/concord-server-tests-\(SystemRandom.uint64())"
-    _ = try Directory.create(path)
-    defer {
-        let removal = try? ChildProcess(path: "/bin/rm", arguments: ["-rf", path])
-        _ = removal?.wait(milliseconds: 10_000)
-    }
-    try body(path)
 }

@@ -91,15 +91,15 @@ struct SlowWorldTests {
         return node
     }
 
-    @Test(arguments: [(false, false, 250...1000), (true, false, 750...1500), (true, true, 10_000...12_000)])
+    @Test(arguments: [(false, 0, 250...1000), (true, 0, 750...1500), (true, 1, 10_000...12_000), (true, 2, 750...1500)])
     func `one hang prolongs no wait for a member that may be gone`(
-        hasRival: Bool, rivalTriesAgain: Bool, wait: ClosedRange<Int>
+        hasRival: Bool, attemptsOfRival: Int, wait: ClosedRange<Int>
     ) {
         var node = candidateAfterHang()
         let start = node.now
         node.receive(message(3, 1, 2, voteResponse(2, false)))
         if hasRival { node.receive(message(3, 1, 2, voteRequest(0, 0))) }
-        if rivalTriesAgain { node.receive(message(3, 1, 3, preVoteRequest(0, 0))) }
+        for _ in 0..<attemptsOfRival { node.receive(message(3, 1, 3, preVoteRequest(0, 0))) }
         while node.role != .preCandidate { node.passDeadline() }
         #expect(wait.contains(Int(node.now - start)))
     }

@@ -20,17 +20,23 @@ struct ContestedElection: Sendable {
     private var best: (last: LastEntry, id: MemberID)?
     /// When the latest rival appeared; `nil` while there is only one candidate.
     private var contestedAt: UInt64?
-    /// Whether the best candidate has shown that it is still there.
-    private(set) var isBestTryingAgain = false
+    /// How many pre-votes for the next term the best candidate has got from this member.
+    private var grantsCount = 0
+
+    /// Whether the best candidate may be storing its next vote. If it asks a second time, it has found no quorum.
+    var isBestTryingAgain: Bool { grantsCount == 1 }
 
     mutating func add(_ candidate: MemberID, last: LastEntry, in term: Term, now: UInt64) {
         if term > self.term { self = ContestedElection(term: term) }
         if let best, best.id != candidate { contestedAt = now }
-        if best.map({ (last, candidate) > $0 }) ?? true { best = (last, candidate) }
+        if best.map({ (last, candidate) > $0 }) ?? true {
+            best = (last, candidate)
+            grantsCount = 0
+        }
     }
 
-    mutating func heardPreVote(of member: MemberID, for term: Term) {
-        if term > self.term, member == best?.id { isBestTryingAgain = true }
+    mutating func grantedPreVote(to member: MemberID, for term: Term) {
+        if term > self.term, member == best?.id { grantsCount += 1 }
     }
 
     /// Since when this member has had to let a better candidate go first; `nil` if it need not.

@@ -168,7 +168,7 @@ extension Raft {
         let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
         // A candidate that gives way withdraws. If late votes still elected it, the requester would depose it at once.
         if granted, awaitsDisks { becomeFollower(of: nil) }
-        contest.heardPreVote(of: message.from, for: message.term)
+        if granted { contest.grantedPreVote(to: message.from, for: message.term) }
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)
         if role == .leader { leaderState.lastCampaignAt = now }

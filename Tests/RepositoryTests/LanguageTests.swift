@@ -21,6 +21,9 @@ import Testing
     /// The one pure file that may have a lock. It only passes a value to another thread, and decides nothing.
     static let handoverFile = "Sources/Core/ConcordReplica/Jobs/Handover.swift"
 
+    /// These files use the client library, on one thread whose tasks the seed orders.
+    static let libraryFolder = "Sources/Testing/ConcordSimulator/Library/"
+
     static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux", "ConcordHTTP2"]
     static let unsafeFiles: Set = [
         // Writes to the terminal, including on platforms without ConcordLinux.
@@ -169,6 +172,7 @@ import Testing
         return file.code.enumerated().flatMap { index, line in
             var found = effects.filter(line.mentions)
             if file.path == handoverFile { found.removeAll { $0 == "Mutex<" } }
+            if file.path.hasPrefix(libraryFolder) { found.removeAll(where: ["Mutex<", "async", "await"].contains) }
             if line.mentions(".random(in:") && !line.mentions("using:") { found.append(".random(in:") }
             return found.map { Finding(file.path, line: index + 1, "\($0) in a pure module") }
         }

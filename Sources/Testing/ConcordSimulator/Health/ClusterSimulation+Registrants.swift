@@ -30,7 +30,8 @@ extension ClusterSimulation {
         case .upkeep: keepUp()
         case .targetFault:
             disturbTarget()
-            pause = health.random.below(1_000_000 * pace)
+            // Only a long run has the time for a check to flap.
+            pause = health.random.below(1_000_000 * (now < 200_000_000 ? min(pace, 2) : pace))
         }
         events.schedule(.health(event), at: now + 1 + pause)
     }
